@@ -116,9 +116,7 @@ async def _replay_all(settings: Config, vhost: str, chosen: Callable[[Parked], b
     version = await directory_in_force(settings)
     done = failed = 0
     for name in _vhosts(version, vhost):
-        async with aclosing(
-            replay(settings, version.directories(settings.hub.id)[name], version.content.shards, chosen, tell)
-        ) as results:
+        async with aclosing(replay(settings, version.directories(settings.hub.id)[name], chosen, tell)) as results:
             async for result in results:
                 name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
                 if result.why:

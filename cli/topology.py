@@ -8,7 +8,6 @@ from admin.topology import apply as topology
 from admin.topology.file import Others, edit_of, read_file
 from admin.topology.file import apply as apply_file
 from admin.topology.members import planned_members
-from admin.topology.reshard import reshard as reshard_hub
 from admin.topology.summary import format_operations, listed_clients, total
 from cli.app import add_group
 from cli.parts.fail import fail, failing
@@ -24,7 +23,7 @@ Replace = Annotated[bool, typer.Option("--replace", help="Undo what others chang
 
 
 def register(app: typer.Typer) -> None:
-    add_group(app, "topology", "The directory, and its queues, users and rights on the broker.", plan, apply, reshard)
+    add_group(app, "topology", "The directory, and its queues, users and rights on the broker.", plan, apply)
 
 
 def plan(
@@ -81,17 +80,6 @@ def apply(force: Force = False, take: Take = False, replace: Replace = False, co
     if done.kept:
         advice = "it must read these reports first" if force else "`--force` sends them back"
         fail(f"{'; '.join(map(str, done.kept))}; {advice}")
-
-
-def reshard(config: ConfigFile = None) -> None:
-    """Spread the clients over another number of dispatch queues: `shards` in the directory's file.
-
-    The hub must be at rest: no router runs, and no dispatch or retry queue holds a message. The command says what it
-    waits for. What clients publish meanwhile waits in dispatch.unknown and is delivered afterwards.
-    """
-    with failing(ManagementError):
-        settings = settings_of(config)
-        reshard_hub(settings, management_of(settings), say)
 
 
 def _others(take: bool, replace: bool) -> Others:

@@ -24,14 +24,15 @@ DEAD_SHARD: Final = "hub.dead.shard"  # fanout -> queue of the same name
 DEAD_PARKED: Final = "hub.dead.parked"  # fanout -> queue of the same name
 PARKED: Final = "hub.parked"  # fanout -> queue of the same name
 UNREADABLE: Final = "hub.unreadable"  # fanout -> queue of the same name, which nobody consumes
+UPGRADE_EXCHANGE: Final = "hub.upgrade"  # direct; exists only while clients are moved to their own dispatch queues
 OVERDUE: Final = "hub.overdue"  # fanout -> queue of the same name; the watch's requests for notices
-PROBE: Final = "hub.probe"  # fanout -> queue of the same name
+PROBE: Final = "hub.probe"  # fanout -> queue of the same name; every worker subscribes, to be counted
 EVENTS: Final = "hub.events"  # fanout -> stream of the same name, in the hub's own vhost; `hubex watch` reads it
 EVENTS_LOCK: Final = "hub.events.lock"  # exclusive queue of the one watch that sends the notices
 
 # ---- queues that are not named as their exchange -------------------------------------------------
 UNKNOWN_QUEUE: Final = "dispatch.unknown"
-DISPATCH_PREFIX: Final = "dispatch."
+DISPATCH_PREFIX: Final = "dispatch."  # followed by the id of a client
 HUB_PREFIXES: Final = ("hub.", DISPATCH_PREFIX)  # no client's queue or key may begin so
 
 DIRECTORY: Final = "hub.directory"  # stream; each message is a complete version, the last is in force
@@ -166,6 +167,11 @@ def flat_inbox(client_id: str, kind: str) -> str:
 def reader_of(inbox: str) -> str:
     """Return the id of the client that reads an inbox, under either naming."""
     return inbox.rpartition(".")[0].removesuffix(".in")
+
+
+def is_inbox(queue: str) -> bool:
+    """Return whether a queue of the hub is an inbox. A client's id, and so its dispatch queue, may end like one."""
+    return queue.endswith(KINDS) and not queue.startswith(HUB_PREFIXES)
 
 
 def all_inboxes(client_id: str) -> tuple[str, ...]:

@@ -12,7 +12,6 @@ from msgspec import Struct
 from router import names
 from router.amqp.headers import entry
 from router.amqp.properties import encode_halves
-from router.core.assignment import shard_of
 from router.core.delivery import Delivery, Role
 from router.core.directory import Directory
 from router.core.outcomes import OutputKind
@@ -86,7 +85,7 @@ def describe(delivery: Delivery, vhost: str) -> Parked:
     )
 
 
-def replay_of(delivery: Delivery, directory: Directory, shards: int) -> Output | str:
+def replay_of(delivery: Delivery, directory: Directory) -> Output | str:
     """Return the publish that replays a message, or the reason why it cannot be replayed."""
     properties = delivery.properties
     if properties is None:
@@ -94,10 +93,10 @@ def replay_of(delivery: Delivery, directory: Directory, shards: int) -> Output |
     client_id = delivery.publisher
     if delivery.died_in_inbox:
         queue = names.DEAD_INBOX  # its recipient has had it, so only its report is due
-    elif directory.owners.get(client_id) is None:
+    elif (owner := directory.owners.get(client_id)) is None:
         return f"{client_id} is no client of the hub: `hubex clients add`, then replay"
     else:
-        queue = names.shard_queue(shard_of(client_id, shards))
+        queue = owner.client.dispatch_queue
     headers = [encode_publisher_headers(delivery)]
     if first_seen := properties.number(names.HEADER_FIRST_SEEN):
         headers.append(entry(names.HEADER_FIRST_SEEN, first_seen))

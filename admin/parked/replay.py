@@ -20,8 +20,8 @@ from router.settings.config import Config
 from router.settings.tls import Tell, next_context, nobody
 
 _WHY: dict[Outcome, str] = {
-    Outcome.RETURNED: "its shard queue is not on the broker: run `hubex topology apply`",
-    Outcome.NACKED: "its shard queue is full",
+    Outcome.RETURNED: "its dispatch queue is not on the broker: run `hubex topology apply`",
+    Outcome.NACKED: "its dispatch queue is full",
     Outcome.SILENT: "the broker did not confirm in time; it may have been replayed all the same",
     Outcome.FAILED: "the connection to the broker was lost; it may have been replayed all the same",
 }
@@ -39,7 +39,6 @@ class Replayed(Struct, frozen=True):
 async def replay(
     config: Config,
     directory: Directory,
-    shards: int,
     wanted: Callable[[Parked], bool],
     tell: Tell = nobody,
 ) -> AsyncGenerator[Replayed, None]:
@@ -59,7 +58,7 @@ async def replay(
             async for held in queue.look():
                 if not wanted(held.parked):
                     continue
-                output = replay_of(held.delivery, directory, shards)
+                output = replay_of(held.delivery, directory)
                 if isinstance(output, str):
                     yield Replayed(held.parked, "", output)
                     continue

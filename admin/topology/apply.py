@@ -20,8 +20,9 @@ from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.directory_faults import declined_faults, directory_faults, kept_faults
 from admin.topology.marks import changing_sides, closing, inboxes_on_broker, shut_out, unblocked
 from admin.topology.members import repair_members
-from admin.topology.operations import DeleteQueue, Operation
+from admin.topology.operations import DeleteQueue, DeleteSharedQueue, Operation
 from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients
+from admin.topology.upgrade import undrained_queues
 from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
@@ -46,6 +47,11 @@ SETTLE_SECONDS: Final = 2.0
 """The time for messages and directory versions in transit to arrive."""
 DEPTH_READINGS: Final = 8
 """Readings are a second apart: the API still counts messages for a few seconds after they are acknowledged."""
+DRAIN_WAIT_SECONDS: Final = 30.0
+STILL_DRAINING: Final = (
+    "they still hold messages. The routers of this release deliver those first, and then the newer ones; run `hubex"
+    " topology apply` again afterwards, to delete the empty queues"
+)
 NOTHING_TO_CHANGE: Final = "nothing to change"
 BEGINS_ANEW: Final = (
     "the directory was lost, and begins anew from the file here: rules, routes and marks that only a newer file has"
@@ -134,10 +140,8 @@ class Options(Struct, frozen=True):
       a refused version.
     - `read_packs`: check this machine's model packs, and record their digests. The first version always does.
     - `members`: first make the members that queues and streams lack.
-    - `resharding`: the number of dispatch queues may change.
     - `file` is the file that is applied. An older one lets no blocked client in.
     - `unblocks` names a client that is let in although the directory is lost and the broker has it shut out.
-    - `before_write` is called under the lock, before the version is written. It may raise to refuse.
     - `progress(text, share)` shows a long run of operations. These are then summed up, not listed.
     """
 
@@ -147,10 +151,8 @@ class Options(Struct, frozen=True):
     urgent: bool = False
     read_packs: bool = False
     members: bool = False
-    resharding: bool = False
     file: DirectoryFile | None = None
     unblocks: str = ""
-    before_write: Callable[[Writer], None] | None = None
     progress: Callable[[str, float], None] | None = None
 
 
@@ -180,7 +182,9 @@ def change(config: Config, api: Management, edit: Edit, options: Options, say: S
         first = last = _planned(config, api, writer, edit, options, routes_first=True)
         _carry_out(config, api, writer, first, options, say)
         operations = first.plan.operations
-        if first.leaving:
+        waits_for_drain = first.version.shared_queues and not options.urgent
+        is_drained = waits_for_drain and _wait_until_drained(config, api, first.version, say)
+        if first.leaving or is_drained:
             # Check their old inboxes only now: with no route left to them, an empty one stays empty.
             time.sleep(SETTLE_SECONDS)
             last = _planned(
@@ -215,16 +219,14 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
         writer.lock()
         if has_directory(read_vhost(api, config.hub.vhost)):
             raise ManagementError("another command has made the directory meanwhile: run this one again")
-    if options.before_write is not None:
-        options.before_write(writer)
     closed = _close_inboxes(config, api, writer, planned)
     if planned.is_new:
         say(f"version {version.number} of the directory: {', '.join(planned.changes)}")
         writer.write(version)
         for route in planned.routes:
             say(f"route of {route}")
-    if options.resharding or closed:
-        time.sleep(SETTLE_SECONDS)  # the routers read this version; after resharding, one that was started ends
+    if closed or _ends_upgrade(planned):
+        time.sleep(SETTLE_SECONDS)  # the routers read this version
     if closed:
         _open_inboxes(config, api, writer, version)
     at_once = (each for each in todo.take_away if not _is_postponed(each))
@@ -237,6 +239,23 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
     # For all clients that have left a vhost, because an earlier command may have died before this step.
     for member in _removed_memberships((former.client for former in version.former), version.content):
         _send_back(writer, member, say)
+
+
+def _ends_upgrade(planned: Planned) -> bool:
+    """Return whether the plan deletes shared dispatch queues of release 2.0, which routers should leave first."""
+    return any(isinstance(operation, DeleteSharedQueue) for operation in planned.plan.take_away)
+
+
+def _wait_until_drained(config: Config, api: Management, version: Version, say: Say) -> bool:
+    """Wait for the routers to empty the shared dispatch queues of release 2.0. Return whether they did in time."""
+    say("waiting for the routers to empty the shared dispatch queues of release 2.0")
+    deadline = time.monotonic() + DRAIN_WAIT_SECONDS
+    while undrained_queues(version, _read(config, api, version.shared_queues), datetime.now(UTC)):
+        if time.monotonic() >= deadline:
+            say(STILL_DRAINING)
+            return False
+        time.sleep(SETTLE_SECONDS)
+    return True
 
 
 def _audit(config: Config, planned: Planned, options: Options, say: Say) -> None:
@@ -294,13 +313,13 @@ def _planned(
         # Start from the clock, so that a file of another hub or of a lost directory matches no version of this one.
         first_number=int(at.timestamp()),
     )
-    version = replace(version, pack_digests=digests)
-    if before is not None and (before.content, before.former, before.pack_digests) == (
-        version.content, version.former, digests
-    ):  # fmt: skip
+    version = replace(version, pack_digests=digests, shared_queues=undrained_queues(before, actual, at))
+    if before is not None and before == replace(
+        version, number=before.number, by=before.by, at=before.at, changes=before.changes
+    ):
         version = before
     routes = changed_routes(now.routes(config.hub.id), content.routes(config.hub.id))
-    todo = plan(config, version, before, actual, resharding=options.resharding)
+    todo = plan(config, version, before, actual)
     return Planned(before, wanted, version, todo, kept, leaving, tuple(routes), notes)
 
 
@@ -462,10 +481,12 @@ def _expired_formers(before: Version | None, wanted: Content, actual: Actual, no
         (vhost, inbox) for vhost in actual.vhosts for client in wanted.clients if client.is_on(vhost)
         for inbox in client.inboxes
     }  # fmt: skip
+    undelivered = {queue.name for vhost in actual.vhosts.values() for queue in vhost.queues if queue.messages != 0}
     return tuple(
         former
         for former in (before.former if before else ())
         if is_due(former, now)
+        and former.client.dispatch_queue not in undelivered
         and {(vhost, inbox) for vhost in actual.vhosts for inbox in former.client.inboxes} & there - current <= idle
     )
 

@@ -18,7 +18,6 @@ from router.broker.queues import (
     hub_queues,
     partner_policies,
 )
-from router.core.assignment import shard_of
 from router.core.clients import Client
 from router.core.version import Version
 from router.settings.config import Config
@@ -28,9 +27,9 @@ MONITORING: Final = "monitoring"
 rights there that allow nothing."""
 EVENTS_ONLY: Final = names.exactly(names.EVENTS)
 EVERYTHING: Final = ".*"
-ROUTER_WRITE: Final = r"^hub\.|\.info$"
-"""Since RabbitMQ 4.2.7, asking an `info` inbox whether it is full needs some right on it. This one reads nothing."""
-ROUTER_READ: Final = r"^(dispatch\.[0-9]+|dispatch\.unknown|hub\.(dead\.(inbox|shard|parked)|cases|overdue|parked))$"
+ROUTER_WRITE: Final = r"^hub\.|\.(message|ack|info)$"
+"""Since RabbitMQ 4.2.7, asking an inbox for its depth needs some right on it. This one reads nothing."""
+ROUTER_READ: Final = r"^(dispatch\..+|hub\.(dead\.(inbox|shard|parked)|cases|overdue|parked|probe))$"
 DIRECTORY_READ: Final = names.exactly(names.DIRECTORY)
 
 
@@ -96,24 +95,26 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
     for client in here:
         for login in () if client.blocked else client.users:
             logins.setdefault(login, []).extend((client, *renamed[client.id]))
-    shards = tuple(names.shard_queue(shard) for shard in range(version.content.shards))
+    # A former client keeps its queue, so that what it has sent is still delivered or reported.
+    dispatch_queues = tuple(client.dispatch_queue for client in (*here, *removed))
+    vhosts = len(version.content.vhosts)
     inboxes = (inbox for client in (*here, *former) for inbox in client.inboxes)
     return DesiredVhost(
         name=name,
         clients={client.id: client for client in here},
         logins=logins,
         exchanges=tuple(hub_exchanges()),
-        queues=(*hub_queues(shards), *map(Queue, dict.fromkeys(inboxes))),
+        queues=(*hub_queues(dispatch_queues), *map(Queue, dict.fromkeys(inboxes))),
         bindings=tuple(
             dict.fromkeys(
                 (
-                    *_hub_bindings(shards),
+                    *_hub_bindings(dispatch_queues),
                     *_inbox_bindings((*here, *(client for each in renamed.values() for client in each)), removed),
-                    *_key_bindings(here, renamed, version.content.shards),
+                    *_key_bindings(here, renamed),
                 )
             )
         ),
-        policies=(*partner_policies(config, here), *hub_policies(config, len(version.content.vhosts), len(shards))),
+        policies=(*partner_policies(config, vhosts, here), *hub_policies(config, vhosts)),
         rights=(
             Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),
@@ -126,12 +127,12 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
     )
 
 
-def _hub_bindings(shards: tuple[str, ...]) -> Iterable[Binding]:
+def _hub_bindings(dispatch_queues: tuple[str, ...]) -> Iterable[Binding]:
     yield Binding(names.UNKNOWN_EXCHANGE, names.UNKNOWN_QUEUE, "")
     for name in FANOUT_QUEUES:
         yield Binding(name, name, "")
     # Retry queues dead-letter each message back to the queue that it came from.
-    for name in (*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE):
+    for name in (*dispatch_queues, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE):
         yield Binding(names.SHARD_EXCHANGE, name, name)
 
 
@@ -142,9 +143,8 @@ def _inbox_bindings(clients: Iterable[Client], removed: Iterable[Client]) -> Ite
         yield Binding(names.INBOX_EXCHANGE, inbox, inbox)
 
 
-def _key_bindings(clients: Iterable[Client], renamed: Mapping[str, list[Client]], shards: int) -> Iterable[Binding]:
+def _key_bindings(clients: Iterable[Client], renamed: Mapping[str, list[Client]]) -> Iterable[Binding]:
     for client in clients:
-        queue = names.shard_queue(shard_of(client.id, shards))
         for naming in (client, *renamed[client.id]):
             for key in naming.publish_keys:
-                yield Binding(names.ENTRANCE, queue, key)
+                yield Binding(names.ENTRANCE, client.dispatch_queue, key)

@@ -3,6 +3,7 @@
 The order lets a command die after any step without stopping the hub:
 1. Logins lose the clients that are blocked, removed or no longer theirs.
 2. The objects that the next version of the directory needs are made, policies before the queues that they limit.
+   In a hub of release 2.0, the clients then move to their own dispatch queues (`upgrade`).
 3. (`change` writes the version, and the routers learn its clients.)
 4. Clients are let in: the exchange `hubsante`, its bindings, users, and their rights last.
 5. What is no longer needed is deleted, but only what the hub itself has made.
@@ -16,7 +17,7 @@ from functools import partial
 from msgspec import Struct
 from msgspec.structs import replace
 
-from admin.topology import operations
+from admin.topology import operations, upgrade
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
 from admin.topology.desired import DIRECTORY_READ, MONITORING, DesiredVhost, desired_vhosts
 from admin.topology.faults import (
@@ -24,7 +25,6 @@ from admin.topology.faults import (
     client_faults,
     dropped_vhost_faults,
     monitor_faults,
-    shard_faults,
     vhost_faults,
 )
 from admin.topology.operations import Operation
@@ -32,8 +32,7 @@ from admin.topology.rights import is_client_permission, login_rights, login_topi
 from router import names
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.objects import Binding, Rights, UserLimits
-from router.broker.queues import EVENTS_STREAM, INBOX_PATTERN, POLICY_PREFIX
-from router.core.assignment import shard_number
+from router.broker.queues import EVENTS_STREAM, INBOX_PATTERN, POLICY_PREFIX, entrance_policy
 from router.core.version import Version, content_of
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
@@ -66,17 +65,15 @@ def has_directory(own: ActualVhost) -> bool:
     return any(rights.read == DIRECTORY_READ for rights in own.rights)
 
 
-def plan(config: Config, version: Version, before: Version | None, actual: Actual, *, resharding: bool = False) -> Plan:
-    """Plan the operations that take the broker from `actual` to `version`. `before` is the current version, if any.
-
-    `resharding` means that the hub is at rest, and that its dispatch queues are unbound before clients are let in.
-    """
+def plan(config: Config, version: Version, before: Version | None, actual: Actual) -> Plan:
+    """Plan the operations that take the broker from `actual` to `version`. `before` is the current version, if any."""
     desired, content = desired_vhosts(config, version), version.content
     faults = [*client_faults(config, content.clients, actual), *monitor_faults(config, actual)]
     for dropped in (each for each in content_of(before).vhosts if content.vhost(each.name) is None):
         faults += dropped_vhost_faults(content_of(before), actual.vhosts[dropped.name])
     served = Counter(login for client in content.clients for login in client.users)
     making: list[Operation] = []
+    switching: list[Operation] = []
     lock_out: list[Operation] = []
     take_away: list[Operation] = []
     left_alone: list[str] = []
@@ -87,14 +84,11 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
             making.append(operations.DeleteOldEvents(vhost.name, names.EVENTS))
             now = _without_queue(now, names.EVENTS)
         faults += vhost_faults(vhost, now, is_first=before is None)
-        if resharding:
-            now = replace(now, bindings=frozenset(each for each in now.bindings if not is_dispatching(each)))
-        elif content_of(before).vhost(vhost.name) is None:
-            faults += shard_faults(now, content.shards)
         losses = (*_lock_outs(vhost, now), *_narrowings(vhost, now))
         lock_out += losses
         making += _make(vhost, _after(losses, now), actual, config, served)
-        take_away += _take(vhost, now)
+        switching += upgrade.switch(vhost, now)
+        take_away += (*upgrade.clean_up(now, version), *_take(vhost, now))
         left_alone += _left_alone(vhost, now)
         overruling += find_overruling_policies(
             vhost.name, vhost.policies, now.policies, now.operator_policies, vhost.queues
@@ -108,7 +102,7 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     lets_in = partial(_lets_in, known=known, own_users=config.own_users, new_vhosts=new)
     return Plan(
         lock_out=tuple(lock_out),
-        make=tuple(operation for operation in making if not lets_in(operation)),
+        make=(*(operation for operation in making if not lets_in(operation)), *switching),
         let_in=tuple(operation for operation in making if lets_in(operation)),
         take_away=tuple(take_away),
         faults=(*faults, *overruling),
@@ -171,7 +165,9 @@ def _make(
     yield from _set_rights(name, [admin], actual)
     policies = {policy.name: policy for policy in actual.policies}
     for policy in desired.policies:
-        if policies.get(policy.name) != policy:
+        # During an upgrade, this policy leads the clients' messages to their queues until `upgrade.clean_up`.
+        is_upgrading = policies.get(policy.name) == entrance_policy(names.UPGRADE_EXCHANGE)
+        if policies.get(policy.name) != policy and not is_upgrading:
             yield operations.PutPolicy(name, policy, policies.get(policy.name))
     have_exchanges = {exchange.name for exchange in actual.exchanges}
     have_queues = {queue.name for queue in actual.queues}
@@ -233,9 +229,11 @@ def _unique_users(making: Iterable[Operation]) -> Iterable[Operation]:
 
 
 def _uses_disk(operation: Operation) -> bool:
-    return isinstance(operation, operations.PutPolicy) or (
-        isinstance(operation, operations.CreateQueue) and operation.queue.name.startswith(names.HUB_PREFIXES)
-    )
+    """Return whether an operation reserves room. A client's queues reserve none (`faults`)."""
+    if isinstance(operation, operations.CreateQueue):
+        name = operation.queue.name
+        return name.startswith(names.HUB_PREFIXES) and names.client_of_dispatch_queue(name) is None
+    return isinstance(operation, operations.PutPolicy)
 
 
 # ---- taking away ----------------------------------------------------------------------------------
@@ -286,24 +284,20 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
         if policy.name.startswith(POLICY_PREFIX) and policy.name not in wanted:
             yield operations.DeletePolicy(desired.name, policy.name)
     # Unbind before deleting a queue, so that a publish to it is returned instead of being deleted with it.
-    for binding in sorted(actual.bindings, key=lambda binding: (binding.source, binding.queue, binding.key)):
-        if _is_stray(binding, desired):
+    for binding in sorted(actual.bindings - {*desired.bindings}, key=lambda each: (each.source, each.queue, each.key)):
+        if _is_hubs(binding):
             yield operations.Unbind(desired.name, binding)
     for queue in _unwanted_queues(desired, actual):
         if not _in_use(queue):
             yield operations.DeleteQueue(desired.name, queue.name)
 
 
-def _is_stray(binding: Binding, desired: DesiredVhost) -> bool:
-    """Return whether a binding is the hub's and no longer wanted. Foreign queues may be bound to `hubsante`."""
-    if binding in desired.bindings:
+def _is_hubs(binding: Binding) -> bool:
+    """Return whether a binding is one that the hub makes. Foreign queues may be bound to `hubsante`."""
+    if upgrade.is_upgrades(binding):
         return False
-    return is_dispatching(binding) or binding.source.startswith("hub.")
-
-
-def is_dispatching(binding: Binding) -> bool:
-    """Return whether a binding leads from `hubsante` to a dispatch queue."""
-    return binding.source == names.ENTRANCE and binding.queue.startswith(names.DISPATCH_PREFIX)
+    is_dispatching = binding.source == names.ENTRANCE and binding.queue.startswith(names.DISPATCH_PREFIX)
+    return is_dispatching or binding.source.startswith("hub.")
 
 
 def _unwanted_queues(desired: DesiredVhost, actual: ActualVhost) -> list[ActualQueue]:
@@ -313,7 +307,7 @@ def _unwanted_queues(desired: DesiredVhost, actual: ActualVhost) -> list[ActualQ
 
 def _is_replaceable(queue: str) -> bool:
     """Return whether a queue is an inbox or a dispatch queue."""
-    return re.search(INBOX_PATTERN, queue) is not None or shard_number(queue) is not None
+    return re.search(INBOX_PATTERN, queue) is not None or names.client_of_dispatch_queue(queue) is not None
 
 
 def _in_use(queue: ActualQueue) -> bool:
@@ -339,6 +333,8 @@ def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
             yield f"[{desired.name}] queue {queue.name}: nobody's any more, it goes once it is empty and unread"
     known |= {queue.name for queue in unwanted}
     for queue in actual.queues:
+        if names.is_shared_dispatch_queue(queue.name):
+            continue
         if queue.name not in known:
             yield f"[{desired.name}] queue {queue.name}: not the hub's"
     ours = {each.user for each in desired.rights} | {each.user for each in _lock_outs(desired, actual)}

@@ -9,7 +9,6 @@ from admin.topology.desired import MONITORING, DesiredVhost
 from admin.topology.rights import is_client_permission, named_in
 from router import names
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES, own_max_bytes
-from router.core.assignment import shard_number
 from router.core.clients import Client
 from router.core.version import Content
 from router.settings.config import Config
@@ -44,14 +43,6 @@ def monitor_faults(config: Config, actual: Actual) -> Iterable[SettingsFault]:
     if config.monitor.configured and tags is not None and tags != (MONITORING,):
         problem = f"its broker user has {'the tags ' + ','.join(tags) if tags else 'no tag'}"
         yield SettingsFault("monitor.user", problem, f"a user with the tag {MONITORING} alone")
-
-
-def shard_faults(actual: ActualVhost, shards: int) -> Iterable[SettingsFault]:
-    """Refuse another number of dispatch queues for a vhost in use: its messages would be in the wrong queues."""
-    there = {number for queue in actual.queues if (number := shard_number(queue.name)) is not None}
-    if len(there) != shards and any(exchange.name == names.ENTRANCE for exchange in actual.exchanges):
-        problem = f"is {shards}, but [{actual.name}] has {len(there)} of them"
-        yield SettingsFault("shards", problem, f"{len(there)}; or `hubex topology reshard`, with the hub at rest")
 
 
 def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
@@ -114,14 +105,16 @@ def _shown(values: Mapping[str, object]) -> str:
 # copy of every quorum queue; or `topology.disk_budget_bytes`.
 # - The hub's own queues of all vhosts, each at its byte limit, must fit into it together. They must still take messages
 #   when everything else is stuck, so their limits count as reserved. Bytes that are in them already count as free.
+#   Of the clients' dispatch queues, only `RESERVED_DISPATCH_QUEUES` count.
 # - One inbox at its limit must fit into it too. Inboxes reserve nothing: hundreds are never full at once, and if they
 #   were, the broker's disk alarm would stop publishers before anything is lost.
 
 
 def needed_bytes(config: Config, content: Content) -> int:
-    """Return the least disk budget: for the default limits, or if one is set, for a largest message in each shard."""
-    shard_bytes = config.delivery.max_message_bytes if config.topology.disk_budget_bytes else DEFAULT_DISPATCH_MAX_BYTES
-    return own_max_bytes(shard_bytes, len(content.vhosts), content.shards)
+    """Return the least disk budget: for the default limits, or if one is set, for a largest message in each queue."""
+    has_budget = bool(config.topology.disk_budget_bytes)
+    dispatch_bytes = config.delivery.max_message_bytes if has_budget else DEFAULT_DISPATCH_MAX_BYTES
+    return own_max_bytes(dispatch_bytes, len(content.vhosts))
 
 
 def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[SettingsFault]:
@@ -137,7 +130,7 @@ def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[
             "topology",
             f"the hub's own queues need {_mib(wanted)} in {len(content.vhosts)} vhosts, "
             f"the disk budget is {_mib(budget)}",
-            "fewer shards, more disk, or another topology.disk_budget_bytes, to which their limits are fitted",
+            "more disk, or another topology.disk_budget_bytes, to which their limits are fitted",
         )
     if config.topology.inbox_max_bytes > budget:
         yield SettingsFault(

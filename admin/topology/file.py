@@ -43,17 +43,12 @@ class Outdated(SettingsError):
 
 
 def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
-    """Return the edit that applies the file. It raises Outdated, ManagementError, and SettingsError when the file has
-    another number of dispatch queues."""
+    """Return the edit that applies the file. It raises Outdated and ManagementError."""
 
     def edit(before: Version | None) -> Content:
-        wanted = file.content
         if before is not None and file.version != before.number and others is not Others.REPLACE:
-            wanted = _caught_up(config, file, before, others)
-        if before is not None and (shards := before.content.shards) != wanted.shards:
-            problem = f"is {wanted.shards}, and the hub has {shards}"
-            raise SettingsError(SettingsFault("shards", problem, f"{shards}; or `hubex topology reshard`"))
-        return wanted
+            return _caught_up(config, file, before, others)
+        return file.content
 
     return edit
 

@@ -7,6 +7,7 @@ from msgspec import Struct
 from admin.topology.lockout import lock_out, narrow, put_rights, put_topic_rights
 from router.broker.management import Management, NotFound
 from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights, UserLimits
+from router.names import UNKNOWN_EXCHANGE, UPGRADE_EXCHANGE
 from router.settings.config import Config
 
 
@@ -74,6 +75,19 @@ class CreateExchange(Operation, frozen=True):
         api.put("exchanges", self.vhost, self.exchange.name, body={"type": self.exchange.type, "durable": True})
 
 
+class CreateUpgradeExchange(Operation, frozen=True):
+    """Creates the exchange through which clients move to their own dispatch queues (`upgrade`)."""
+
+    vhost: str
+
+    def __str__(self) -> str:
+        return f"+ [{self.vhost}] exchange {UPGRADE_EXCHANGE} (direct), until the clients have their own queues"
+
+    def perform(self, api: Management, config: Config) -> None:
+        body = {"type": "direct", "durable": True, "arguments": {"alternate-exchange": UNKNOWN_EXCHANGE}}
+        api.put("exchanges", self.vhost, UPGRADE_EXCHANGE, body=body)
+
+
 class CreateQueue(Operation, frozen=True):
     plural = "queues"
     vhost: str
@@ -111,6 +125,17 @@ class DeleteQueue(_Delete, frozen=True):
     kind, paths = "queue", ("queues",)
 
 
+class DeleteExchange(_Delete, frozen=True):
+    kind, paths = "exchange", ("exchanges",)
+
+
+class DeleteSharedQueue(_Delete, frozen=True):
+    """Deletes a drained dispatch queue of release 2.0, although routers of that release may still be subscribed."""
+
+    kind, paths = "queue", ("queues",)
+    plural = "shared dispatch queues"
+
+
 class DeleteOldEvents(_Delete, frozen=True):
     """Deletes a `hub.events` that is not this release's stream, whatever it holds and whoever reads it."""
 
@@ -134,6 +159,7 @@ class Bind(Operation, frozen=True):
 
 
 class Unbind(Operation, frozen=True):
+    plural = "bindings"
     vhost: str
     binding: Binding
 

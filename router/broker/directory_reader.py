@@ -7,7 +7,7 @@ import asyncio
 import contextlib
 import ssl
 from collections.abc import Callable
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 from aiormq.abc import AbstractChannel, DeliveredMessage
@@ -16,6 +16,7 @@ from pamqp.common import FieldValue
 from yarl import URL
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors
+from router.core.release_2_0 import upgraded_version
 from router.core.version import Version
 from router.errors import BrokerError
 from router.names import DIRECTORY
@@ -30,7 +31,10 @@ UNREADABLE: Final = (
 ANSWER_SECONDS: Final = 30.0
 """A stream without a majority of its replicas answers nothing; an election takes less than a second."""
 
-decode: Final = msgspec.json.Decoder(Version).decode
+
+def decode(body: bytes) -> Version:
+    """Decode a version of the directory, which release 2.0 may have written. Raises msgspec.DecodeError."""
+    return msgspec.convert(upgraded_version(msgspec.json.decode(body, type=dict[str, Any])), Version)
 
 
 async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None], offset: str = "last") -> None:

@@ -1,7 +1,8 @@
-"""Asks the broker whether an inbox that nacked a report is full (docs/delivery.md#reports).
+"""Asks the broker how many messages a queue holds.
 
-A nack does not say why. The broker also nacks at once for a queue whose members are not running; such a queue counts no
-messages, and a full one does.
+The hub needs that for quotas (docs/delivery.md#quota), and to learn whether an inbox that nacked a report is full
+(docs/delivery.md#reports). A nack does not say why: the broker also nacks at once for a queue whose members are not
+running. Such a queue counts no messages, and a full one does.
 """
 
 import asyncio
@@ -12,6 +13,7 @@ from aiormq.abc import AbstractChannel
 from yarl import URL
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, ignore
+from router.core.quota import Depth
 from router.errors import BrokerError
 
 
@@ -24,22 +26,23 @@ class InboxLink:
         self._channel: AbstractChannel | None = None
         self._asking = asyncio.Lock()
 
-    async def has_messages(self, inbox: str) -> bool:
-        """Return whether an inbox counts ready messages; False if the broker does not say so in time."""
+    async def depth(self, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS) -> Depth | None:
+        """Return a queue's ready messages and its consumers, or None if the broker does not tell them in time."""
         try:
-            async with broker_errors(), asyncio.timeout(RPC_TIMEOUT_SECONDS), self._asking:
-                return await self._count(inbox) > 0
+            async with broker_errors(), asyncio.timeout(timeout_seconds), self._asking:
+                return await self._ask(queue)
         except BrokerError:
-            return False
+            return None
 
-    async def _count(self, inbox: str) -> int:
+    async def _ask(self, queue: str) -> Depth:
         try:
             if self._channel is None or self._channel.is_closed:
                 self.abort()
                 self._link = link = Link(self._url, 0, ignore, ignore, ignore, self._tls())
                 await link.open()
                 self._channel = await link.plain_channel()
-            return (await self._channel.queue_declare(inbox, passive=True)).message_count or 0
+            answer = await self._channel.queue_declare(queue, passive=True)
+            return Depth(answer.message_count or 0, answer.consumer_count or 0)
         except BaseException:
             self.abort()
             raise

@@ -5,12 +5,14 @@ and raises ManagementError.
 """
 
 import time
+from collections.abc import Collection
 from typing import Any, Final, TypeVar
 
 import msgspec
 from msgspec import Struct
 
 from router.broker.management import SHORT_TIMEOUT_SECONDS, Management, NotFound, Unreachable, monitor_api
+from router.names import exactly
 from router.settings.sections import Config
 
 GUARD: Final = "hubex_guard"
@@ -148,6 +150,10 @@ class QueueFlow(Struct, frozen=True):
     """Ready and unacknowledged together. None: they were not counted."""
 
 
+class _QueueSize(Struct, frozen=True):
+    message_bytes_ready: int = 0
+
+
 class _Page(Struct, frozen=True):
     items: tuple[dict[str, Any], ...] = ()
     page_count: int = 1
@@ -224,6 +230,18 @@ class Monitor:
     def hub_queues(self, vhost: str) -> list[QueueFlow]:
         """Return the hub's own queues. The broker gathers no figures of the others."""
         return self._flows(vhost, HUB_QUEUES, "name,messages_ready,messages_unacknowledged,message_stats.ack")
+
+    def ready_bytes(self, vhost: str, queue: str) -> int:
+        """Return the size of the bodies of a queue's ready messages; 0 if they were not counted yet."""
+        answer = self._api.get("queues", vhost, queue, columns="message_bytes_ready")
+        return _rows(_QueueSize, [answer])[0].message_bytes_ready
+
+    def are_drained(self, vhost: str, queues: Collection[str]) -> bool:
+        """Return whether each of these queues is gone, or was counted and holds no ready or unacknowledged message."""
+        found = self._flows(vhost, exactly(*queues), "name,messages,messages_ready,messages_unacknowledged")
+        return all(
+            each.messages is not None and each.messages_ready == each.messages_unacknowledged == 0 for each in found
+        )
 
     def inboxes(self, vhost: str) -> list[QueueFlow]:
         """Return every `message` inbox, with `messages` and `message_stats` only."""

@@ -15,7 +15,7 @@ READ_TIMEOUT_SECONDS: Final = 2.0
 
 
 class Consumers:
-    """Polls the consumers of a vhost. Call `read` once a second.
+    """Lists the consumers of a vhost. After a failure, call `read` again each second.
 
     `changed(why)` is called when the API has not answered for 10 s, and with "" when it answers again.
     """
@@ -30,7 +30,7 @@ class Consumers:
     ) -> None:
         self._monitor, self._vhost, self._router_user = monitor, vhost, router_user
         self._changed, self._clock = changed, clock
-        self._read_at = clock()
+        self._failing_since: float | None = None
         self._away = False
         self._without_channel: dict[str, float] = {}
         """Since when the API has listed each of these consumer tags without a channel."""
@@ -63,8 +63,10 @@ class Consumers:
     def _note(self, why: str) -> None:
         now = self._clock()
         if not why:
-            self._read_at = now
-        away = now - self._read_at >= AWAY_SECONDS
+            self._failing_since = None
+        elif self._failing_since is None:
+            self._failing_since = now
+        away = self._failing_since is not None and now - self._failing_since >= AWAY_SECONDS
         if away is not self._away:
             self._away = away
             self._changed(why)
@@ -92,7 +94,3 @@ def group_by_queue(consumers: Iterable[Consumer], router_user: str) -> dict[str,
         if consumer.active and (consumer.channel_details.user or queue not in active):
             active[queue] = worker
     return {queue: QueueConsumers(frozenset(there), active.get(queue)) for queue, there in workers.items()}
-
-
-async def read_nothing() -> None:
-    """Return nothing, in place of `Consumers.read` in a hub without a monitoring user."""

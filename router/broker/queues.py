@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from router import names
 from router.broker.objects import Exchange, Policy, Queue
 from router.core.clients import Client
+from router.core.quota import QueueLimits
 from router.settings.config import Config
 from router.settings.sections import MIB
 
@@ -37,7 +38,12 @@ EVENTS_STREAM: Final = Queue(names.EVENTS, stream_max_bytes=EVENTS_MAX_BYTES, st
 CASES_MAX_BYTES: Final = 16 * MIB
 """Room for the vehicle records of about twenty thousand messages."""
 DEFAULT_DISPATCH_MAX_BYTES: Final = 256 * MIB
-"""The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000 messages."""
+"""The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000 cases, or three
+hours of a large SAMU's traffic."""
+PARTNER_SHARE: Final = 4
+"""The limit of a partner hub's dispatch queue against that of another client."""
+RESERVED_DISPATCH_QUEUES: Final = 8
+"""The disk budget has room for so many full dispatch queues in each vhost. Like inboxes, they are never all full."""
 RETRY_SHARE: Final = 0.5
 """A retry queue's limit against a dispatch queue's: messages wait there for a minute at most."""
 SMALL_SHARE: Final = 0.25
@@ -46,6 +52,7 @@ SMALL_SHARE: Final = 0.25
 _PLAIN_QUEUES: Final = (names.PARKED, names.UNREADABLE, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES))
 FANOUT_QUEUES: Final = (*names.DEAD_QUEUES, names.OVERDUE, names.CASES, *_PLAIN_QUEUES)
 """The queues that have an exchange of their own name."""
+DISPATCH_PATTERN: Final = r"^dispatch\.(?!unknown$)"
 INBOX_PATTERN: Final = r"^(?!hub\.|dispatch\.).+\.(message|ack|info)$"
 """Every possible name of an inbox, with ids of `directory.extra_ids` too, and none of the hub's own queues."""
 
@@ -59,7 +66,7 @@ def hub_exchanges() -> Iterable[Exchange]:
     yield Exchange(names.ENTRANCE, "topic")
 
 
-def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
+def hub_queues(dispatch_queues: Iterable[str]) -> Iterable[Queue]:
     """Yield all queues of a vhost except the inboxes."""
     yield Queue(names.UNKNOWN_QUEUE)
     for name in (*names.DEAD_QUEUES, names.OVERDUE):
@@ -67,70 +74,84 @@ def hub_queues(shards: Iterable[str]) -> Iterable[Queue]:
     yield Queue(names.CASES, stream_max_bytes=CASES_MAX_BYTES, stream_max_age="1D")
     for name in _PLAIN_QUEUES:
         yield Queue(name)
-    for name in shards:
+    for name in dispatch_queues:
         yield Queue(name, single_active=True)
 
 
-def own_max_bytes(shard_bytes: int, vhosts: int, shards: int) -> int:
-    """Return the sum of the byte limits of the hub's own queues, if a dispatch queue has the limit `shard_bytes`."""
+def own_max_bytes(dispatch_bytes: int, vhosts: int) -> int:
+    """Return the disk budget that the hub's own queues need if a dispatch queue has the limit `dispatch_bytes`."""
     fixed_bytes = OVERDUE_MAX_BYTES + PROBE_MAX_BYTES + CASES_MAX_BYTES
-    return vhosts * (ceil(_shares(shards) * shard_bytes) + fixed_bytes) + DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES
+    return vhosts * (ceil(_shares() * dispatch_bytes) + fixed_bytes) + DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES
 
 
-def shard_max_bytes(config: Config, vhosts: int, shards: int) -> int:
+def dispatch_max_bytes(config: Config, vhosts: int) -> int:
     """Return the byte limit of a dispatch queue with which the hub's own queues fill the disk budget."""
     if not config.topology.disk_budget_bytes or not vhosts:
         return DEFAULT_DISPATCH_MAX_BYTES
-    shared_bytes = max(0, config.topology.disk_budget_bytes - own_max_bytes(0, vhosts, shards))
-    return int(shared_bytes // vhosts / _shares(shards))
+    shared_bytes = max(0, config.topology.disk_budget_bytes - own_max_bytes(0, vhosts))
+    return int(shared_bytes // vhosts / _shares())
 
 
-def _shares(shards: int) -> float:
+def _shares() -> float:
     """Return the room of a vhost's dispatch, parking, retry and small queues, counted in dispatch queues."""
     small = (*names.DEAD_QUEUES, names.UNREADABLE, names.UNKNOWN_QUEUE)
-    return shards + 1 + len(names.RETRY_QUEUES) * RETRY_SHARE + len(small) * SMALL_SHARE
+    return RESERVED_DISPATCH_QUEUES + 1 + len(names.RETRY_QUEUES) * RETRY_SHARE + len(small) * SMALL_SHARE
 
 
-def hub_policies(config: Config, vhosts: int, shards: int) -> Iterable[Policy]:
-    """Yield the policies of each vhost, for a hub with so many vhosts and dispatch queues in each."""
-    shard_bytes = shard_max_bytes(config, vhosts, shards)
-    retry_bytes, small_bytes = int(shard_bytes * RETRY_SHARE), int(shard_bytes * SMALL_SHARE)
-    yield Policy(
-        f"{POLICY_PREFIX}entrance",
-        names.exactly(names.ENTRANCE),
-        "exchanges",
-        PRIORITY,
-        {"alternate-exchange": names.UNKNOWN_EXCHANGE},
-    )
-    yield _dead_lettering("shard", r"^dispatch\.[0-9]+$", shard_bytes, names.DEAD_SHARD)
+def queue_limits(config: Config, vhosts: int) -> QueueLimits:
+    """Return the byte limits of the queues that senders share, in a hub with so many vhosts."""
+    dispatch_bytes = dispatch_max_bytes(config, vhosts)
+    return QueueLimits(config.topology.inbox_max_bytes, int(dispatch_bytes * RETRY_SHARE), dispatch_bytes)
+
+
+def entrance_policy(alternate_exchange: str = names.UNKNOWN_EXCHANGE) -> Policy:
+    """Return the policy that says where `hubsante` sends a message whose key has no binding."""
+    definition = {"alternate-exchange": alternate_exchange}
+    return Policy(f"{POLICY_PREFIX}entrance", names.exactly(names.ENTRANCE), "exchanges", PRIORITY, definition)
+
+
+def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
+    """Yield the policies of each vhost, for a hub with so many vhosts."""
+    dispatch_bytes, limits = dispatch_max_bytes(config, vhosts), queue_limits(config, vhosts)
+    small_bytes = int(dispatch_bytes * SMALL_SHARE)
+    yield entrance_policy()
+    yield _dead_lettering("shard", DISPATCH_PATTERN, dispatch_bytes, names.DEAD_SHARD)
     ttl_ms = config.delivery.inbox_ttl_seconds * 1000
-    yield _dead_lettering("inbox", INBOX_PATTERN, config.topology.inbox_max_bytes, names.DEAD_INBOX, ttl_ms)
+    yield _dead_lettering("inbox", INBOX_PATTERN, limits.inbox_bytes, names.DEAD_INBOX, ttl_ms)
     for delay in names.RETRY_QUEUES:
         name = delay.name.removeprefix("hub.retry.")
         pattern = names.exactly(delay.name)
-        yield _dead_lettering(f"rung-{name}", pattern, retry_bytes, names.SHARD_EXCHANGE, delay.ttl_ms)
+        yield _dead_lettering(f"rung-{name}", pattern, limits.retry_bytes, names.SHARD_EXCHANGE, delay.ttl_ms)
     unreadable = _dead_letters(names.UNREADABLE) | {"delivery-limit": DEAD_LETTER_DELIVERY_LIMIT}
     yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), small_bytes, **unreadable)
     a_day = {"message-ttl": names.KEPT_MAX_MS}
     yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), small_bytes, **a_day)
     yield _queue_policy("overdue", names.exactly(names.OVERDUE), OVERDUE_MAX_BYTES, **a_day)
     yield _dead_lettering("unknown", names.exactly(names.UNKNOWN_QUEUE), small_bytes, names.DEAD_SHARD)
-    yield _queue_policy("parked", names.exactly(names.PARKED), shard_bytes, **_dead_letters(names.DEAD_PARKED), **a_day)
+    parked = _dead_letters(names.DEAD_PARKED) | a_day
+    yield _queue_policy("parked", names.exactly(names.PARKED), limits.parked_bytes, **parked)
     yield _queue_policy("probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS})
 
 
-def partner_policies(config: Config, clients: Iterable[Client]) -> Iterable[Policy]:
-    """Yield the policy that lifts the delivery limit on the inboxes of partner hubs.
+def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> Iterable[Policy]:
+    """Yield the policies that give partner hubs a larger dispatch queue, and inboxes without a delivery limit.
 
     A shovel requeues what the remote hub has no room for and gets it again at once, so a limit would be used up within
     moments.
     """
-    inboxes = [inbox for client in clients if client.speaks_for for inbox in client.inboxes]
-    if inboxes:
-        ttl_ms, max_bytes = config.delivery.inbox_ttl_seconds * 1000, config.topology.inbox_max_bytes
-        policy = _dead_lettering("partner", names.exactly(*inboxes), max_bytes, names.DEAD_INBOX, ttl_ms)
-        limits = {**policy.definition, "delivery-limit": NO_DELIVERY_LIMIT}
-        yield replace(policy, priority=PRIORITY + 1, definition=limits)
+    partners = [client for client in clients if client.speaks_for]
+    if not partners:
+        return
+    inboxes = names.exactly(*(inbox for partner in partners for inbox in partner.inboxes))
+    ttl_ms, max_bytes = config.delivery.inbox_ttl_seconds * 1000, config.topology.inbox_max_bytes
+    policy = _dead_lettering("partner", inboxes, max_bytes, names.DEAD_INBOX, ttl_ms)
+    limits = {**policy.definition, "delivery-limit": NO_DELIVERY_LIMIT}
+    yield replace(policy, priority=PRIORITY + 1, definition=limits)
+
+    dispatch_queues = names.exactly(*(partner.dispatch_queue for partner in partners))
+    dispatch_bytes = PARTNER_SHARE * dispatch_max_bytes(config, vhosts)
+    policy = _dead_lettering("partner-dispatch", dispatch_queues, dispatch_bytes, names.DEAD_SHARD)
+    yield replace(policy, priority=PRIORITY + 1)
 
 
 def _dead_letters(exchange: str) -> dict[str, str | int]:

@@ -1,6 +1,6 @@
-"""Which dispatch queue a client's messages pass, and which worker reads which queue (docs/delivery.md#assignment).
+"""Which worker reads which queue (docs/delivery.md#assignment).
 
-Law: both are computed from names alone, so all workers that see the same names agree without a coordinator. Each queue
+Law: this is computed from names alone, so all workers that see the same names agree without a coordinator. Each queue
 has an owner and a stand-by. The stand-by is the worker that owns the queue if the owner dies, so a death moves a queue
 once. A worker gives a queue up only to an owner that is already subscribed.
 
@@ -11,36 +11,12 @@ of ten.
 
 from collections.abc import Collection, Mapping, Sequence, Set
 from enum import Enum, auto
-from functools import lru_cache
 from hashlib import blake2b
 from typing import Final
 
 from msgspec import Struct
 
-from router.names import DISPATCH_PREFIX
-
-SHARDS_MAX: Final = 100
-"""Dispatch queues are named with two digits."""
-
-
-@lru_cache(maxsize=65_536)
-def shard_of(client_id: str, shards: int) -> int:
-    """Return the number of a client's dispatch queue, by rendezvous hashing.
-
-    Never change this function: running hubs would look for a client's messages in the wrong queue.
-    """
-    if not 1 <= shards <= SHARDS_MAX:
-        raise ValueError(f"shards is {shards}, allowed are 1 to {SHARDS_MAX}")
-    return max(range(shards), key=lambda shard: blake2b(f"{client_id}|{shard}".encode(), digest_size=8).digest())
-
-
-def shard_number(queue: str) -> int | None:
-    """Return the number of a dispatch queue, or None for any other queue. The inverse of `names.shard_queue`."""
-    number = queue.removeprefix(DISPATCH_PREFIX)
-    if number == queue or not (number.isascii() and number.isdecimal()):
-        return None
-    return int(number)
-
+from router.names import NAME_MAX_BYTES, UNKNOWN_QUEUE
 
 # ---- who consumes what ---------------------------------------------------------------------------
 
@@ -49,7 +25,8 @@ TAG_PREFIX: Final = "hubex"
 
 def consumer_tag(worker: str, queue: str) -> str:
     """Return a worker's consumer tag for a queue. A worker's id contains no dot."""
-    return f"{TAG_PREFIX}.{worker}.{queue}"
+    tag = f"{TAG_PREFIX}.{worker}.{queue}"
+    return tag.encode()[:NAME_MAX_BYTES].decode(errors="ignore")
 
 
 def worker_of(tag: str) -> str | None:
@@ -159,11 +136,17 @@ def move(me: str, wanted: Readers, now: QueueConsumers, held: bool) -> Move | No
 
 
 AWAY_SECONDS: Final = 10.0
-"""After this long without a reading, a worker assumes that it is alone. After this long without a consumer, a queue is
-consumed by any worker that notices."""
+"""After readings have failed for this long, a worker assumes that it is alone. After this long without a consumer,
+a queue is consumed by any worker that notices."""
 YOUNG_SECONDS: Final = 10.0
 """For this long after its start a worker assumes that its siblings are running: they start together, and the broker may
 list new consumers 5 s late."""
+EAGER_SECONDS: Final = 15.0
+"""After a change of workers or queues, a worker lists the consumers each second for this long."""
+RESTLESS_INTERVAL_SECONDS: Final = 5.0
+"""The interval between two listings after that, while some queue is not with its owner and its stand-by."""
+CALM_INTERVAL_SECONDS: Final = 60.0
+"""Otherwise all workers together list the consumers once in this time, because a listing is costly for the broker."""
 
 
 class Assignment:
@@ -179,9 +162,29 @@ class Assignment:
         self._readers: dict[str, Readers] = {}
         self.begin(0.0)
 
+    def regroup(self, groups: Sequence[Sequence[str]], now: float) -> None:
+        """Replace the queues that are to be read, because clients were added or removed."""
+        self._groups = groups
+        self._workers = frozenset()  # makes `_wanted` assign the queues anew
+        self.note_change(now)
+
+    def note_change(self, now: float) -> None:
+        """Note that a worker may have come or gone, so that queues may have to change hands."""
+        self._changed_at = now
+
+    def needs_listing(self, now: float) -> bool:
+        """Return whether the consumers should be listed now. Call it once a second."""
+        if self._failing_since is not None or now - self._changed_at < EAGER_SECONDS:
+            return True
+        interval_seconds = CALM_INTERVAL_SECONDS * len(self._workers) if self.is_calm else RESTLESS_INTERVAL_SECONDS
+        return now - self._read_at >= interval_seconds
+
     def begin(self, now: float) -> None:
         """Reset the state for new connections, on which nothing is subscribed yet."""
-        self._began = self._read_at = now
+        self._began = self._read_at = self._changed_at = now
+        self._failing_since: float | None = None
+        self.is_calm = False
+        """Whether the last reading shows every queue, also those of other workers, with its owner and its stand-by."""
         self._seen: frozenset[str] = frozenset()
         self._asked: dict[str, Move] = {}
         self._deserted: dict[str, float] = {}
@@ -198,13 +201,15 @@ class Assignment:
         A failed reading changes nothing. After 10 s without one the worker subscribes to all other queues too.
         """
         if seen is not None:
-            self._read_at = now
+            self._read_at, self._failing_since = now, None
             self._seen = frozenset().union(*(each.workers for each in seen.values()))
-        elif now - self._read_at >= AWAY_SECONDS:
+        elif self._failing_since is None:
+            self._failing_since = max(self._read_at, now - 1.0)  # readings are a second apart while they matter
+        if self._failing_since is not None and now - self._failing_since >= AWAY_SECONDS:
             self._asked, self.settled = {}, True
             return {queue: Move.STAND_IN for group in self._groups for queue in group if queue not in held}
         wanted = self._wanted(now)
-        listed = seen or {}
+        listed = _with_owner_active(seen or {}, wanted)
         asked = {
             queue: found
             for queue, each in wanted.items()
@@ -233,6 +238,7 @@ class Assignment:
                 and all(listed.get(queue, NOBODY).active == self.me for queue in mine)
             )
         )
+        self.is_calm = not asked and all(_is_as(each, listed.get(queue, NOBODY)) for queue, each in wanted.items())
         # Keep earlier requests after a failed reading: with a sick node in the cluster, every other one may fail.
         self._asked = asked if seen is not None else self._asked | asked
         return due
@@ -240,6 +246,11 @@ class Assignment:
     def handed_over(self, queue: str, now: float) -> None:
         """Record that a HAND_OVER was carried out, possibly later than it was requested."""
         self._handed_over[queue] = now
+
+    def owns(self, queue: str) -> bool:
+        """Return whether this worker is the owner of a queue."""
+        wanted = self._readers.get(queue)
+        return wanted is not None and wanted.owner == self.me
 
     def owned(self) -> int:
         """Return how many queues this worker owns."""
@@ -254,3 +265,18 @@ class Assignment:
             for group in self._groups:
                 self._readers |= readers(group, workers, self._salt)
         return self._readers
+
+
+def _is_as(wanted: Readers, now: QueueConsumers) -> bool:
+    """Return whether a queue is delivered to its owner, and its stand-by is subscribed."""
+    return now.active == wanted.owner and (wanted.standby is None or wanted.standby in now.workers)
+
+
+def _with_owner_active(
+    seen: Mapping[str, QueueConsumers], wanted: Mapping[str, Readers]
+) -> Mapping[str, QueueConsumers]:
+    """Name the owner as the active consumer of `dispatch.unknown`, where the broker delivers to all consumers."""
+    now, readers = seen.get(UNKNOWN_QUEUE), wanted.get(UNKNOWN_QUEUE)
+    if now is None or readers is None or readers.owner not in now.workers:
+        return seen
+    return {**seen, UNKNOWN_QUEUE: QueueConsumers(now.workers, readers.owner)}

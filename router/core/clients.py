@@ -31,12 +31,6 @@ class Ordering(StrEnum):
     STRICT = "strict"  # its followers wait behind it; one message at a time
 
 
-BUDGET_BYTES: Final = 256 * 1024 * 1024
-"""A client's default budget for a day: 65 000 messages of up to 4 KiB, and a quarter of an inbox."""
-PARTNER_BUDGET_BYTES: Final = 64 * BUDGET_BYTES
-"""A budget for a client that speaks for a hundred services, or answers as many: 16 GiB."""
-
-
 class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """One client of the hub. `id` is its address and names its inboxes. It is also the default of `logins`, `key` and
     `force` (docs/protocol.md#names)."""
@@ -82,8 +76,6 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     """False: it does not read its `info` inbox. Error reports to it are only recorded, and alert the operator."""
     declines: tuple[str, ...] = ()
     """The use cases that it must not get, as they are sent or as they would arrive."""
-    budget_bytes: Annotated[int, Meta(ge=1)] = BUDGET_BYTES
-    """What the hub may publish because of it in a day, in each vhost (docs/delivery.md#budget)."""
 
     @property
     def users(self) -> tuple[str, ...]:
@@ -114,6 +106,11 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         if self.naming is Naming.FLAT:
             return (self.key_name,)
         return tuple(names.in_out_key(self.key_name, kind) for kind in names.KINDS)
+
+    @property
+    def dispatch_queue(self) -> str:
+        """The queue in which its messages wait for the hub, in each of its vhosts."""
+        return names.dispatch_queue(self.id)
 
     @property
     def inboxes(self) -> tuple[str, ...]:
@@ -262,6 +259,8 @@ def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
         yield DirectoryFault(client_id, Rule.LENGTH, f"an id has at most {limit} bytes")
     if names.sender_of(client_id)[1]:
         yield DirectoryFault(client_id, Rule.RESERVED, "an id does not end as a publish key does (.out.<kind>)")
+    if names.client_of_dispatch_queue(names.dispatch_queue(client_id)) is None:
+        yield DirectoryFault(client_id, Rule.RESERVED, "an id is not a number, nor the word `unknown`")
     if client_id == ids.hub_id or client_id.startswith(names.HUB_PREFIXES):
         reserved = ", ".join((ids.hub_id, *(f"{prefix}*" for prefix in names.HUB_PREFIXES)))
         yield DirectoryFault(client_id, Rule.RESERVED, f"the names {reserved} are the hub's own")

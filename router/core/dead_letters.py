@@ -98,7 +98,7 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
 def _from_1_0(delivery: Delivery, rules: Rules, parked_for: str) -> Decision:
     """Make the report about a parked message that hubex 1.0 was still retrying when it was replaced."""
     (client, client_id), reference = reported_to(delivery, rules), scan_reference(delivery.body)
-    facts, is_dead = Facts(redact(reference)), delivery.death()[1].endswith(names.KINDS)
+    facts, is_dead = Facts(redact(reference)), names.is_inbox(delivery.death()[1])
     text = death_cause(delivery) if is_dead else cause("parked", reason=parked_for)
     notice = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, is_final=is_dead)
     return Discard(names.REASON_OVERDUE, client_id, facts, notice)

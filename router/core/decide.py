@@ -43,6 +43,7 @@ from router.core.envelope import (
 from router.core.error_codes import Code, cause, cut
 from router.core.field_names import mask_unknown_names
 from router.core.formats import CONTENT_TYPE, FORMATS, convert_format, normalize_xml_prolog, written_in
+from router.core.id_lengths import find_long_id
 from router.core.message_ids import (
     ABOUT_ANOTHER,
     ABOUT_NONE,
@@ -75,6 +76,15 @@ def unroutable(forward: Forward | Relay) -> Refuse:
     return Refuse(Code.UNROUTABLE_MESSAGE, text, reference, client, forward.client_id, facts)
 
 
+def over_quota(decision: Forward | Convert) -> Refuse:
+    """Refuse a message because its client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
+    facts = decision.facts
+    text = cause("over_quota", reader=names.reader_of(decision.queue), queue=decision.queue)
+    client = None if facts.kind == ERROR_KIND else decision.client
+    reference = facts.reference or names.NO_REFERENCE
+    return Refuse(Code.UNROUTABLE_MESSAGE, text, reference, client, decision.client_id, facts, is_over_quota=True)
+
+
 def _refuse_unread(code: Code, text: str, reference: str, client: Client, delivery: Delivery, facts: Facts) -> Refuse:
     """Refuse a message that could not be read. Its client gets a report, unless the message is a report itself."""
     reported_to = None if is_error_report(delivery.body) else client
@@ -84,7 +94,7 @@ def _refuse_unread(code: Code, text: str, reference: str, client: Client, delive
 # ---- a client's message --------------------------------------------------------------------------
 
 
-def _from_shard(delivery: Delivery, rules: Rules, now: float) -> Decision:
+def _from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decision:
     if delivery.redelivered and is_poison(delivery):
         return park(delivery, rules, names.REASON_POISON)
     owner = rules.directory.owners.get(delivery.publish_key)
@@ -96,9 +106,9 @@ def _from_shard(delivery: Delivery, rules: Rules, now: float) -> Decision:
 def _from_unknown(delivery: Delivery, rules: Rules, now: float) -> Decision:
     """Decide on a message whose key matched no dispatch queue.
 
-    A known client's message arrives here while the dispatch queues are being recreated, and is routed as usual.
+    A known client's message arrives here while its dispatch queue is missing, and is routed as usual.
     """
-    decision = _from_shard(delivery, rules, now)
+    decision = _from_dispatch_queue(delivery, rules, now)
     return park(delivery, rules, names.REASON_UNKNOWN_KEY) if isinstance(decision, Wait) else decision
 
 
@@ -217,6 +227,15 @@ def _write_for_reader(
 # ---- the checks of a valid message (docs/protocol.md#checks) --------------------------------------
 
 
+def _check_id_lengths(message: _Message, rules: Rules) -> Refusal | None:
+    """Refuse an id so long that it would make the recipient's answer large."""
+    long_id = find_long_id(message.reading)
+    if long_id is None:
+        return None
+    field = ", ".join(mask_unknown_names((long_id.field,), rules.pack)) if long_id.is_in_content else long_id.field
+    return Refusal(Code.INVALID_MESSAGE, cause("id_too_long", field=field, limit=long_id.max_characters))
+
+
 def _check_sender(message: _Message, rules: Rules) -> Refusal | None:
     """Refuse a message that its client may not send in this name, or in this way."""
     envelope, owner, directory = message.reading.envelope, message.owner, rules.directory
@@ -301,6 +320,7 @@ def _check_recipient(message: _Message, rules: Rules) -> Refusal | None:
 
 
 _CHECKS: Final = (
+    _check_id_lengths,
     _check_sender,
     _check_kind,
     _check_expiry,
@@ -372,7 +392,7 @@ def refused_size(body: bytes, reader: Client) -> Refusal | None:
 
 
 _BY_ROLE: Final[dict[Role, Callable[[Delivery, Rules, float], Decision]]] = {
-    Role.DISPATCH: _from_shard,
+    Role.DISPATCH: _from_dispatch_queue,
     Role.UNKNOWN: _from_unknown,
     Role.DEAD_INBOX: dead_letters.from_inbox,
     Role.DEAD_SHARD: dead_letters.from_dispatch_queue,

@@ -25,6 +25,7 @@ from router.core.message_ids import (
     redact_own,
 )
 from router.core.overdue import Deadline
+from router.core.quota import QueueLimits
 from router.core.sharing import Sharing
 from router.names import TRACE_HEADERS
 from validators import Fault, Pack
@@ -44,7 +45,6 @@ class Rules(Struct, frozen=True):
 
     vhost: str
     directory: Directory
-    shards: int
     pack: Pack
     max_message_bytes: int
     inbox_ttl_ms: int
@@ -54,6 +54,11 @@ class Rules(Struct, frozen=True):
     forwarded_headers: tuple[str, ...] = TRACE_HEADERS
     """The names of a client's headers that reach the recipient."""
     deadlines: tuple[Deadline, ...] = ()
+    limits: QueueLimits = QueueLimits()
+    has_client_queues: bool = True
+    """False until `hubex topology apply` has upgraded a hub of release 2.0 (docs/delivery.md#upgrade-from-20)."""
+    shared_queues: tuple[str, ...] = ()
+    """The dispatch queues of release 2.0 that may still hold messages."""
 
     def home_directory(self, home: str) -> Directory:
         """Return the directory of the vhost in which a message was published (`Delivery.home`)."""
@@ -207,8 +212,8 @@ class Refuse(Struct, frozen=True):
     """False: the message may still arrive."""
     identity: str = ""
     """If set, reports with the same one have the same distributionID."""
-    is_over_budget: bool = False
-    """True: its client has spent its budget (docs/delivery.md#budget)."""
+    is_over_quota: bool = False
+    """True: its client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
 
 
 class Wait(Struct, frozen=True):

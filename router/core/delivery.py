@@ -132,8 +132,8 @@ class Delivery(Struct, eq=False):
     """The name of the messages that go out one at a time, if it is one of them (`waiting`)."""
     exit: Exit | None = None
     """Set when it, or an earlier message of its sequence, was given up."""
-    has_failed: bool = False
-    """Whether an attempt failed and it was held: its client has paid for that one (docs/delivery.md#budget)."""
+    was_measured: bool = False
+    """Whether it has waited for a measurement of its inbox, and has not been decided on since."""
     has_met_parking: bool = False
     """Whether parking has answered its copy, with an ack or a nack: it is not offered again after a later failure."""
     unreported: Unreported | None = None
@@ -210,7 +210,7 @@ class Delivery(Struct, eq=False):
     def died_in_inbox(self) -> bool:
         """Whether it is the dead letter of an inbox, or the parked copy of one."""
         if self.role is Role.DEAD_PARKED:
-            return self.death()[1].endswith(names.KINDS)
+            return names.is_inbox(self.death()[1])
         return self.role is Role.DEAD_INBOX
 
     def death(self) -> tuple[str, str]:

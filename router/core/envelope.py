@@ -152,7 +152,7 @@ class _Identified(Struct):
 
 
 _decode_id = msgspec.json.Decoder(_Identified).decode
-"""Builds no other value: a message beyond its client's budget must cost next to nothing, whatever it holds."""
+"""Builds no other value: refusing a message unread must cost next to nothing, whatever it holds."""
 
 
 def reference_id(body: bytes) -> str:

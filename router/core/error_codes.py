@@ -15,7 +15,7 @@ from validators import Fault, Pack, error_cause
 from validators.limits import RULES as LIMIT_RULES
 
 MAX_ID_CHARACTERS: Final = 256
-"""Ids in logs, headers and causes are cut here: the models set no limit, a header and a log line need one."""
+"""Ids in logs, headers and causes are cut here, also those of messages that are refused for their long ids."""
 
 
 class Code(IntEnum):
@@ -117,17 +117,15 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "Le hub a ce message depuis plus de 24 heures : il n'est plus routé.",
         "The hub has had this message for more than 24 hours: it is not routed any more.",
     ),
-    "over_budget": (
-        "{client} a épuisé son budget ({limit} octets par jour) : le message n'est pas routé. Vérifiez que votre"
-        " logiciel n'envoie pas en boucle, et appelez l'exploitant.",
-        "{client} has spent its budget ({limit} bytes a day): the message is not routed. Check that your software does"
-        " not send in a loop, and call the operator.",
+    "over_quota": (
+        "{reader} ne lit pas sa file {queue}, où vos messages non lus ont atteint votre quota : celui-ci n'est pas"
+        " routé. Téléphonez au destinataire, et vérifiez que votre logiciel n'envoie pas en boucle.",
+        "{reader} is not reading its queue {queue}, where your unread messages have reached your quota: this one is"
+        " not routed. Telephone the recipient, and check that your software does not send in a loop.",
     ),
-    "over_time": (
-        "Les messages de {client} sont trop longs à vérifier pour son budget : celui-ci n'est pas routé. Renvoyez-le"
-        " dans quelques secondes, et espacez les gros messages.",
-        "The messages of {client} take longer to check than its budget allows: this one is not routed. Send it again in"
-        " a few seconds, and send large messages less often.",
+    "id_too_long": (
+        "L'identifiant dans {field} dépasse {limit} caractères : raccourcissez-le.",
+        "The id in {field} has more than {limit} characters: shorten it.",
     ),
     "health_only": (
         "{use_case} est réservé aux acteurs de santé : à une autre force, envoyez {instead}.",

@@ -20,6 +20,7 @@ from router.core.formats import CONTENT_TYPE, written_in
 from router.core.outcomes import Outcome, OutputKind
 from router.core.overdue import Reason
 from router.core.poison import is_poison
+from router.core.quota import InboxAccount
 from router.core.report import Report, report, report_id
 from validators import Pack
 
@@ -56,11 +57,13 @@ class Output(Struct, eq=False):
     """The outputs that must all be confirmed with this one, if the input has several."""
     answer: Outcome | None = None
     """Its outcome, kept until the rest of its unit is answered."""
+    account: InboxAccount | None = None
+    """The account in which it counts as unread once it is confirmed."""
 
     @property
     def goes_to_info(self) -> bool:
         """Whether it is an error report, the hub's own or a client's."""
-        return self.queue.endswith(_INFO_INBOX)
+        return self.exchange == names.INBOX_EXCHANGE and self.queue.endswith(_INFO_INBOX)
 
     def properties(self, number: int) -> bytes:
         """Return the encoded properties with this publish number."""

@@ -1,4 +1,4 @@
-"""One version of the hub's directory: its vhosts, links, clients, sharing policy and number of dispatch queues. Pure.
+"""One version of the hub's directory: its vhosts, links, clients and sharing policy. Pure.
 
 The stream `hub.directory` in the hub's own vhost holds the versions. The last one is in force: for every router, and as
 the base of the next one (docs/delivery.md#the-directory).
@@ -7,12 +7,11 @@ the base of the next one (docs/delivery.md#the-directory).
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from datetime import datetime
 from enum import StrEnum
-from typing import Annotated, Any, Final
+from typing import Any, Final
 
-from msgspec import Meta, Struct, field
+from msgspec import Struct, field
 from msgspec.structs import fields, replace
 
-from router.core.assignment import SHARDS_MAX
 from router.core.clients import Client, force_of
 from router.core.directory import Directory
 from router.core.links import LinkShovels, shovels_of
@@ -23,13 +22,12 @@ from router.core.sharing import Policy
 from router.core.vhosts import PartnerLink, Perimeter, Vhost, perimeters_by_name
 
 SHARING: Final = "the sharing policy"
-SHARDS: Final = "the number of shards"
 FORMER_SECONDS: Final = 24 * 3600
 """How long a former client is remembered: as long as any message lives. A client whose naming changed has this long to
 switch over."""
 REMOVALS_KEPT: Final = 1000
 
-Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Listing | Policy | int
+Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Listing | Policy
 
 
 def name_of(entry: Entry) -> str:
@@ -47,7 +45,7 @@ def name_of(entry: Entry) -> str:
             return f"listing {entry.id}"
         case PartnerLink():
             return f"link {entry.name}"
-    return SHARING if isinstance(entry, Policy) else SHARDS
+    return SHARING
 
 
 class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -59,22 +57,19 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     perimeters: tuple[Perimeter, ...] = field(default=(), name="perimeter")
     """The site's own perimeters, in addition to the shipped ones."""
     links: tuple[PartnerLink, ...] = field(default=(), name="link")
-    # One queue keeps about one core of the broker busy; eight suit a small cluster.
-    shards: Annotated[int, Meta(ge=1, le=SHARDS_MAX)] = 8
-    """Dispatch queues in each vhost."""
     deadlines: tuple[Deadline, ...] = field(default=(), name="deadline")
     """Beside the default ones."""
     listings: tuple[Listing, ...] = field(default=(), name="listing")
 
     @classmethod
     def of(cls, entries: Iterable[Entry]) -> "Content":
-        """Make the content that has these entries. They include one policy and one number of shards."""
-        kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Listing, Policy, int)
+        """Make the content that has these entries. They include one policy."""
+        kinds = (Client, Vhost, Perimeter, PartnerLink, Deadline, Listing, Policy)
         found: dict[type, list[Any]] = {kind: [] for kind in kinds}
         for entry in entries:
             found[type(entry)].append(entry)
-        clients, vhosts, perimeters, links, deadlines, listings, (sharing,), (shards,) = map(tuple, found.values())
-        return cls(clients, sharing, vhosts, perimeters, links, shards, deadlines, listings)
+        clients, vhosts, perimeters, links, deadlines, listings, (sharing,) = map(tuple, found.values())
+        return cls(clients, sharing, vhosts, perimeters, links, deadlines, listings)
 
     @property
     def tables(self) -> tuple[Vhost | Perimeter | PartnerLink | Deadline | Listing, ...]:
@@ -88,7 +83,7 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
     def entries(self) -> dict[str, Entry]:
         """Return all entries, by `name_of`."""
         entries: tuple[Entry, ...] = (*self.tables, *self.clients, self.sharing)
-        return {name_of(entry): entry for entry in (self.shards, *entries)}
+        return {name_of(entry): entry for entry in entries}
 
     def vhost(self, name: str) -> Vhost | None:
         return next((vhost for vhost in self.vhosts if vhost.name == name), None)
@@ -126,7 +121,7 @@ class Former(Struct, frozen=True, forbid_unknown_fields=True):
     until: datetime
 
 
-class Version(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=True):
+class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each entry's last change.
     For an entry that was removed and added again, it also has the last removal.
 
@@ -141,6 +136,10 @@ class Version(Struct, frozen=True, kw_only=True, omit_defaults=True, forbid_unkn
     """The SHA-256 of each model pack, as it was where the directory was applied."""
     former: tuple[Former, ...] = ()
     changes: tuple[Change, ...] = ()
+    has_client_queues: bool = True
+    """False in a version that release 2.0 wrote: its clients still publish to `shared_queues`."""
+    shared_queues: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """By vhost, the dispatch queues of release 2.0 that may still hold messages (docs/delivery.md#upgrade-from-20)."""
 
     @property
     def removed_at(self) -> dict[str, float]:
@@ -184,8 +183,6 @@ def changes(before: Content, after: Content) -> tuple[str, ...]:
         found.append("~ order of the rules")
     if old.exercise != new.exercise:
         found.append("~ sharing.exercise")
-    if before.shards != after.shards and before.vhosts:
-        found.append("~ shards")
     return tuple(found)
 
 

@@ -44,11 +44,17 @@ class _Sequence:
         self.again_at: float | None = None
         """When the head is tried again; None unless it is held."""
 
+    @property
+    def is_whole_queue(self) -> bool:
+        """Whether it takes in all messages of a client's own dispatch queue, so that nothing could pass it."""
+        return self.messages[0].queue == names.dispatch_queue(self.name)
+
 
 class Waiting:
     """What waits on one consuming channel. Times are monotonic seconds.
 
-    Held messages may take half of `prefetch` and of `pending_max_bytes`: other clients need the rest.
+    Held messages may take half of `pending_max_bytes`, which all queues of the vhost share. Those that other messages
+    may pass may take half of `prefetch`, so that the others can still come.
     """
 
     def __init__(self, inputs: Inputs, prefetch: int, pending_max_bytes: int) -> None:
@@ -132,7 +138,9 @@ class Waiting:
         if sequence.again_at is None or sequence.failing_since is None:
             return
         inputs = self._inputs
-        is_crowded = 2 * inputs.held > self._prefetch or 2 * inputs.sizes.held_bytes > self._pending_max_bytes
+        is_crowded = 2 * inputs.sizes.held_bytes > self._pending_max_bytes
+        if not sequence.is_whole_queue:
+            is_crowded |= 2 * inputs.held > self._prefetch
         if (way_out := _exit_of(sequence, now - sequence.failing_since, is_crowded)) is not None:
             for each in sequence.messages:
                 each.exit = way_out

@@ -84,7 +84,17 @@ METRICS: Final = (
     Metric(
         "hubex_sender_messages_total", _C, ("vhost", "sender", "editor", "outcome"),
         "Inputs settled, by the client whose key they came with and what became of them (forwarded, refused,"
-        " over_budget, dead_letter, retried, parked, discarded, expired)", most_series=OF_CLIENTS,
+        " over_quota, dead_letter, retried, parked, discarded, expired)", most_series=OF_CLIENTS,
+    ),
+    Metric(
+        "hubex_sender_bytes_total", _C, ("vhost", "sender"),
+        "Bodies taken from a client's dispatch queue, without its valid acknowledgements and error reports",
+        most_series=OF_CLIENTS,
+    ),
+    Metric(
+        "hubex_quota_used_ratio", _G, ("vhost", "sender", "queue"),
+        "How much of its quota a sender uses in a retry queue, in parking, or in an inbox that is not being read;"
+        " refusals begin at 1", merge="max", most_series=OF_CLIENTS,
     ),
     Metric(
         "hubex_use_case_messages_total", _C, ("vhost", "use_case", "outcome"),
@@ -124,7 +134,10 @@ METRICS: Final = (
     Metric("hubex_suspect_inboxes", _G, ("vhost",), "Inboxes whose confirms failed to come"),
     Metric("hubex_queues_owned", _G, ("vhost",), "Queues that a worker owns, stand-bys not counted"),
     Metric("hubex_hand_overs_total", _C, ("vhost",), "Queues handed over, drained, to their owner"),
-    Metric("hubex_queue_subscribers", _G, ("vhost", "queue"), "Workers subscribed to a queue, stand-bys included"),
+    Metric(
+        "hubex_queue_subscribers", _G, ("vhost", "queue"), "Workers subscribed to a queue, stand-bys included",
+        most_series=OF_CLIENTS,
+    ),
     Metric("hubex_pack_info", _G, ("vhost", "pack", "version"), "1 a worker, labelled with its model pack"),
     # Connections.
     Metric(
@@ -212,7 +225,7 @@ METRICS: Final = (
     ),
     Metric(
         "hubex_watch_day_refusals", _G, ("client", "cause"),
-        "Its messages refused in the last day, by error code, `policy` for the sharing policy, or `budget`",
+        "Its messages refused in the last day, by error code, `policy` for the sharing policy, or `quota`",
         _WATCH,
     ),
     Metric(

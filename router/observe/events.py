@@ -189,8 +189,8 @@ class MessageEvent(Event):
     """The rule of the sharing policy that refused it."""
     dead_in: str = ""
     """The inbox in which it expired or was rejected."""
-    over_budget: bool = False
-    """It was refused because its client has spent its budget. It has no `received` event."""
+    over_quota: bool = False
+    """It was refused because its client has too much unread in the recipient's inbox."""
     unreported: str = ""
     """Why the error report about it, or the one that it is, was recorded instead of sent: a value of `Untold`."""
     unreported_to: str = ""

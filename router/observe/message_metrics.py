@@ -11,10 +11,11 @@ from router.core.clients import Client
 from router.core.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
 from router.core.delivery import Delivery
 from router.core.error_codes import Code
+from router.core.message_ids import ABOUT_ANOTHER
 from router.names import ACK, ENTRANCE, MESSAGE, REASON_PARKED_EXPIRED
 from router.observe.metrics import OTHER, Cell, Counts
 
-FORWARDED, REFUSED, DEAD_LETTER, OVER_BUDGET = "forwarded", "refused", "dead_letter", "over_budget"
+FORWARDED, REFUSED, DEAD_LETTER, OVER_QUOTA = "forwarded", "refused", "dead_letter", "over_quota"
 _OUTCOMES: Final = {
     Forward: FORWARDED,
     Relay: FORWARDED,
@@ -31,9 +32,9 @@ LONGEST_WAIT_SECONDS: Final = 86_400.0
 
 
 def outcome_of(decision: Decision) -> str:
-    """Return the `outcome` label of a decision: the action of its event, `dead_letter` or `over_budget`."""
-    if isinstance(decision, Refuse) and decision.is_over_budget:
-        return OVER_BUDGET
+    """Return the `outcome` label of a decision: the action of its event, `dead_letter` or `over_quota`."""
+    if isinstance(decision, Refuse) and decision.is_over_quota:
+        return OVER_QUOTA
     if isinstance(decision, Refuse) and decision.code is Code.DEAD_LETTER_QUEUED:
         return DEAD_LETTER
     if isinstance(decision, Discard) and decision.reason == REASON_PARKED_EXPIRED:
@@ -51,6 +52,8 @@ class MessageMetrics:
         self._decide = counts.latency("hubex_decide_seconds", vhost)
         self._by_id: dict[str, Client] = {}
         self._dead: dict[str, Cell] = {}
+        self._bytes: dict[str, Cell] = {}
+        """By dispatch queue."""
         self._muted: list[Cell] = []
         self.know(clients)
 
@@ -66,6 +69,10 @@ class MessageMetrics:
             inbox: self._counts.cell("hubex_dead_letters_total", self._vhost, inbox)
             for client in clients
             for inbox in (client.inbox(MESSAGE), client.inbox(ACK))  # dead error reports are not counted
+        }
+        self._bytes = {
+            client.dispatch_queue: self._counts.cell("hubex_sender_bytes_total", self._vhost, client.id)
+            for client in clients
         }
         for client in clients:
             for outcome in _FOR_ALERTS:
@@ -89,6 +96,10 @@ class MessageMetrics:
     def received(self, delivery: Delivery, wall: float) -> None:
         """Measure a delivery's wait in its queue and the time to decide it. `wall` is epoch seconds."""
         self._decide.observe(time.monotonic() - delivery.received_at)
+        sent_bytes, decision = self._bytes.get(delivery.queue), delivery.decision
+        # Valid answers do not count, or a client that acknowledges a flood would look like a flooder itself.
+        if sent_bytes is not None and (decision.facts.kind not in ABOUT_ANOTHER or type(decision) is Refuse):
+            sent_bytes.n += len(delivery.body)
         properties = delivery.properties
         if properties is not None and properties.timestamp_seconds and delivery.exchange == ENTRANCE:
             waited = wall - properties.timestamp_seconds

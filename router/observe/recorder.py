@@ -97,8 +97,6 @@ class Recorder:
         facts = delivery.decision.facts
         body = delivery.body
         delivery.body_sha256 = digest = sha256(body).hexdigest()
-        if type(delivery.decision) is Refuse and delivery.decision.is_over_budget:
-            return  # nothing was checked, and nothing bounds these messages: their refusal is their only line
         self._write(
             MessageEvent(
                 _utc(self._at_seconds),
@@ -302,7 +300,7 @@ class Recorder:
         if refusal.rule:
             self._counts.cell("hubex_sharing_refusals_total", self._vhost, refusal.rule).n += 1
         event.status_code, event.cause = int(refusal.code), _logged(refusal)
-        event.rule, event.over_budget = refusal.rule, refusal.is_over_budget
+        event.rule, event.over_quota = refusal.rule, refusal.is_over_quota
 
     def _discarded(self, action: str, delivery: Delivery, decision: Discard) -> MessageEvent:
         self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
@@ -327,6 +325,11 @@ class Recorder:
         """Log that parking has no room for a message."""
         text = "there is no room to park a message"
         self.notice("warning", "parking_full", text, distribution_id=delivery.decision.facts.distribution_id)
+
+    def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None:
+        """Log that a sender has used half of a quota."""
+        text = "a sender has much waiting in a queue that is not being read; at 100 % its next messages are refused"
+        self.notice("warning", "quota_warning", text, client=cut(sender), queue=queue, percent=int(100 * used_ratio))
 
     def held(self, delivery: Delivery, reason: str) -> None:
         """Log that a message begins to wait in its queue: for strict order, an unknown client, or lack of room."""

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from functools import cache, lru_cache
 
+from router.broker.queues import queue_limits
 from router.conversions.convert import Conversion, Side
 from router.conversions.rules import load_rules
 from router.core.decisions import OtherVhost, Rules
@@ -36,7 +37,6 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
         name: Rules(
             name,
             directories[name],
-            content.shards,
             pack,
             config.delivery.max_message_bytes,
             int(config.delivery.inbox_ttl_seconds * 1000),
@@ -44,6 +44,9 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
             other_vhosts(name),
             tuple(dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))),
             content.deadlines,
+            queue_limits(config, len(content.vhosts)),
+            version.has_client_queues,
+            version.shared_queues.get(name, ()),
         )
         for name, pack in usable.items()
     }

@@ -12,7 +12,6 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
@@ -23,8 +22,9 @@ from yarl import URL
 from router.broker.connection import cancel_all, own_url
 from router.broker.directory_reader import DirectoryLink
 from router.broker.monitor import monitor_of
-from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, Consumers, read_nothing
-from router.core.assignment import Assignment, QueueConsumers
+from router.broker.queue_consumers import READ_TIMEOUT_SECONDS
+from router.broker.statistics import Statistics
+from router.core.assignment import Assignment
 from router.core.clients import DirectoryError
 from router.core.decisions import Rules
 from router.core.overdue import has_deadlines
@@ -41,7 +41,6 @@ from router.process.heartbeat import SupervisorLink, crash_marks, refuse, replic
 from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections, memory_faults
 from router.session.connections import Settings
 from router.session.other_vhosts import OtherVhosts
-from router.session.shared import groups_of, sources_of
 from router.session.vhost import VhostSession
 from router.settings.config import Config, from_bytes, load_config
 from router.settings.strict import SettingsError
@@ -126,8 +125,8 @@ class Worker:
         if self._stop.is_set():
             return
         content = content_of(self._directory.version)
-        if any(each.rules.shards != content.shards or not content.vhost(name) for name, each in self._sessions.items()):
-            self._notice("info", "shards_changed", "the dispatch queues have changed: starting again")
+        if any(content.vhost(name) is None for name in self._sessions):
+            self._notice("info", "vhost_removed", "a vhost was removed: starting again")
             self._stop.set()
             return
         is_running = bool(self._sessions)
@@ -158,25 +157,23 @@ class Worker:
         faults += memory_faults(self._config, len(content.vhosts))
         needs_watch = version is not None and has_deadlines(content.deadlines)
         number = version.number if version else 0
-        layout = Layout(number, content.vhosts, content.shovels, content.shards, needs_watch)
+        senders = tuple((name, len(session.rules.directory.senders)) for name, session in self._sessions.items())
+        has_client_queues = version is None or version.has_client_queues
+        layout = Layout(number, content.vhosts, content.shovels, needs_watch, senders, has_client_queues)
         self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
 
     # ---- sessions --------------------------------------------------------------------------------
 
     def _start_session(self, vhost: str, rules: Rules) -> None:
         config, recorder = self._config, self._recorders[vhost]
-        sources = sources_of(rules.shards)
         # The broker refuses larger ones; twice as much allows for another limit there.
         max_body_bytes = 2 * config.delivery.max_message_bytes
         confirm_timeout = config.delivery.confirm_timeout_seconds
         session = self._sessions[vhost] = VhostSession(
             lambda role: self._url(vhost, role),
             rules,
-            sources,
-            Assignment(
-                self._id(self._index), {self._id(index) for index in range(self._workers)}, groups_of(sources), vhost
-            ),
-            self._consumers(vhost, recorder),
+            Assignment(self._id(self._index), {self._id(index) for index in range(self._workers)}, (), vhost),
+            self._statistics(vhost, recorder),
             Settings(
                 worker=self._id(self._index),
                 prefetch=config.workers.prefetch,
@@ -206,11 +203,8 @@ class Worker:
         """Return the id of this supervisor's worker `index`, which is unique on the broker."""
         return f"{self._replica}-{index}"
 
-    def _consumers(self, vhost: str, recorder: Recorder) -> Callable[[], Awaitable[dict[str, QueueConsumers] | None]]:
-        """Return the function with which a session reads its queues' consumers. Raises ConfigError."""
-        monitor = monitor_of(self._config, READ_TIMEOUT_SECONDS)
-        if monitor is None:
-            return read_nothing
+    def _statistics(self, vhost: str, recorder: Recorder) -> Statistics:
+        """Return a session's access to the management API. Raises ConfigError."""
 
         def log_reading(why: str) -> None:
             if why:
@@ -218,7 +212,8 @@ class Worker:
             else:
                 recorder.notice("info", "consumers_read", "the management API tells again who consumes what")
 
-        return Consumers(monitor, vhost, self._config.broker.user, log_reading).read
+        monitor = monitor_of(self._config, READ_TIMEOUT_SECONDS)
+        return Statistics(monitor, vhost, self._config.broker.user, log_reading)
 
     def _url(self, vhost: str, role: str) -> URL:
         broker = self._config.broker
@@ -289,6 +284,8 @@ class Worker:
             cell("hubex_pack_info", vhost, pack.name, pack.version).n = 1
             for queue, subscribed in session.subscriptions().items():
                 cell("hubex_queue_subscribers", vhost, queue).n = subscribed
+            for (sender, queue), ratio in session.quota_ratios().items():
+                cell("hubex_quota_used_ratio", vhost, sender, queue).n = ratio
             for role, now in session.connection_states().items():
                 for state in ("open", "blocked", "down"):
                     cell("hubex_connections", vhost, role, state).n = int(state == now)

@@ -14,7 +14,7 @@ from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors
 from router.core.assignment import consumer_tag
 from router.core.outcomes import Failure
 from router.errors import BrokerError
-from router.names import KEPT_MAX_MS
+from router.names import KEPT_MAX_MS, PROBE
 from router.session.flow import Flow
 from router.session.pipeline import Pipeline
 from router.session.scope import ConnectionScope
@@ -25,6 +25,8 @@ UNDELIVERABLE_RESTART_SECONDS: Final = 0.05
 """The pause after an unreadable message. It is short because the queue is blocked until that message reaches the
 delivery limit."""
 DRAIN_CHECK_SECONDS: Final = 0.01
+COUNT_TIMEOUT_SECONDS: Final = 2.0
+"""Short, because the assignment is not followed while the workers are counted."""
 CONSUMER_ARGUMENTS: Final[FieldTable] = {"x-consumer-timeout": KEPT_MAX_MS}
 """A consumer timeout of RabbitMQ 4.3 breaks the order, so it must come after any expiry (docs/delivery.md#order).
 4.2 ignores this argument, and its timeout closes the channel, which keeps the order."""
@@ -49,6 +51,8 @@ class Channels:
         self._scope, self._flow, self._worker = scope, flow, worker
         self._publishing, self._consuming, self._new_link = publishing, consuming, new_link
         self._isolated = flow.shared.outbox.isolated
+        self._counting: AbstractChannel | None = None
+        """The channel on which this worker is subscribed to `hub.probe`."""
 
     @property
     def isolates(self) -> bool:
@@ -64,6 +68,42 @@ class Channels:
             self._flow.by_publish[channel.number] = pipeline
             channel.closing.add_done_callback(lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED))
         await self._subscribe(pipeline)
+
+    async def open_or_restart(self, pipeline: Pipeline) -> None:
+        """Open a pipeline. If a client's own queue fails, try it again by itself. For others, raise BrokerError."""
+        try:
+            await self.open(pipeline)
+        except BrokerError:
+            if pipeline.source.client_id is None:
+                raise
+            if not pipeline.restarting and not self._flow.shared.stopping:
+                self.restart(pipeline, Failure.CHANNEL_CLOSED)
+
+    async def count_workers(self) -> int | None:
+        """Return how many workers are connected to the vhost, or None if the broker does not say so.
+
+        Each worker subscribes to `hub.probe` on its first call. Counting the consumers of that one queue costs the
+        broker next to nothing, unlike a listing of all consumers (docs/delivery.md#assignment).
+        """
+        try:
+            async with broker_errors(), asyncio.timeout(COUNT_TIMEOUT_SECONDS):
+                channel = self._counting or await self._subscribe_to_probes()
+                answer = await channel.queue_declare(PROBE, passive=True)
+        except BrokerError:
+            await self._stop_counting()
+            return None
+        return answer.consumer_count or None  # a queue that answers too late reports no consumers
+
+    async def _subscribe_to_probes(self) -> AbstractChannel:
+        channel = self._counting = await self._consuming.plain_channel()
+        channel.on_consumer_cancel_callbacks.add(lambda _: self._scope.spawn(self._stop_counting()))
+        await channel.basic_consume(PROBE, _ignore, no_ack=True, consumer_tag=consumer_tag(self._worker, PROBE))
+        return channel
+
+    async def _stop_counting(self) -> None:
+        channel, self._counting = self._counting, None
+        if channel is not None:
+            await self._consuming.close_channel(channel)
 
     async def _subscribe(self, pipeline: Pipeline) -> None:
         async with pipeline.changing:
@@ -82,8 +122,11 @@ class Channels:
         try:
             async with broker_errors():
                 await channel.basic_qos(prefetch_count=pipeline.prefetch, timeout=RPC_TIMEOUT_SECONDS)
+                if pipeline.source.client_id is not None:
+                    found = await channel.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
+                    pipeline.backlog_messages = found.message_count or 0
                 await channel.basic_consume(
-                    queue, _never_called, arguments=CONSUMER_ARGUMENTS, consumer_tag=tag, timeout=RPC_TIMEOUT_SECONDS
+                    queue, _ignore, arguments=CONSUMER_ARGUMENTS, consumer_tag=tag, timeout=RPC_TIMEOUT_SECONDS
                 )
         except BrokerError:
             if not self._is_undeliverable(channel):
@@ -147,6 +190,9 @@ class Channels:
                 if publishing is not None:
                     await self._publishing.close_channel(publishing)
             await asyncio.sleep(random.uniform(pause_seconds / 2, pause_seconds))
+            if pipeline.is_removed:
+                del self._flow.pipelines[pipeline.source.queue]
+                return
             pipeline.restarting, pause_seconds = False, RESTART_SECONDS
             try:
                 await self.open(pipeline)
@@ -221,5 +267,5 @@ class Channels:
         self._flow.shared.outbox.write(self._publishing, self._consuming)
 
 
-async def _never_called(_: object) -> None:
-    """Do nothing: aiormq requires a callback, but the hub's own reader takes the deliveries first."""
+async def _ignore(_: object) -> None:
+    """Do nothing. aiormq requires a callback, but probes are empty, and the hub's own reader takes all else first."""

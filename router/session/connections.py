@@ -22,8 +22,20 @@ from router.errors import FrameError, MalformedProperties
 from router.names import PROBE
 from router.session.channels import Channels
 from router.session.flow import Flow
+from router.session.measuring import Measuring
 from router.session.other_vhosts import OtherVhosts
-from router.session.outbox import Alarm, AskInboxes, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
+from router.session.outbox import (
+    Alarm,
+    AskInboxes,
+    Broken,
+    CatchUp,
+    Measure,
+    Probe,
+    ReadInputs,
+    Request,
+    Rest,
+    Resubscribe,
+)
 from router.session.scope import ConnectionScope
 
 CHECK_SECONDS: Final = 0.5
@@ -57,6 +69,7 @@ class Connections:
         lost: Callable[[str], None],
         alarm: Callable[[bool, float], None],
         others: OtherVhosts,
+        measuring: Measuring,
         isolate: bool = False,
     ) -> None:
         """Prepare the connections.
@@ -66,6 +79,7 @@ class Connections:
         """
         self._settings, self.scope, self.flow, self._alarm = settings, scope, flow, alarm
         self._others = others
+        self._measuring = measuring
         self._loop = asyncio.get_running_loop()
         self._resumes = False
         """Whether the flow goes on after the loop has read."""
@@ -171,6 +185,10 @@ class Connections:
                 self.scope.spawn(self._ask_inboxes(nacked))
             case CatchUp(queue):
                 self.scope.spawn(self._catch_up(queue))
+            case Measure():
+                self.scope.spawn(self._measure(request))
+            case Rest():
+                self.scope.spawn(self._rest(request))
             case Resubscribe(queue):
                 self.scope.spawn(self.channels.resubscribe(pipelines[queue]))
             case Broken(failure, why):
@@ -218,6 +236,16 @@ class Connections:
         if pipeline is not None:
             self.flow.catch_up(pipeline, done)
             self.proceed()
+
+    async def _measure(self, request: Measure) -> None:
+        await self._measuring.after_batch(request.account, request.backpressure)
+        self.flow.resume(request.queue)
+        self.proceed()
+
+    async def _rest(self, request: Rest) -> None:
+        await asyncio.sleep(request.seconds)
+        self.flow.resume(request.queue)
+        self.proceed()
 
     def answered(self, answers: list[tuple[Output, Outcome]]) -> None:
         """Handle the outcomes of publishes on other connections."""

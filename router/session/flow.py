@@ -1,11 +1,13 @@
 """Schedules the pipelines of one vhost in one worker fairly, feeds them events, and bounds their memory.
 
-Law: nothing here awaits. A flood delays its own dispatch queue only: a pipeline gets a slice of deliveries at a time,
-one that had none left goes before those that have many, and a turn ends in time for the loop to read its sockets.
+Law: nothing here awaits. A flood delays its own dispatch queue only. A pipeline that was idle goes first; of the
+others, the one that has used the least time goes next; and a turn ends in time for the loop to read its sockets.
 """
 
 from collections import deque
 from collections.abc import Iterator
+from heapq import heappop, heappush
+from itertools import count
 from typing import Final
 
 from router.amqp.properties import publish_number
@@ -15,7 +17,7 @@ from router.core.delivery import Delivery
 from router.core.outcomes import Outcome
 from router.core.outputs import Output
 from router.names import INBOX_EXCHANGE
-from router.session.outbox import Alarm, ReadInputs
+from router.session.outbox import Alarm, ReadInputs, Rest
 from router.session.pipeline import Pipeline
 from router.session.shared import Shared, State
 
@@ -26,8 +28,6 @@ SLICE_DELIVERIES: Final = 16
 TURN_SECONDS: Final = 0.010
 """After this long the loop reads, writes and sends heartbeats, then deciding goes on. Checked after each decision,
 because a message made to be costly may take a second."""
-BACKLOG_DELIVERIES: Final = 64
-"""A pipeline with more than so many undecided deliveries has a backlog: its messages are late already."""
 BACKLOG_BATCH_SECONDS: Final = 0.050
 """Publishes are gathered for so long, instead of for one turn, while all of them come from backlogs. A message costs
 the broker less in a larger batch."""
@@ -36,6 +36,12 @@ COSTLY_SECONDS: Final = 0.0005
 
 A flood of such messages then delays others by one message, not by a whole turn. Time spent waiting for a core does not
 count: it is common on a busy machine, and would make the batches smaller.
+"""
+REST_FROM_SECONDS: Final = 0.020
+"""After a decision that took this much CPU, its pipeline rests for as long as that decision took.
+
+Other queues need several round trips to the broker to use their share of the time. Without the rest, each of those
+round trips would wait for another costly decision.
 """
 
 
@@ -61,7 +67,11 @@ class Flow:
         self._reading = True
         self._woken: deque[Pipeline] = deque()
         """Pipelines that were idle and have deliveries again. They go first."""
-        self._others: deque[Pipeline] = deque()
+        self._others: list[tuple[float, int, Pipeline]] = []
+        """A heap of the other pipelines, by the seconds that they have used, then by their order of arrival."""
+        self._arrivals = count()
+        self._used_seconds = 0.0
+        """What the last pipeline from that heap had used. One that was idle starts here, so it cannot save up time."""
         self._batch_began_at = 0.0
         self._batch_seconds = 0.0
         """For how long the publishes in the outbox may be gathered."""
@@ -171,15 +181,18 @@ class Flow:
             if first and not woken:
                 first = False
                 yield
-            pipeline = woken.popleft() if woken else others.popleft()
+            if woken:
+                pipeline = woken.popleft()
+            else:
+                self._used_seconds, _, pipeline = heappop(others)
             pending, ready = pipeline.inputs.pending, pipeline.waiting.ready
-            if not pending and not ready:
+            if pipeline.is_paused or not (pending or ready):
                 pipeline.queued = False
                 continue
-            others.append(pipeline)  # even if nothing will be left: one that wakes all the time waits like the others
-            if not first and (ready or len(pending) <= BACKLOG_DELIVERIES):
+            has_backlog = 2 * len(pending) >= pipeline.prefetch
+            if not first and (ready or not has_backlog):
                 self._batch_seconds = TURN_SECONDS
-            before = clock()
+            began_at = before = clock()
             for _ in range(SLICE_DELIVERIES):
                 pipeline.decide_next()
                 now = clock()
@@ -187,22 +200,40 @@ class Flow:
                 if is_costly:
                     away, away_before = now - shared.processor(), away
                     cpu_seconds = now - before - (away - away_before)
-                    shared.budgets.charge_time(cpu_seconds)
                     is_costly = cpu_seconds >= COSTLY_SECONDS
+                    self._rest_if_costly(pipeline, cpu_seconds)
                 if is_costly or now >= ends_at:
                     self.must_read, may_decide = True, False
                     outbox.gathering = not first and now < self._batch_began_at + self._batch_seconds
                     break
-                if not pending and not ready:
+                if pipeline.is_paused or not (pending or ready):
                     break
                 before = now
+            # Even if nothing is left: a pipeline that wakes all the time must wait like the others.
+            heappush(others, (self._used_seconds + now - began_at, next(self._arrivals), pipeline))
         # Above the bound the consuming socket is not read, until half of what waits is decided.
         reading = shared.sizes.pending_bytes <= shared.pending_max_bytes // (1 if self._reading else 2)
         if reading is not self._reading:
             self._reading = reading
             outbox.requests.append(ReadInputs(reading))
 
+    def _rest_if_costly(self, pipeline: Pipeline, cpu_seconds: float) -> None:
+        """Pause a client's own queue after a costly decision. In a shared queue the pause would delay others."""
+        if cpu_seconds >= REST_FROM_SECONDS and not pipeline.is_paused and pipeline.source.client_id is not None:
+            pipeline.is_paused = True
+            self.shared.outbox.requests.append(Rest(pipeline.source.queue, cpu_seconds))
+
     # ---- the session's part ----------------------------------------------------------------------
+
+    def resume(self, queue: str) -> None:
+        """Give a paused pipeline its turns again, unless its queue was handed over meanwhile."""
+        pipeline = self.pipelines.get(queue)
+        if pipeline is None:
+            return
+        pipeline.is_paused = False
+        if not pipeline.queued:
+            pipeline.queued = True
+            self._woken.append(pipeline)
 
     def answered(self, output: Output, outcome: Outcome, now: float) -> None:
         """Take an inbox's answer, from any connection. A nack of an error report counts only when the inbox is known

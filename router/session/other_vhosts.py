@@ -1,5 +1,5 @@
 """What one session needs of other vhosts: a link to publish in each, and what recipients there know of vehicles. It
-also asks inboxes whether they are full, there and in its own vhost.
+also asks queues for their depth, there and in its own vhost.
 
 Nothing is connected before the first message needs it.
 """
@@ -12,11 +12,12 @@ from functools import partial
 from yarl import URL
 
 from router.broker.cases_link import CasesLink
-from router.broker.connection import cancel_all
+from router.broker.connection import RPC_TIMEOUT_SECONDS, cancel_all
 from router.broker.inbox_link import InboxLink
 from router.broker.relay_link import Answered, RelayLink
 from router.core.fleets import Fleets
 from router.core.outputs import Output
+from router.core.quota import Depth
 
 
 class OtherVhosts:
@@ -55,11 +56,16 @@ class OtherVhosts:
                 self._links[vhost] = self._new_link(vhost)
             self._links[vhost].publish(output for output in outputs if output.vhost == vhost)
 
-    async def is_full(self, vhost: str, inbox: str) -> bool:
-        """Return whether an inbox that has just nacked is full; False if the broker does not say so."""
+    async def depth(self, vhost: str, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS) -> Depth | None:
+        """Return a queue's ready messages and its consumers, or None if the broker does not tell them in time."""
         if vhost not in self._asking:
             self._asking[vhost] = self._new_asking(vhost)
-        is_full = await self._asking[vhost].has_messages(inbox)
+        return await self._asking[vhost].depth(queue, timeout_seconds)
+
+    async def is_full(self, vhost: str, inbox: str) -> bool:
+        """Return whether an inbox that has just nacked is full; False if the broker does not say so."""
+        depth = await self.depth(vhost, inbox)
+        is_full = depth is not None and depth.messages > 0
         if is_full and vhost in self._links:
             self._links[vhost].breaker.open.discard(inbox)  # it answers
         return is_full

@@ -10,9 +10,11 @@ from msgspec import Struct
 
 from router.amqp import writer
 from router.broker.connection import Link
+from router.core.backpressure import Backpressure
 from router.core.ledger import Inputs
 from router.core.outcomes import Failure
 from router.core.outputs import Output
+from router.core.quota import InboxAccount
 
 
 class Probe(Struct, frozen=True):
@@ -39,6 +41,21 @@ class CatchUp(Struct, frozen=True):
     queue: str
 
 
+class Measure(Struct, frozen=True):
+    """Measure the inbox of this account, then resume this queue's pipeline. `backpressure` may prolong the pause."""
+
+    queue: str
+    account: InboxAccount
+    backpressure: Backpressure | None
+
+
+class Rest(Struct, frozen=True):
+    """Resume this queue's pipeline after so many seconds."""
+
+    queue: str
+    seconds: float
+
+
 class Broken(Struct, frozen=True):
     """Count this failure, and cut both connections."""
 
@@ -59,7 +76,7 @@ class ReadInputs(Struct, frozen=True):
     reading: bool
 
 
-Request = Probe | AskInboxes | Resubscribe | CatchUp | Broken | Alarm | ReadInputs
+Request = Probe | AskInboxes | Resubscribe | CatchUp | Measure | Rest | Broken | Alarm | ReadInputs
 
 
 class Outbox:

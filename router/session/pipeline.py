@@ -6,26 +6,32 @@ delivery is settled or held. A pipeline fails alone: the broker redelivers its u
 """
 
 import asyncio
+from typing import Final
 
 from aiormq.abc import AbstractChannel
 
 from router import names
 from router.core import outputs, parking
+from router.core.backpressure import Backpressure
 from router.core.crash_marks import seed_of
-from router.core.decide import decide, unroutable
-from router.core.decisions import Convert, Decision, Discard, Forward, Park, Refuse, Relay, Retry, Wait
+from router.core.decide import decide, over_quota, unroutable
+from router.core.decisions import Convert, Decision, Discard, Forward, Park, Relay, Retry, Wait
 from router.core.delivery import UNDECIDED, Delivery, Place, Role, Unreported, Untold, Way
 from router.core.duplicates import DuplicateWindow
 from router.core.ledger import Inputs, UnconfirmedOutputs
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
 from router.core.poison import Suspects, Triage
+from router.core.quota import TRAFFIC_OF_USE_CASE, Admission, InboxAccount, Traffic
 from router.core.waiting import Waiting
-from router.session.outbox import Broken, CatchUp, Probe, Resubscribe
+from router.session.outbox import Broken, CatchUp, Measure, Probe, Resubscribe
 from router.session.relaying import Relayer
 from router.session.shared import Shared, Source, State
 
 _UNSETTLED, _SETTLED, _DONE = Place.UNSETTLED, Place.SETTLED, Step.DONE  # looked up once, as in `delivery`
+_CONFIRMED, _PASS, _CASE = Outcome.CONFIRMED, Admission.PASS, Traffic.CASE
+_FROM_CLIENTS: Final = (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD)
+"""The queues whose content clients decide on. With an AMQP expiration, a client's message goes to `hub.dead.shard`."""
 
 
 class Pipeline:
@@ -41,6 +47,13 @@ class Pipeline:
         """Whether both channels are about to be closed and opened again."""
         self.queued = False
         """Whether it waits for its turn in the flow."""
+        self.is_paused = False
+        """Whether it gets no turn until the session calls `Flow.resume`."""
+        self.is_removed = False
+        """Whether its queue is no longer to be read, so that it must not restart."""
+        self.backlog_messages = 0
+        """How many messages waited in the queue when the consuming channel subscribed."""
+        self._backpressure = Backpressure() if source.client_id is not None else None
         self.hand_over_by: float | None = None
         """When it is handed over although messages are held; None while nobody asks for it."""
         self.delivered_at: float | None = None
@@ -109,8 +122,6 @@ class Pipeline:
             self._record(delivery, Untold.INBOX_SILENT)
         elif delivery.sequence and self.waiting.holds_notice(delivery):
             self._report(delivery)
-        elif (refused := shared.budgets.refuse(delivery, rules.directory)) is not None:
-            self._carry_out(delivery, refused, wall)
         elif way_out is None:
             self._carry_out(delivery, decide(delivery, rules, wall), wall)
         elif way_out.way is Way.RETRY:
@@ -133,29 +144,68 @@ class Pipeline:
                 or decision.queue in shared.breaker.open
             ):
                 delivery.possible_duplicate = True
-            if isinstance(decision, Forward):
-                self._publish(outputs.forward(delivery, decision, shared.rules, wall))
-            else:
+            if isinstance(decision, Convert):
                 self._convert(delivery, decision, wall)
+            elif (account := self._admit(delivery, decision, shared.rules.vhost, wall)) is not None:
+                output = outputs.forward(delivery, decision, shared.rules, wall)
+                output.account = account
+                self._publish(output)
         elif isinstance(decision, Retry):
             self._retry(delivery, decision.reason)
         elif isinstance(decision, Park):
-            self._publish(outputs.build_parked_copy(delivery, decision, shared.rules, wall))
+            self._store(outputs.build_parked_copy(delivery, decision, shared.rules, wall))
         elif isinstance(decision, Discard) and decision.unread_by:
             self._record(delivery, Untold.READS_NO_REPORTS, decision.unread_by)
         else:
             self._report(delivery)
 
+    def _admit(self, delivery: Delivery, decision: Forward | Convert, vhost: str, wall: float) -> InboxAccount | None:
+        """Check the sender's quota in the recipient's inbox, which is in `vhost` (docs/delivery.md#quota).
+
+        Return the sender's account there if the message may be published now. Otherwise put it off, retry it or refuse
+        it, and return None.
+        """
+        shared, now = self._shared, self._shared.clock()
+        account = shared.quotas.account(decision.client_id, vhost, decision.queue, shared.rules.limits, now)
+        traffic = TRAFFIC_OF_USE_CASE.get(decision.facts.use_case, _CASE)
+        admission = account.admit(traffic, len(delivery.body), now, delivery.was_measured)
+        delivery.was_measured = False
+        if admission is _PASS:
+            return account
+        if admission is Admission.MEASURE:
+            self._pause_to_measure(delivery, account)
+        elif admission is Admission.FULL:
+            self._retry(delivery, names.REASON_NACKED)
+        else:
+            self._carry_out(delivery, over_quota(decision), wall)
+        return None
+
+    def _pause_to_measure(self, delivery: Delivery, account: InboxAccount) -> None:
+        """Put a delivery back in front of all others, and decide nothing until its inbox has been measured."""
+        delivery.was_measured = True
+        self.inputs.move(delivery, Place.PENDING)
+        self.waiting.ready.appendleft(delivery)
+        self.is_paused = True
+        # What piled up while no worker read the queue is no flood, and the client's newest cases are behind it.
+        is_catching_up = delivery.tag <= self.backlog_messages
+        backpressure = None if is_catching_up else self._backpressure
+        self._shared.outbox.requests.append(Measure(self.source.queue, account, backpressure))
+
     def _convert(self, delivery: Delivery, decision: Convert, wall: float) -> None:
         """Relay a message to another vhost, unless it must wait."""
-        if self.waiting.admit_converted(delivery, decision, self._shared.clock()):
-            relayed = self._relayer.build_outputs(delivery, decision, wall)
-            for output in relayed:
-                self._publish(output)
-            if not relayed:
-                self._report(delivery)
-        elif self.waiting.for_vehicles == [delivery]:
-            self._shared.outbox.requests.append(CatchUp(self.source.queue))
+        if not self.waiting.admit_converted(delivery, decision, self._shared.clock()):
+            if self.waiting.for_vehicles == [delivery]:
+                self._shared.outbox.requests.append(CatchUp(self.source.queue))
+            return
+        account = self._admit(delivery, decision, decision.other.name, wall)
+        if account is None:
+            return
+        relayed = self._relayer.build_outputs(delivery, decision, wall)
+        for output in relayed:
+            output.account = account if output.kind is OutputKind.RELAY else None
+            self._publish(output)
+        if not relayed:
+            self._report(delivery)
 
     def catch_up(self, done: bool) -> None:
         """Release the messages that waited for the records about vehicles, or retry them if these were not read."""
@@ -185,7 +235,6 @@ class Pipeline:
     def _publish(self, output: Output) -> None:
         """Publish an output. While the circuit breaker of its inbox is open, only one at a time goes, as a probe."""
         shared, delivery = self._shared, output.delivery
-        shared.budgets.charge(output)
         if output.body is not delivery.body:
             self.inputs.move(delivery, _UNSETTLED, len(output.body))
         if output.vhost:
@@ -198,14 +247,33 @@ class Pipeline:
         else:
             self._step(output, TABLE[output.kind, Outcome.FAILED], "inbox_silent")
 
+    def _store(self, output: Output) -> None:
+        """Publish an input to a retry queue or to parking. Beyond its sender's quota, that queue counts as full."""
+        shared, delivery = self._shared, output.delivery
+        decision, rules = delivery.decision, shared.rules
+        if delivery.role in _FROM_CLIENTS:
+            # A sender can write any recipient into a message that is refused, and so would get any number of quotas.
+            is_refused = isinstance(decision, Park) and decision.refused is not None
+            route = None if is_refused else rules.directory.route(decision.facts.recipient)
+            has_room = shared.quotas.reserve(
+                sender=decision.client_id,
+                recipient="" if route is None else route.reader.id,
+                traffic=TRAFFIC_OF_USE_CASE.get(decision.facts.use_case, _CASE),
+                queue=output.exchange,
+                size_bytes=len(output.body),
+                limits=rules.limits,
+                now=shared.clock(),
+            )
+            if not has_room:
+                return self._step(output, TABLE[output.kind, Outcome.NACKED], names.REASON_NACKED)
+        self._publish(output)
+
     def _report(self, delivery: Delivery) -> None:
         """Send the error report that the decision needs, or record it. Without one, settle the input."""
         shared, said = self._shared, parking.report_due(delivery)
         if said is None:
             self._settle(delivery)
-        elif said.client is None and not (
-            said.is_over_budget or delivery.has_met_parking or delivery.role is Role.OVERDUE
-        ):
+        elif said.client is None and not (delivery.has_met_parking or delivery.role is Role.OVERDUE):
             self._carry_out(delivery, parking.park_refused_report(said), shared.wall())
         elif said.client is None or not said.client.reports:
             self._record(delivery, Untold.NOBODY if said.client is None else Untold.READS_NO_REPORTS)
@@ -222,7 +290,7 @@ class Pipeline:
             self._park(delivery, reason, reason)
         else:
             delivery.decision = Retry(reason, decision.client_id, decision.facts)
-            self._publish(output)
+            self._store(output)
 
     def _park(self, delivery: Delivery, retried_for: str, reason: str) -> None:
         """Park a message that cannot be retried. If it was retried only for its error report, hold it."""
@@ -239,6 +307,8 @@ class Pipeline:
         """Take the step that the table of outcomes prescribes, once all outputs of a unit have their answers."""
         delivery = output.delivery
         self._shared.observer.outcome(output.kind, outcome, now - output.published_at)
+        if outcome is _CONFIRMED and output.account is not None:
+            output.account.confirmed(TRAFFIC_OF_USE_CASE.get(delivery.decision.facts.use_case, _CASE), len(output.body))
         if output.unit is not None:
             if (decisive := outputs.collect(output, outcome)) is None:
                 return
@@ -294,8 +364,6 @@ class Pipeline:
     def _settle(self, delivery: Delivery) -> None:
         shared = self._shared
         shared.observer.settled(delivery, shared.clock() - delivery.received_at)
-        if type(delivery.decision) is Refuse:
-            shared.budgets.charge_refused(delivery, delivery.decision)
         self.inputs.move(delivery, _SETTLED)
         shared.outbox.to_acknowledge[self.inputs] = self.consume_number
         if delivery.sequence:
@@ -307,7 +375,7 @@ class Pipeline:
     def _hold(self, delivery: Delivery, reason: str) -> None:
         """Keep a message unacknowledged until its next attempt. A pipeline that closes leaves it to the broker."""
         if type(delivery.decision) is not Wait:
-            delivery.has_failed = delivery.possible_duplicate = True  # what failed may have been stored
+            delivery.possible_duplicate = True  # what failed may have been stored
         delivery.has_met_parking = False
         if self.state is not State.OPEN:
             self.inputs.move(delivery, Place.HELD)

@@ -1,46 +1,119 @@
 """Which queues this worker reads: pipelines are opened and closed by its assignment (docs/delivery.md#assignment)."""
 
 import asyncio
+import math
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from typing import Final
 
+from router.broker.statistics import Statistics
 from router.core.assignment import NOBODY, Assignment, Move, QueueConsumers
+from router.core.decisions import Rules
 from router.core.duplicates import DuplicateWindow
 from router.core.outcomes import Failure
 from router.core.poison import DEAD_LETTERS_LATER_SECONDS
+from router.core.release_2_0 import COUNT_DELAY_SECONDS
 from router.core.waiting import HELD_MAX_SECONDS
-from router.names import DEAD_QUEUES
+from router.names import DEAD_QUEUES, UNKNOWN_QUEUE
 from router.session.channels import Channels
 from router.session.flow import Flow
 from router.session.pipeline import Pipeline
 from router.session.scope import ConnectionScope
-from router.session.shared import Source, State
+from router.session.shared import Source, State, groups_of, sources_of
 
 STOPPED_SECONDS: Final = 10.0
 """A healthy broker delivers within milliseconds. If messages wait this long for an idle consumer, it has stopped."""
+SHARED_PREFETCH_TIMES: Final = 8
+"""A queue that clients share gets so many times the prefetch of one client's queue."""
+PREFETCH_MAX: Final = 2000
+"""The limit of a quorum queue."""
 
 
 class Queues:
-    """The queues of one vhost, across reconnects. `read` returns their consumers, or None if that is unknown."""
+    """The queues of one vhost, across reconnects."""
 
-    def __init__(
-        self,
-        sources: list[Source],
-        assignment: Assignment,
-        read: Callable[[], Awaitable[Mapping[str, QueueConsumers] | None]],
-        prefetch: int,
-    ) -> None:
-        self._sources = {source.queue: source for source in sources}
-        self.assignment, self._read, self._prefetch = assignment, read, prefetch
-        self.windows = {queue: DuplicateWindow(time.time()) for queue in self._sources}
+    def __init__(self, assignment: Assignment, statistics: Statistics, prefetch: int) -> None:
+        self.assignment = assignment
+        self._statistics = statistics
+        self._prefetch = prefetch
+        self._sources: dict[str, Source] = {}
+        self._sources_from: tuple[Rules, bool] | None = None
+        """The rules from which the sources were made, and whether the shared queues of 2.0 were drained then."""
+        self._started_at = time.time()
+        self.windows: dict[str, DuplicateWindow] = {}
         self.hand_overs = 0
         """Queues closed, drained, for another worker."""
         self._seen: Mapping[str, QueueConsumers] = {}
+        self._listed_at = -math.inf
+        self._workers: int | None = None
+        self._draining_since: float | None = None
+        self._is_drained = False
 
     async def follow(self, scope: ConnectionScope, flow: Flow, channels: Channels) -> None:
-        """Read the queues' consumers once, and subscribe or hand over as the assignment says. Raises BrokerError."""
-        seen = await self._read()
+        """Subscribe and hand over as the assignment says, if anything may have changed. Raises BrokerError."""
+        await self._follow_directory(flow.shared.rules)
+        await self._notice_changes(flow, channels)
+        for queue, pipeline in flow.pipelines.items():
+            pipeline.is_removed = queue not in self._sources
+            if pipeline.is_removed and pipeline.state is State.OPEN:
+                scope.spawn(channels.leave(pipeline))
+        if self.assignment.needs_listing(time.monotonic()):
+            await self._carry_out_assignment(scope, flow, channels)
+
+    async def _follow_directory(self, rules: Rules) -> None:
+        """Update the queues that are to be read."""
+        is_drained = await self._are_shared_queues_drained(rules)
+        if self._sources_from is not None and self._sources_from[0] is rules and self._sources_from[1] is is_drained:
+            return
+        self._sources_from = rules, is_drained
+        own_queues = [client.dispatch_queue for client in rules.directory.senders]
+        sources = sources_of(own_queues if is_drained else rules.shared_queues)
+        if {source.queue for source in sources} != self._sources.keys():
+            self._sources = {source.queue: source for source in sources}
+            self.windows = {
+                queue: self.windows.get(queue) or DuplicateWindow(self._started_at) for queue in self._sources
+            }
+            self.assignment.regroup(groups_of(sources), time.monotonic())
+
+    async def _are_shared_queues_drained(self, rules: Rules) -> bool:
+        """Return whether the clients' own queues may be read. Their older messages in the shared dispatch queues of
+        release 2.0 must be settled first (docs/delivery.md#upgrade-from-20)."""
+        if not rules.has_client_queues:
+            self._draining_since, self._is_drained = None, False
+            return False
+        if self._is_drained or not rules.shared_queues:
+            return True
+        if self._draining_since is None:
+            self._draining_since = time.monotonic()
+        if time.monotonic() - self._draining_since >= COUNT_DELAY_SECONDS:
+            self._is_drained = await self._statistics.are_drained(rules.shared_queues)
+        return self._is_drained
+
+    async def _notice_changes(self, flow: Flow, channels: Channels) -> None:
+        """Tell the assignment if a worker has come or gone, or if this one gets the messages of another's queue."""
+        if not flow.shared.rules.has_client_queues:
+            self.assignment.note_change(time.monotonic())  # workers of release 2.0 cannot be counted
+            return
+        workers = await channels.count_workers()
+        has_new_count = workers is not None and workers != self._workers
+        if has_new_count or (self.assignment.is_calm and self._has_taken_over(flow)):
+            self.assignment.note_change(time.monotonic())
+        self._workers = workers or self._workers
+
+    def _has_taken_over(self, flow: Flow) -> bool:
+        """Return whether a queue of another worker has delivered to this one since the last listing."""
+        return any(
+            pipeline.delivered_at is not None
+            and pipeline.delivered_at > self._listed_at
+            and queue != UNKNOWN_QUEUE
+            and not self.assignment.owns(queue)
+            for queue, pipeline in flow.pipelines.items()
+        )
+
+    async def _carry_out_assignment(self, scope: ConnectionScope, flow: Flow, channels: Channels) -> None:
+        """List the queues' consumers, and make the moves that follow from that. Raises BrokerError."""
+        self._listed_at = time.monotonic()
+        seen = await self._statistics.consumers()
         self._seen = seen or {}
         for queue, known in flow.pipelines.items():
             known.waiting.knows_vehicles &= self._may_be_active(queue)
@@ -51,17 +124,22 @@ class Queues:
                 if pipeline.state is State.OPEN and may_hand_over(pipeline, time.monotonic()):
                     self._hand_over(pipeline, move, scope, channels)
                 continue
-            pipeline = Pipeline(
-                self._sources[queue], flow.shared, self._prefetch, self.windows[queue], channels.isolates
-            )
+            source = self._sources[queue]
+            prefetch = self._prefetch_of(source)
+            pipeline = Pipeline(source, flow.shared, prefetch, self.windows[queue], channels.isolates)
             flow.pipelines[queue] = pipeline
             coming.append(pipeline)
         # All at once: one by one, each answer of the broker would wait behind the messages of the queues before.
         later = [pipeline for pipeline in coming if pipeline.source.queue in DEAD_QUEUES]
-        await asyncio.gather(*[scope.spawn(channels.open(each)) for each in coming if each not in later])
+        await asyncio.gather(*[scope.spawn(channels.open_or_restart(each)) for each in coming if each not in later])
         if later and len(later) < len(coming):
             await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS)
         await asyncio.gather(*[scope.spawn(channels.open(each)) for each in later if not flow.shared.stopping])
+
+    def _prefetch_of(self, source: Source) -> int:
+        if source.client_id is not None:
+            return self._prefetch
+        return min(SHARED_PREFETCH_TIMES * self._prefetch, PREFETCH_MAX)
 
     async def resume_often(self, flow: Flow, channels: Channels) -> None:
         """Subscribe again where messages wait and the broker no longer delivers them

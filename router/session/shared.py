@@ -1,12 +1,11 @@
 """The state that all pipelines of a vhost share while its connections last, and the types that describe them."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from enum import Enum, auto
 from typing import NamedTuple, Protocol
 
 from router import names
 from router.amqp.reader import OFFERED_FRAME_BYTES
-from router.core.budget import Budgets
 from router.core.crash_marks import CrashMarks
 from router.core.decisions import Rules
 from router.core.delivery import Delivery, Role
@@ -14,6 +13,7 @@ from router.core.fleets import Fleets
 from router.core.ledger import Sizes
 from router.core.outcomes import CircuitBreaker, Outcome, OutputKind
 from router.core.outputs import Output
+from router.core.quota import Quotas
 from router.session.outbox import Outbox
 
 
@@ -32,11 +32,16 @@ class Source(NamedTuple):
     queue: str
     role: Role
 
+    @property
+    def client_id(self) -> str | None:
+        """The client that the queue belongs to, or None if clients share it."""
+        return names.client_of_dispatch_queue(self.queue)
 
-def sources_of(shards: int) -> list[Source]:
+
+def sources_of(dispatch_queues: Iterable[str]) -> list[Source]:
     """Return every queue that a vhost's workers consume."""
     return [
-        *(Source(names.shard_queue(shard), Role.DISPATCH) for shard in range(shards)),
+        *(Source(queue, Role.DISPATCH) for queue in dispatch_queues),
         Source(names.UNKNOWN_QUEUE, Role.UNKNOWN),
         Source(names.DEAD_INBOX, Role.DEAD_INBOX),
         Source(names.DEAD_SHARD, Role.DEAD_SHARD),
@@ -47,8 +52,8 @@ def sources_of(shards: int) -> list[Source]:
 
 def groups_of(sources: list[Source]) -> tuple[list[str], list[str]]:
     """Split the sources into dispatch queues and others. Each group is spread evenly over the workers."""
-    shards = [source.queue for source in sources if source.role is Role.DISPATCH]
-    return shards, [source.queue for source in sources if source.role is not Role.DISPATCH]
+    dispatch_queues = [source.queue for source in sources if source.role is Role.DISPATCH]
+    return dispatch_queues, [source.queue for source in sources if source.role is not Role.DISPATCH]
 
 
 class Observer(Protocol):
@@ -60,6 +65,7 @@ class Observer(Protocol):
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None: ...
     def write_records(self) -> None: ...
     def held(self, delivery: Delivery, reason: str) -> None: ...
+    def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None: ...
     def bug(self, delivery: Delivery, error: BaseException) -> None: ...
 
 
@@ -71,7 +77,7 @@ class Shared:
         self,
         rules: Rules,
         breaker: CircuitBreaker,
-        budgets: Budgets,
+        quotas: Quotas,
         observer: Observer,
         marks: CrashMarks,
         pending_max_bytes: int,
@@ -84,7 +90,7 @@ class Shared:
         """Create the state. `relay` publishes outputs in other vhosts."""
         self.rules, self.breaker, self.observer, self.marks = rules, breaker, observer, marks
         self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
-        self.budgets, self.processor = budgets, processor
+        self.quotas, self.processor = quotas, processor
         self.fleets = Fleets() if fleets is None else fleets
         self.outbox = Outbox(relay, observer.write_records)
         self.max_frame_bytes = OFFERED_FRAME_BYTES

@@ -8,28 +8,30 @@ import asyncio
 import contextlib
 import ssl
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable
 from typing import Final
 
 from yarl import URL
 
 from router.broker.backoff import Backoff
-from router.core.assignment import Assignment, QueueConsumers
-from router.core.budget import Budgets
+from router.broker.statistics import Statistics
+from router.core.assignment import Assignment
 from router.core.crash_marks import CrashMarks
 from router.core.decisions import Rules
 from router.core.outcomes import CircuitBreaker, Failure, Outcome
 from router.core.outputs import Output
+from router.core.quota import Quotas
 from router.errors import BrokerError
 from router.session.connections import Connections, Settings
 from router.session.flow import Flow
+from router.session.measuring import Measuring
 from router.session.other_vhosts import OtherVhosts
 from router.session.queues import Queues
 from router.session.scope import ConnectionScope
-from router.session.shared import Observer, Shared, Source, State
+from router.session.shared import Observer, Shared, State
 
-READ_SECONDS: Final = 1.0
-"""The interval between two readings of the queues' consumers."""
+FOLLOW_SECONDS: Final = 1.0
+"""The interval at which a session checks whether the workers or the clients have changed."""
 SETTLING_MAX_SECONDS: Final = 5.0
 """A session is ready after this time although queues may still change hands: another worker may be away."""
 FORGET_SECONDS: Final = 60
@@ -42,9 +44,8 @@ class VhostSession:
         self,
         url: Callable[[str], URL],
         rules: Rules,
-        sources: list[Source],
         assignment: Assignment,
-        read: Callable[[], Awaitable[Mapping[str, QueueConsumers] | None]],
+        statistics: Statistics,
         settings: Settings,
         observer: Observer,
         marks: CrashMarks,
@@ -58,8 +59,10 @@ class VhostSession:
         self._settings, self._observer, self._marks, self._status = settings, observer, marks, status
         self._others = others
         others.answered = self._answered
-        self._queues = Queues(sources, assignment, read, settings.prefetch)
-        self._breaker, self._budgets = CircuitBreaker(), Budgets()
+        self._queues = Queues(assignment, statistics, settings.prefetch)
+        self._breaker, self._quotas = CircuitBreaker(), Quotas()
+        self._measuring = Measuring(self._quotas, lambda: self.rules, others.depth, statistics.ready_bytes, observer)
+        self._shown_ratios: dict[tuple[str, str], float] = {}
         self._connections: Connections | None = None
         self._isolate = False
         """Whether an unreadable message ended the last connections (docs/delivery.md#unreadable-messages)."""
@@ -109,6 +112,11 @@ class VhostSession:
             self._subscribed |= {queue: 1 for queue, pipeline in pipelines if pipeline.state is State.OPEN}
         return self._subscribed
 
+    def quota_ratios(self) -> dict[tuple[str, str], float]:
+        """Return the use of each quota by sender and queue. A quota that is no longer in use is given once, as 0."""
+        before, self._shown_ratios = self._shown_ratios, dict(self._measuring.used_ratios)
+        return dict.fromkeys(before, 0.0) | self._shown_ratios
+
     def connection_states(self) -> dict[str, str]:
         """Return "open", "blocked" or "down" for each connection, by role."""
         opened = "open" if self._ready else "down"
@@ -150,7 +158,7 @@ class VhostSession:
         shared = Shared(
             self.rules,
             self._breaker,
-            self._budgets,
+            self._quotas,
             self._observer,
             self._marks,
             settings.pending_max_bytes,
@@ -162,7 +170,16 @@ class VhostSession:
         )
         flow = Flow(shared, settings.unsettled_max_bytes)
         connections = Connections(
-            self._url, self._tls, settings, scope, flow, self._lost, self._alarm, self._others, self._isolate
+            self._url,
+            self._tls,
+            settings,
+            scope,
+            flow,
+            self._lost,
+            self._alarm,
+            self._others,
+            self._measuring,
+            self._isolate,
         )
         self._connections = connections
         try:
@@ -172,6 +189,7 @@ class VhostSession:
             scope.spawn(connections.probe_often())
             scope.spawn(self._follow_assignment(connections))
             scope.spawn(self._queues.resume_often(flow, connections.channels))
+            scope.spawn(self._measuring.refresh_often())
             return await scope.ended
         except BrokerError as error:
             return error.what
@@ -198,7 +216,7 @@ class VhostSession:
                 forgot = now
                 for window in self._queues.windows.values():
                     window.forget_idle(now)
-            await asyncio.sleep(READ_SECONDS)
+            await asyncio.sleep(FOLLOW_SECONDS)
             await self._queues.follow(connections.scope, connections.flow, connections.channels)
 
     def _answered(self, answers: list[tuple[Output, Outcome]]) -> None:

@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import astuple, replace
 
 from router.core.clients import USUAL_IDS, Client, IdRules, faults_of
+from router.core.release_2_0 import without_removed_keys
 from router.core.sharing import policy_faults
 from router.core.version import Content
 from router.settings.config import Config
@@ -48,8 +49,8 @@ def read_directory_file(path: Path, ids: IdRules | None = USUAL_IDS) -> Director
     return file
 
 
-def _parse(table: object, faults: list[SettingsFault]) -> DirectoryFile | None:
-    read = read_struct(_Table, table, "", faults)
+def _parse(table: dict[str, Any], faults: list[SettingsFault]) -> DirectoryFile | None:
+    read = read_struct(_Table, without_removed_keys(table), "", faults)
     return None if read is None else DirectoryFile(read.version, Content(*astuple(read)[:-1]))
 
 

@@ -12,13 +12,15 @@ from itertools import pairwise
 from typing import Any, Final
 
 from msgspec import Struct
-from msgspec.structs import FieldInfo, fields, replace
+from msgspec.structs import FieldInfo, fields
 
+from router.core.release_2_0 import REMOVED_CLIENT_KEY, REMOVED_KEY
 from router.core.sharing import Policy
 from router.core.version import Content
 
 _HEADER: Final = re.compile(r"\s*\[")
-_NUMBER: Final = re.compile(r"[ \t]*(version|shards)[ \t]*=")
+_NUMBER: Final = re.compile(r"[ \t]*version[ \t]*=")
+_REMOVED_KEYS: Final = re.compile(rf"(?m)^[ \t]*({REMOVED_KEY}|{REMOVED_CLIENT_KEY})[ \t]*=.*\n?")
 _KEYS: Final = {
     "vhost": ("name",),
     "perimeter": ("name",),
@@ -32,8 +34,8 @@ _KEYS: Final = {
 
 def edit_text(text: str, before: Content, after: Content, version: int) -> str:
     """Return `text`, which holds `before`, changed to hold `after` and this version."""
-    text = _with_number(_with_number(text, "shards", after.shards, Content().shards), "version", version, 0)
-    if replace(before, shards=after.shards) == after:
+    text = _with_version(_REMOVED_KEYS.sub("", text), version)
+    if before == after:
         return text
     head, old, others = _parts(text)
     tables = []
@@ -54,13 +56,13 @@ def _place(field: FieldInfo) -> int:
     return list(_KEYS).index(field.encode_name)
 
 
-def _with_number(text: str, key: str, number: int, default: int) -> str:
-    """Set a key above all tables. A default is not added."""
-    head, line = _parts(text)[0], f"{key} = {number}"
-    changed, count = re.subn(rf"(?m)^[ \t]*{key}[ \t]*=[ \t]*[0-9_]+", line, head)
+def _with_version(text: str, version: int) -> str:
+    """Set the key `version` above all tables. It is not added to a file that was never applied (version 0)."""
+    head, line = _parts(text)[0], f"version = {version}"
+    changed, count = re.subn(r"(?m)^[ \t]*version[ \t]*=[ \t]*[0-9_]+", line, head)
     if count:
         return changed + text[len(head) :]
-    return text if number == default else f"{line}\n\n{text}"
+    return f"{line}\n\n{text}" if version else text
 
 
 def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:

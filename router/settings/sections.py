@@ -195,7 +195,7 @@ class TopologyConfig(_Section, frozen=True):
     # docs/delivery.md#queue-limits
     disk_budget_bytes: Annotated[
         int,
-        Meta(ge=0, description="What the hub's own queues share; 0: 3 GiB for each vhost of eight dispatch queues."),
+        Meta(ge=0, description="What the hub's own queues share; 0: 3 GiB for each vhost."),
     ] = 0
 
     @property
@@ -209,8 +209,10 @@ class WorkersConfig(_Section, frozen=True):
     count: Annotated[
         int, Meta(ge=0, le=256, description="Worker processes; 0: one a core, within the control group's CPU quota.")
     ] = 0
-    # Quorum queues are fastest with 100 to 300; the broker allows 2000.
-    prefetch: Annotated[int, Meta(ge=1, le=2000, description="Unsettled messages a shard.")] = 256
+    # So many of the largest messages must stay well below `undecided_max_bytes`, or one client could stop the reading.
+    prefetch: Annotated[
+        int, Meta(ge=1, le=2000, description="Unsettled messages of each client; 8 times as many of a shared queue.")
+    ] = 32
     # docs/delivery.md#memory
     undecided_max_bytes: Annotated[
         int,

@@ -16,11 +16,11 @@ from msgspec import Struct
 
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.management import ManagementError
-from router.broker.monitor import Monitor, Revocations
+from router.broker.monitor import Consumer, Monitor, Revocations
 from router.broker.objects import Queue, policies_in
 from router.broker.queue_consumers import group_by_queue
-from router.broker.queues import INBOX_PATTERN, hub_policies, hub_queues
-from router.names import UNREADABLE, shard_queue
+from router.broker.queues import DISPATCH_PATTERN, INBOX_PATTERN, hub_policies, hub_queues
+from router.names import PROBE, UNREADABLE, client_of_dispatch_queue
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from router.status.certificates import CertificateExpiry, own_authority
@@ -39,6 +39,7 @@ TIMEOUT_SECONDS: Final = 15.0
 STALE_SECONDS: Final = 45.0
 INBOXES_SECONDS: Final = 60.0
 """The interval at which the names of all inboxes are read."""
+_CLIENT_QUEUE: Final = re.compile(f"{INBOX_PATTERN}|{DISPATCH_PATTERN}")
 
 
 class _Source(Struct):
@@ -115,11 +116,15 @@ class BrokerReader:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
 
     def _read_replicas(self, monitor: Monitor) -> list[Part]:
-        listed = (each for vhost in self._layout().vhosts for each in monitor.consumers(vhost.name))
+        listed = (each for vhost in self._layout().vhosts for each in self._list_workers(monitor, vhost.name))
         # After a restore the API still lists the consumers of the deleted vhosts for a while, without a channel.
         seen = group_by_queue((each for each in listed if each.channel_details.user), self._config.broker.user)
         workers = {worker for queue in seen.values() for worker in queue.workers}
         return self._replicas.parts(workers, self._replica, self._clock())
+
+    def _list_workers(self, monitor: Monitor, vhost: str) -> list[Consumer]:
+        """Return consumers that include every worker. Those of release 2.0 do not subscribe to `hub.probe`."""
+        return monitor.consumers_of(vhost, PROBE) if self._layout().has_client_queues else monitor.consumers(vhost)
 
     def _read_watch(self, monitor: Monitor) -> list[Part]:
         consumers = monitor.consumers(self._config.hub.vhost)
@@ -146,31 +151,35 @@ class BrokerReader:
             faults.append(f"{still.queue} stands still: {waits}, held by {who}")
         if unreadable := sum(queue.messages_ready for queue in queues if queue.name == UNREADABLE):
             faults.append(f"{UNREADABLE} holds messages that the hub could not read: {unreadable}")
+        layout = self._layout()
+        found = sum(client_of_dispatch_queue(queue.name) is not None for queue in queues)
+        missing = dict(layout.dispatch_queues).get(vhost, 0) - found
+        if missing > 0 and layout.has_client_queues:
+            faults.append(f"clients without their dispatch queue: {missing}; run `hubex topology apply`")
         parts = [Part(PartKind.QUEUES, vhost, Health.DEGRADED, fault) for fault in faults]
         return parts or [Part(PartKind.QUEUES, vhost, Health.UP)]
 
     def _read_policies(self, monitor: Monitor, vhost: str) -> list[Part]:
         """Check that the hub's policies are as configured, and that no foreign one could lose or refuse messages."""
         layout = self._layout()
-        ours = tuple(hub_policies(self._config, len(layout.vhosts), layout.shards))
+        ours = tuple(hub_policies(self._config, len(layout.vhosts)))
         there, operators = (policies_in(monitor.policies(vhost, which)) for which in ("policies", "operator-policies"))
         faults = [
             f"policy {policy.name} is not as this hub's configuration wants it: `hubex topology apply`"
             for policy in ours
-            if policy not in there
+            if policy not in there and layout.has_client_queues  # until the upgrade, they are those of release 2.0
         ]
-        shards = map(shard_queue, range(layout.shards))
-        queues = (*hub_queues(shards), *map(Queue, sorted(self._known_inboxes(monitor, vhost))))
+        queues = (*hub_queues(()), *map(Queue, sorted(self._known_client_queues(monitor, vhost))))
         for fault in find_overruling_policies(vhost, ours, there, operators, queues):
             faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")
         return [Part(PartKind.POLICIES, vhost, Health.DEGRADED if faults else Health.UP, "; ".join(faults))]
 
-    def _known_inboxes(self, monitor: Monitor, vhost: str) -> set[str]:
-        """Return every inbox seen since the start, because a policy may have deleted one. (`hubex topology plan` knows
-        them all, from the directory.)"""
+    def _known_client_queues(self, monitor: Monitor, vhost: str) -> set[str]:
+        """Return every inbox and dispatch queue seen since the start, because a policy may have deleted one.
+        (`hubex topology plan` knows them all, from the directory.)"""
         read_at, inboxes = self._inboxes.get(vhost, (float("-inf"), set()))
         if self._clock() - read_at >= INBOXES_SECONDS:
-            inboxes.update(name for name in monitor.queue_names(vhost) if re.search(INBOX_PATTERN, name))
+            inboxes.update(name for name in monitor.queue_names(vhost) if _CLIENT_QUEUE.search(name))
             self._inboxes[vhost] = self._clock(), inboxes
         return inboxes
 

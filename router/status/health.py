@@ -40,9 +40,12 @@ class Layout(Struct, frozen=True):
     number: int = 0
     vhosts: tuple[Vhost, ...] = ()
     links: tuple[LinkShovels, ...] = ()
-    shards: int = 0
     needs_watch: bool = False
     """Whether senders expect overdue notices."""
+    dispatch_queues: tuple[tuple[str, int], ...] = ()
+    """Each vhost, and how many clients have a dispatch queue there."""
+    has_client_queues: bool = True
+    """False until `hubex topology apply` has upgraded a hub of release 2.0."""
 
 
 class WorkerStatus(Struct, frozen=True):

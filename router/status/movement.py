@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from router.broker.monitor import Consumer, QueueFlow
 from router.broker.queue_consumers import worker_behind
-from router.names import DEAD_QUEUES, OVERDUE, DISPATCH_PREFIX
+from router.names import DEAD_QUEUES, DISPATCH_PREFIX, OVERDUE
 
 STANDSTILL_SECONDS: Final = 30.0
 _OTHER_QUEUES: Final = (*DEAD_QUEUES, OVERDUE)

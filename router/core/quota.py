@@ -1,0 +1,387 @@
+"""The quotas that bound what one sender has waiting in queues that it shares with others (docs/delivery.md#quota).
+
+Invariant: only unread messages count, and each pair of sender and recipient is counted separately. Nothing is refused
+for an inbox that is being read.
+
+One worker publishes all messages of a client in a vhost, so it knows their sizes and their order. The broker tells only
+how many messages a queue holds in all. Queues are first in, first out, so at most the sender's newest so many are
+still there. All times are monotonic seconds.
+"""
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from enum import Enum, IntEnum, auto
+from math import inf
+from typing import Final, NamedTuple
+
+from msgspec import Struct
+
+from router import names
+
+_MIB: Final = 1024 * 1024
+
+
+class Traffic(IntEnum):
+    """The kinds of traffic that have separate quotas, so that the frequent kinds never take the room of cases."""
+
+    CASE = 0
+    """Cases, requests, acknowledgements, and everything else that is not listed below."""
+    STATUS = 1
+    POSITION = 2
+
+
+TRAFFIC_OF_USE_CASE: Final = {
+    "RS-SR": Traffic.STATUS,
+    "RS-RI": Traffic.STATUS,
+    "RC-RI": Traffic.STATUS,
+    "GEO-POS": Traffic.POSITION,
+    "GEO-RES": Traffic.POSITION,
+}
+
+
+class QueueLimits(Struct, frozen=True):
+    """The byte limits of the queues that senders share. Every quota is a share of one of them."""
+
+    inbox_bytes: int = 1024 * _MIB
+    retry_bytes: int = 128 * _MIB
+    parked_bytes: int = 256 * _MIB
+
+
+class _Shares(NamedTuple):
+    """The quotas of one kind of traffic, as shares of a queue's byte limit."""
+
+    unread: float
+    """Of an inbox that nobody reads."""
+    unread_if_crowded: float
+    """Of such an inbox once all senders together have filled `CROWDED_SHARE` of it."""
+    full_at: float
+    """From this total on, an inbox that is being read counts as full for a sender that is beyond its quota."""
+    shared: float
+    """Of a retry queue, or of the parking queue."""
+
+
+_SHARES: Final = {
+    Traffic.CASE: _Shares(unread=1 / 8, unread_if_crowded=1 / 128, full_at=3 / 4, shared=1 / 8),
+    Traffic.STATUS: _Shares(unread=1 / 8, unread_if_crowded=1 / 512, full_at=1 / 2, shared=1 / 64),
+    Traffic.POSITION: _Shares(unread=1 / 8, unread_if_crowded=1 / 1024, full_at=1 / 2, shared=1 / 64),
+}
+CROWDED_SHARE: Final = 1 / 2
+ALL_UPDATES_SHARE: Final = 1 / 16
+"""The share of a retry queue, or of the parking queue, for all statuses and positions that one worker publishes."""
+WARNING_RATIO: Final = 0.5
+"""The operator is warned when a sender has used this much of a quota."""
+SHOWN_RATIO: Final = 0.01
+"""Below this use of a quota, the gauge has no series and the queue is not measured periodically."""
+
+BATCH_MESSAGES: Final = 250
+BATCH_MAX_BYTES: Final = 8 * _MIB
+BATCH_SHARE: Final = 1 / 128
+"""An inbox is measured each time that a sender has added so many messages, so many bytes, or this share of it."""
+FRESH_SECONDS: Final = 0.25
+"""No message is turned away because of a measurement that is older than this."""
+READING_SECONDS: Final = 10.0
+"""An inbox counts as being read for so long after a measurement showed that messages had left it."""
+DOUBT_SECONDS: Final = 5.0
+"""A queue that answers too late reports no messages and no consumers. Such answers must last this long before the
+worker forgets what a sender had waiting."""
+SHARED_MIN_BYTES: Final = 1024
+"""A retried or parked message counts as at least this size, which bounds the memory for remembering them."""
+
+
+class Depth(Struct, frozen=True):
+    """A measurement of a queue: its ready messages and its consumers. `size_bytes` is 0 if it was not measured."""
+
+    messages: int
+    consumers: int
+    size_bytes: int = 0
+
+
+class Admission(Enum):
+    """What happens to a valid message before it is published to an inbox."""
+
+    PASS = auto()
+    MEASURE = auto()
+    """Measure the inbox first, then ask again."""
+    FULL = auto()
+    """The inbox is being read, but the rest of its room is kept for other senders. Retry, as for a full inbox."""
+    REFUSE = auto()
+    """Nobody reads the inbox, and the sender has used its quota there."""
+
+
+_PASS: Final = Admission.PASS  # looked up once, as in `delivery`
+
+
+class Totals(NamedTuple):
+    """What an inbox had confirmed of one sender by some moment: the messages, and their bytes by `Traffic`."""
+
+    messages: int
+    sizes_bytes: tuple[int, ...]
+
+
+class InboxAccount:
+    """What one sender has unread in one inbox.
+
+    To measure, call `snapshot`, then ask the broker, then pass both results to `measured`.
+    """
+
+    def __init__(self, sender: str, vhost: str, inbox: str, inbox_bytes: int, now: float) -> None:
+        self.sender = sender
+        self.vhost = vhost
+        self.inbox = inbox
+        self._inbox_bytes = inbox_bytes
+        self._batch_max_bytes = min(BATCH_MAX_BYTES, inbox_bytes * BATCH_SHARE)
+
+        self.batch_messages = 0
+        self.batch_bytes = 0
+        self.batch_began_at = now
+        """The batch is what was admitted since the last call of `begin_batch`."""
+
+        self._messages = 0
+        self._sizes_bytes = [0] * len(Traffic)
+        self._snapshots = deque([self.snapshot()])
+        """The totals at earlier measurements, oldest first. All messages up to the first one have been read."""
+        self._others_depth = 0
+        """The inbox's last known depth, less the count of all messages that it had confirmed of this sender then."""
+        self._measured_at = -inf
+        self._read_at = -inf
+        self._doubted_since: float | None = None
+
+        self.unread_messages = 0
+        self.unread_bytes = 0
+        self.read_messages = 0
+        """How many messages of any sender have left the inbox, at least, since this account was opened."""
+        self.used_ratio = 0.0
+        """The use of the fullest quota. Refusals begin at 1. It is 0 while the inbox is being read."""
+        self._admissions = [_PASS] * len(Traffic)
+
+    def admit(self, traffic: Traffic, size_bytes: int, now: float, was_measured: bool) -> Admission:
+        """Return what to do with the sender's next message.
+
+        `was_measured` means that the inbox was just measured for this message. The result is then never MEASURE.
+        """
+        admission = self._admissions[traffic]
+        if not was_measured:
+            is_batch_complete = self.batch_messages >= BATCH_MESSAGES or self.batch_bytes >= self._batch_max_bytes
+            if is_batch_complete:
+                return Admission.MEASURE
+            if admission is not _PASS and now - self._measured_at > FRESH_SECONDS:
+                return Admission.MEASURE
+        if admission is _PASS:
+            self.batch_messages += 1
+            self.batch_bytes += size_bytes
+        return admission
+
+    def confirmed(self, traffic: Traffic, size_bytes: int) -> None:
+        """Count a message that the inbox has stored."""
+        self._messages += 1
+        self._sizes_bytes[traffic] += size_bytes
+
+    def begin_batch(self, now: float) -> None:
+        """Start to count towards the next measurement."""
+        self.batch_messages = 0
+        self.batch_bytes = 0
+        self.batch_began_at = now
+
+    def is_being_read(self, now: float) -> bool:
+        """Return whether messages have lately left the inbox."""
+        return now - self._read_at < READING_SECONDS
+
+    def snapshot(self) -> Totals:
+        """Return the totals of this moment."""
+        return Totals(self._messages, tuple(self._sizes_bytes))
+
+    def measured(self, asked: Totals, depth: Depth | None, now: float) -> None:
+        """Update the account from a measurement that was requested when the totals were `asked`.
+
+        `depth` is None if the broker did not answer. Without evidence, nothing is refused.
+        """
+        self._measured_at = now
+        if asked.messages > self._snapshots[-1].messages:
+            self._snapshots.append(asked)
+        if depth is None:
+            self._judge([0] * len(Traffic), 0, now)
+            self.unread_messages = 0
+            return
+
+        oldest_unread = max(self._snapshots[0].messages, asked.messages - depth.messages)
+        if self._is_trusted(depth, now):
+            self._note_reading(asked, depth, now)
+            while len(self._snapshots) > 1 and self._snapshots[1].messages <= oldest_unread:
+                self._snapshots.popleft()
+
+        read_bytes = _sizes_at(self._snapshots, oldest_unread)
+        unread_bytes = [max(0, sent - read) for sent, read in zip(asked.sizes_bytes, read_bytes, strict=True)]
+        self.unread_messages = max(0, asked.messages - oldest_unread)
+        self._judge(unread_bytes, depth.size_bytes, now)
+
+    def _is_trusted(self, depth: Depth, now: float) -> bool:
+        """Return whether a measurement is certainly not the answer of a queue that timed out."""
+        if depth.messages or depth.consumers:
+            self._doubted_since = None
+            return True
+        if self._doubted_since is None:
+            self._doubted_since = now
+        return now - self._doubted_since >= DOUBT_SECONDS
+
+    def _note_reading(self, asked: Totals, depth: Depth, now: float) -> None:
+        """Note that the inbox is being read if it holds less than before, counting what this sender has added."""
+        left_messages = self._others_depth + asked.messages - depth.messages
+        if left_messages > 0:
+            self.read_messages += left_messages
+            self._read_at = now
+        self._others_depth = depth.messages - self._messages
+
+    def _judge(self, unread_bytes: list[int], all_senders_bytes: int, now: float) -> None:
+        """Decide what happens to the next messages of each kind of traffic."""
+        self.unread_bytes = sum(unread_bytes)
+        self.used_ratio = 0.0
+        filled = max(self.unread_bytes, all_senders_bytes) / self._inbox_bytes
+        for traffic, shares in _SHARES.items():
+            own = unread_bytes[traffic] / self._inbox_bytes
+            if self.is_being_read(now):
+                is_full = own >= shares.unread_if_crowded and filled >= shares.full_at
+                self._admissions[traffic] = Admission.FULL if is_full else _PASS
+                continue
+            ratio_if_crowded = min(filled / CROWDED_SHARE, own / shares.unread_if_crowded)
+            ratio = max(own / shares.unread, ratio_if_crowded)
+            self._admissions[traffic] = Admission.REFUSE if ratio >= 1 else _PASS
+            self.used_ratio = max(self.used_ratio, ratio)
+
+
+def _sizes_at(snapshots: Iterable[Totals], messages: int) -> tuple[int, ...]:
+    """Estimate the bytes of a sender's first `messages` messages, by interpolating between two snapshots."""
+    remaining = iter(snapshots)
+    before = next(remaining)
+    for after in remaining:
+        if after.messages > messages:
+            share = (messages - before.messages) / (after.messages - before.messages)
+            pairs = zip(before.sizes_bytes, after.sizes_bytes, strict=True)
+            return tuple(low + int((high - low) * share) for low, high in pairs)
+        before = after
+    return before.sizes_bytes
+
+
+class _Stored:
+    """Messages in a retry queue or in the parking queue that count against one quota."""
+
+    def __init__(self) -> None:
+        self.size_bytes = 0
+        self.quota_bytes = 1.0
+        self._messages: deque[tuple[float, int]] = deque()
+        """When each message leaves at the latest, and its size. The oldest is first."""
+
+    def add(self, leaves_at: float, size_bytes: int) -> None:
+        self._messages.append((leaves_at, size_bytes))
+        self.size_bytes += size_bytes
+
+    def forget(self, now: float, most_messages: float = inf) -> None:
+        """Forget the messages that have left: those whose time is over, and all but the newest `most_messages`."""
+        messages = self._messages
+        while messages and (messages[0][0] <= now or len(messages) > most_messages):
+            self.size_bytes -= messages.popleft()[1]
+
+
+_ALL_SENDERS: Final = ""
+_STAY_SECONDS: Final = {
+    names.PARKED: names.KEPT_MAX_MS / 1000,
+    **{delay.name: delay.ttl_ms / 1000 for delay in names.RETRY_QUEUES},
+}
+
+
+class Quotas:
+    """The accounts of the clients that one worker serves in one vhost. They outlive connections."""
+
+    def __init__(self) -> None:
+        self._inboxes: dict[tuple[str, str, str], InboxAccount] = {}
+        """By sender, the inbox's vhost, and inbox. The directory bounds all three."""
+        self._stored: dict[tuple[str, str, str, Traffic], _Stored] = {}
+        """By sender, queue, recipient and kind of traffic."""
+        self._parked_messages = inf
+
+    def account(self, sender: str, vhost: str, inbox: str, limits: QueueLimits, now: float) -> InboxAccount:
+        """Return the account of a sender in an inbox, opening it if this is the first message."""
+        account = self._inboxes.get((sender, vhost, inbox))
+        if account is None:
+            account = InboxAccount(sender, vhost, inbox, limits.inbox_bytes, now)
+            self._inboxes[sender, vhost, inbox] = account
+        return account
+
+    def reserve(
+        self,
+        sender: str,
+        recipient: str,
+        traffic: Traffic,
+        queue: str,
+        size_bytes: int,
+        limits: QueueLimits,
+        now: float,
+    ) -> bool:
+        """Count a message that goes to a retry queue or to parking. Return False if the quota there is used up."""
+        queue_bytes = limits.parked_bytes if queue == names.PARKED else limits.retry_bytes
+        shares = {(sender, queue, recipient, traffic): _SHARES[traffic].shared}
+        if traffic is not Traffic.CASE:
+            shares[_ALL_SENDERS, queue, "", Traffic.POSITION] = ALL_UPDATES_SHARE
+
+        accounts = []
+        for key, share in shares.items():
+            stored = self._stored.setdefault(key, _Stored())
+            stored.quota_bytes = queue_bytes * share
+            stored.forget(now)
+            accounts.append(stored)
+        if any(stored.size_bytes >= stored.quota_bytes for stored in accounts):
+            return False
+        for stored in accounts:
+            stored.add(now + _STAY_SECONDS[queue], max(size_bytes, SHARED_MIN_BYTES))
+        return True
+
+    @property
+    def has_parked(self) -> bool:
+        """Whether any sender is counted as having messages in the parking queue."""
+        return any(queue == names.PARKED for _, queue, _, _ in self._stored)
+
+    def parking_measured(self, depth: Depth, now: float) -> None:
+        """Release what has expired in the parking queue, or what an operator has replayed or dropped."""
+        # The larger of two measurements counts, because a queue that answers too late reports no messages.
+        most_messages = max(depth.messages, self._parked_messages)
+        self._parked_messages = depth.messages
+        for (_, queue, _, _), stored in self._stored.items():
+            if queue == names.PARKED:
+                stored.forget(now, most_messages)
+
+    def forget_idle(self, now: float) -> None:
+        """Close the accounts that hold nothing any more. Call it periodically."""
+        for stored in self._stored.values():
+            stored.forget(now)
+        self._stored = {key: stored for key, stored in self._stored.items() if stored.size_bytes}
+        if not self.has_parked:
+            self._parked_messages = inf
+        oldest = now - 2 * _STAY_SECONDS[names.PARKED]
+        self._inboxes = {
+            key: account
+            for key, account in self._inboxes.items()
+            if account.batch_began_at > oldest or account.unread_messages
+        }
+
+    def accounts_to_measure(self, limits: QueueLimits) -> list[InboxAccount]:
+        """Return the accounts with enough unread bytes to be measured periodically, so that the gauge stays true."""
+        least_share = SHOWN_RATIO * _SHARES[Traffic.CASE].unread
+        return [
+            account
+            for account in self._inboxes.values()
+            if account.used_ratio >= SHOWN_RATIO or account.unread_bytes >= least_share * limits.inbox_bytes
+        ]
+
+    def used_ratios(self) -> dict[tuple[str, str], float]:
+        """Return how much of its fullest quota each sender uses in each queue, by sender and queue."""
+        ratios: dict[tuple[str, str], float] = {}
+        for sender, queue, ratio in self._all_ratios():
+            if ratio >= ratios.get((sender, queue), SHOWN_RATIO):
+                ratios[sender, queue] = ratio
+        return ratios
+
+    def _all_ratios(self) -> Iterator[tuple[str, str, float]]:
+        for account in self._inboxes.values():
+            yield account.sender, account.inbox, account.used_ratio
+        for (sender, queue, _, _), stored in self._stored.items():
+            if sender != _ALL_SENDERS:
+                yield sender, queue, stored.size_bytes / stored.quota_bytes
