@@ -16,7 +16,6 @@ import schemas
 from router import names
 from router.amqp.properties import parse
 from router.conversions.convert import Side
-from router.core.assignment import shard_of
 from router.core.clients import Client, Format, Naming
 from router.core.decisions import Decision, OtherVhost, Rules
 from router.core.delivery import Delivery, Role
@@ -43,8 +42,6 @@ FLAT = Client("fr.health.flat", naming=Naming.FLAT)
 XML = Client("fr.health.xml", format=Format.XML)
 POLICE = Client("fr.police.hub", format=Format.JSON)
 CLIENTS = (SDIS, FIRE, SAMU, SAMU2, FLAT, XML, POLICE)
-NUMBER_OF_SHARDS = 4
-SHARDS = {client.id: shard_of(client.id, NUMBER_OF_SHARDS) for client in CLIENTS}
 
 
 @cache
@@ -72,7 +69,6 @@ def rules(pack_in_use: Any = None, clients: tuple[Client, ...] = CLIENTS, **chan
     values: dict[str, Any] = {
         "vhost": "test",
         "directory": Directory(clients, "test"),
-        "shards": NUMBER_OF_SHARDS,
         "pack": pack_in_use or pack(),
         "max_message_bytes": MAX_MESSAGE_BYTES,
         "inbox_ttl_ms": DAY_SECONDS * 1000,
@@ -176,10 +172,9 @@ def delivery(
     received_at: float = 100.0,
     **values: Any,
 ) -> Delivery:
-    """A delivery: by default a client's, in the shard that its key belongs to."""
-    shard = shard_of(names.sender_of(key)[0].encode(errors="replace").decode(), NUMBER_OF_SHARDS)
+    """A delivery: by default a client's, in the dispatch queue that its key leads to."""
     return Delivery(
-        queue or names.shard_queue(shard),
+        queue or names.dispatch_queue(names.sender_of(key)[0].encode(errors="replace").decode()),
         role,
         tag,
         redelivered,
@@ -198,10 +193,10 @@ def published_by(key: str = SAMU.publish_keys[0]) -> dict[str, str]:
 
 
 def from_hub(payload: bytes, key: str = SAMU.publish_keys[0], **values: Any) -> Delivery:
-    """A delivery that the hub itself gave back to the shard: from a retry queue, or by replay."""
+    """A delivery that the hub itself gave back to a dispatch queue: from a retry queue, or by replay."""
     headers = {**published_by(key), **values.pop("headers", {})}
-    shard = shard_of(names.sender_of(key)[0], NUMBER_OF_SHARDS)
-    queue = names.shard_queue(shard)
+    queue = names.dispatch_queue(names.sender_of(key)[0])
+    values.setdefault("queue", queue)
     return delivery(payload, queue, exchange=names.SHARD_EXCHANGE, headers=headers, **values)
 
 

@@ -11,7 +11,6 @@ from pamqp.header import ContentHeader
 
 from router import names
 from router.amqp.reader import Blocked, Confirm, Content
-from router.core.budget import Budgets
 from router.core.clients import Client
 from router.core.crash_marks import CrashMarks
 from router.core.decisions import Rules
@@ -19,10 +18,22 @@ from router.core.delivery import Delivery, Role, Unreported
 from router.core.duplicates import DuplicateWindow
 from router.core.outcomes import CircuitBreaker, Failure, Outcome, OutputKind
 from router.core.outputs import Output
-from router.names import shard_queue
+from router.core.quota import Quotas
 from router.session.connections import Connections
 from router.session.flow import Flow
-from router.session.outbox import Alarm, AskInboxes, Broken, CatchUp, Probe, ReadInputs, Request, Resubscribe
+from router.session.measuring import Measuring
+from router.session.outbox import (
+    Alarm,
+    AskInboxes,
+    Broken,
+    CatchUp,
+    Measure,
+    Probe,
+    ReadInputs,
+    Request,
+    Rest,
+    Resubscribe,
+)
 from router.session.pipeline import Pipeline
 from router.session.shared import Observer, Shared, Source
 from tests.unit.router.core.making import (
@@ -30,16 +41,18 @@ from tests.unit.router.core.making import (
     NOW,
     SAMU,
     SDIS,
-    SHARDS,
     EasyPack,
     body,
     published_by,
     raw_properties,
     rules,
 )
+from tests.unit.router.session.simulated import Broker, Inbox, Sleep, Tasks
 
 KEY = SAMU.publish_keys[0]
-SHARD = SHARDS[SAMU.id]
+QUEUE = SAMU.dispatch_queue
+SHARED_QUEUE = "dispatch.00"
+"""A dispatch queue of release 2.0, which all clients share."""
 RETRY_QUEUES = tuple(delay.name for delay in names.RETRY_QUEUES)
 
 NOWHERE = Client("fr.health.nowhere")
@@ -141,7 +154,7 @@ class Unplugged(Connections):
 
 class Stage:
     """A flow with its connections unplugged; requests and observations are only noted. Pipelines have the channels
-    1, 2, … for both ways."""
+    1, 2, … for both ways. Inboxes are measured at once, and their recipients keep up unless a test says otherwise."""
 
     def __init__(
         self,
@@ -182,10 +195,14 @@ class Stage:
         self.outcomes: list[tuple[OutputKind, Outcome, float]] = []
         self.bugs: list[BaseException] = []
         self.held_up: list[tuple[Delivery, str]] = []
+        self.warnings: list[tuple[str, str, float]] = []
+        """Sender, queue and used ratio of each warning about a quota."""
+        self.measures: list[Measure] = []
+        self.rests: list[Rest] = []
         self.shared = Shared(
             rules_in_use or rules(EasyPack(), (*CLIENTS, NOWHERE)),
             self.breaker,
-            Budgets(),
+            Quotas(),
             observer or self,
             CrashMarks(),
             pending_max_bytes,
@@ -195,6 +212,13 @@ class Stage:
             lambda outputs: self.relayed.extend(outputs),
         )
         self.flow = Flow(self.shared, unsettled_max_bytes)
+        self.broker, self.tasks = Broker(), Tasks(self.shared.clock)
+        self.measuring = Measuring(
+            self.shared.quotas, lambda: self.shared.rules, self.broker.depth, self.broker.ready_bytes, observer or self
+        )
+        self.tasks.run(self.measuring.refresh_often())
+        self._unconfirmed: dict[tuple[int, int], Publish] = {}
+        """By channel and number."""
         self.connections = Unplugged(self)
         self.consumed, self.answered = self.connections.consumed, self.connections.published
         self.proceed, self.resume = self.connections.proceed, self.connections._resume
@@ -206,7 +230,9 @@ class Stage:
 
     def write_publishes(self, data: bytes) -> None:
         self.writes.append(("publish", len(data)))
-        self.published += publishes(data)
+        written = publishes(data)
+        self.published += written
+        self._unconfirmed |= {(publish.channel, publish.number): publish for publish in written}
 
     def write_acks(self, data: bytes) -> None:
         self.writes.append(("ack", len(data)))
@@ -237,6 +263,12 @@ class Stage:
                     self.finish(output, Outcome.FAILED if output.queue in self.not_running else Outcome.NACKED)
             case CatchUp(queue):
                 self.behind.append(self.flow.pipelines[queue])
+            case Measure():
+                self.measures.append(request)
+                self.tasks.run(self._measure(request))
+            case Rest():
+                self.rests.append(request)
+                self.tasks.run(self._rest(request))
             case Resubscribe(queue):
                 pipeline = self.flow.pipelines[queue]
                 (self.isolated if pipeline.prefetch == 1 else self.past).append(pipeline)
@@ -247,7 +279,25 @@ class Stage:
             case ReadInputs(reading):
                 self.pauses.append(not reading)
 
+    async def _measure(self, request: Measure) -> None:
+        await self.measuring.after_batch(request.account, request.backpressure)
+        self.flow.resume(request.queue)
+        self.proceed()
+
+    async def _rest(self, request: Rest) -> None:
+        await Sleep(request.seconds)
+        self.flow.resume(request.queue)
+        self.proceed()
+
     # ---- what the session does -------------------------------------------------------------------
+
+    def advance(self, seconds: float) -> None:
+        """Let time pass: pauses end, and the quotas are refreshed."""
+        until = self.shared.clock() + seconds
+        while self.tasks.next_at <= until:
+            self.now += max(0.0, self.tasks.next_at - self.shared.clock())
+            self.tasks.wake_next()
+        self.now += max(0.0, until - self.shared.clock())
 
     def finish(self, output: Output, outcome: Outcome) -> None:
         """As after the confirm timeout, or when an `info` inbox was asked."""
@@ -260,6 +310,8 @@ class Stage:
 
     def answer(self, output: Output, outcome: Outcome) -> None:
         """Of a publish in another vhost."""
+        if outcome is Outcome.CONFIRMED:
+            self.inbox(output.queue, output.vhost).store(len(output.body))
         self.flow.answered(output, outcome, self.now)
         self.proceed()
 
@@ -314,16 +366,23 @@ class Stage:
     def held(self, delivery: Delivery, reason: str) -> None:
         self.held_up.append((delivery, reason))
 
+    def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None:
+        self.warnings.append((sender, queue, used_ratio))
+
     def bug(self, delivery: Delivery, error: BaseException) -> None:
         self.bugs.append(error)
 
     # ---- the broker's part -----------------------------------------------------------------------
 
+    def inbox(self, queue: str, vhost: str = "") -> Inbox:
+        """The model of a queue, by default in the stage's own vhost."""
+        return self.broker.queues[vhost or self.shared.rules.vhost, queue]
+
     def pipeline(
-        self, shard: int = SHARD, role: Role = Role.DISPATCH, queue: str = "", prefetch: int = 256, alone: bool = False
+        self, queue: str = QUEUE, role: Role = Role.DISPATCH, prefetch: int = 256, alone: bool = False
     ) -> Pipeline:
         """An open pipeline on a fresh channel of each connection."""
-        made = Pipeline(Source(queue or shard_queue(shard), role), self.shared, prefetch, DuplicateWindow(), alone)
+        made = Pipeline(Source(queue, role), self.shared, prefetch, DuplicateWindow(), alone)
         self.pipelines.append(made)
         key = made.source.queue
         self.flow.pipelines[key if key not in self.flow.pipelines else f"{key} {len(self.pipelines)}"] = made
@@ -369,6 +428,12 @@ class Stage:
         self, number: int, *, pipeline: Pipeline | None = None, multiple: bool = False, stored: bool = True
     ) -> None:
         channel = (pipeline or self.pipelines[0]).outputs.channel
+        covered = [key for key in self._unconfirmed if key[0] == channel and key[1] <= number] if multiple else []
+        for key in covered or [(channel, number)]:
+            publish = self._unconfirmed.pop(key, None)
+            if stored and publish is not None:
+                is_for_inbox = publish.exchange == names.INBOX_EXCHANGE
+                self.inbox(publish.key if is_for_inbox else publish.exchange).store(len(publish.body))
         self.answered([Confirm(channel, number, multiple, stored)])
 
     def give_back(self, publish: Publish) -> None:

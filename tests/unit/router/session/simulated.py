@@ -1,0 +1,124 @@
+"""Simulated time and simulated inboxes, in which the real `Measuring` runs without an event loop."""
+
+from collections import defaultdict, deque
+from collections.abc import Callable, Coroutine, Generator
+from heapq import heappop, heappush
+from itertools import count
+from types import SimpleNamespace
+from typing import Any
+
+from router.core.quota import Depth
+from router.session import measuring
+
+Task = Coroutine[Any, Any, Any]
+
+
+class Sleep:
+    """Suspends a task of `Tasks` for so many simulated seconds."""
+
+    def __init__(self, seconds: float) -> None:
+        self._seconds = seconds
+
+    def __await__(self) -> Generator[float, None, None]:
+        yield self._seconds
+
+
+def _finish_at_once(task: Task) -> SimpleNamespace:
+    """Run a coroutine that never sleeps, and return its result as a finished future."""
+    try:
+        task.send(None)
+    except StopIteration as stop:
+        result = stop.value
+        return SimpleNamespace(done=lambda: True, result=lambda: result)
+    raise AssertionError("a background request must not sleep")
+
+
+class Tasks:
+    """Runs coroutines by a simulated clock. While one runs, the module `measuring` uses that clock too."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._sleeping: list[tuple[float, int, Task]] = []
+        self._order = count()
+        self._modules = {
+            "time": SimpleNamespace(monotonic=clock),
+            "asyncio": SimpleNamespace(sleep=Sleep, ensure_future=_finish_at_once),
+        }
+
+    def run(self, task: Task) -> None:
+        """Run a coroutine until it sleeps or ends."""
+        namespace = vars(measuring)
+        before = {name: namespace[name] for name in self._modules}
+        namespace.update(self._modules)
+        try:
+            seconds = task.send(None)
+        except StopIteration:
+            return
+        finally:
+            namespace.update(before)
+        heappush(self._sleeping, (self._clock() + seconds, next(self._order), task))
+
+    @property
+    def next_at(self) -> float:
+        """When the first sleeping task wakes."""
+        return self._sleeping[0][0] if self._sleeping else float("inf")
+
+    def wake_next(self) -> None:
+        self.run(heappop(self._sleeping)[2])
+
+
+class Inbox:
+    """A first-in, first-out queue. While `keeps_up` is true, its recipient reads each message at once."""
+
+    def __init__(self) -> None:
+        self.keeps_up = True
+        self.consumers = 1
+        self.size_bytes = 0
+        self._sizes: deque[int] = deque()
+
+    def __len__(self) -> int:
+        return len(self._sizes)
+
+    def store(self, size_bytes: int, messages: int = 1) -> None:
+        if not self.keeps_up:
+            self._sizes.extend([size_bytes] * messages)
+            self.size_bytes += size_bytes * messages
+
+    def read(self, messages: int | None = None) -> None:
+        """Take the oldest messages, by default all."""
+        for _ in range(len(self) if messages is None else min(messages, len(self))):
+            self.size_bytes -= self._sizes.popleft()
+
+    def lose_reader(self) -> None:
+        self.keeps_up, self.consumers = False, 0
+
+    def regain_reader(self) -> None:
+        self.keeps_up, self.consumers = True, 1
+        self.read()
+
+    @property
+    def depth(self) -> Depth:
+        return Depth(len(self), self.consumers)
+
+
+class Broker:
+    """Answers the questions of `Measuring` about its queues."""
+
+    def __init__(self) -> None:
+        self.queues: defaultdict[tuple[str, str], Inbox] = defaultdict(Inbox)
+        """By vhost and name."""
+        self.answer_seconds = 0.0
+        self.distort: Callable[[Depth], Depth | None] = lambda depth: depth
+        """Turns a true depth into the answer."""
+        self.depth_questions = 0
+        self.size_questions = 0
+
+    async def depth(self, vhost: str, queue: str, timeout_seconds: float) -> Depth | None:
+        self.depth_questions += 1
+        if self.answer_seconds:
+            await Sleep(min(self.answer_seconds, timeout_seconds))
+        return None if self.answer_seconds > timeout_seconds else self.distort(self.queues[vhost, queue].depth)
+
+    async def ready_bytes(self, vhost: str, queue: str) -> int:
+        self.size_questions += 1
+        return self.queues[vhost, queue].size_bytes
