@@ -18,7 +18,7 @@ from bench.procstat import cpu_seconds, peak_rss_bytes, tree
 from bench.results import FASTSTREAM, NULL, ROUTER, SHOVEL
 from deploy.local.hubex_process import HubexProcess
 from router.broker.management import NotFound
-from router.names import shard_queue
+from router.names import dispatch_queue
 from router.process.machine import worker_count
 
 SCRAPE_SECONDS: Final = 5.0
@@ -34,6 +34,8 @@ class Forwarder(ABC):
     """One way of moving messages from the dispatch queues to the inboxes. Methods raise LoadError."""
 
     name: str
+    routes_by_key = True
+    """Whether it finds the inbox by the routing key alone. The router reads the recipient from the body."""
 
     def __enter__(self) -> Self:
         return self
@@ -68,6 +70,8 @@ class Forwarder(ABC):
 
 class RouterForwarder(Forwarder):
     """`hubex run`. Its metrics are read every 5 s, as Prometheus would."""
+
+    routes_by_key = False
 
     def __init__(self, hub: BenchHub, folder: Path, name: str = ROUTER) -> None:
         self._hub, self._folder, self.name = hub, folder, name
@@ -115,6 +119,7 @@ class ShovelForwarder(Forwarder):
         """Create the shovel's exchange and bindings. Raises ManagementError."""
         self.name = name
         self._hub = hub
+        self._queues = _dispatch_queues(routes)
         api, vhost = hub.api, hub.vhost
         everything = {"configure": ".*", "write": ".*", "read": ".*"}
         api.put("permissions", vhost, hub.config.management.user, body=everything)
@@ -126,12 +131,12 @@ class ShovelForwarder(Forwarder):
         self.stop()
 
     def start(self) -> None:
-        uri, shards = self._uri(), self._hub.shards
-        for shard in range(shards):
+        uri = self._uri()
+        for queue in self._queues:
             value = {
                 "src-protocol": "amqp091",
                 "src-uri": uri,
-                "src-queue": shard_queue(shard),
+                "src-queue": queue,
                 "src-prefetch-count": self._hub.config.workers.prefetch,
                 "dest-protocol": "amqp091",
                 "dest-uri": uri,
@@ -139,14 +144,14 @@ class ShovelForwarder(Forwarder):
                 "ack-mode": "on-confirm",
                 "reconnect-delay": 1,
             }
-            self._hub.api.put("parameters", "shovel", self._hub.vhost, f"bench-{shard:02d}", body={"value": value})
-        if not wait_until(lambda: self._states().count("running") == shards, READY_SECONDS):
+            self._hub.api.put("parameters", "shovel", self._hub.vhost, f"bench-{queue}", body={"value": value})
+        if not wait_until(lambda: self._states().count("running") == len(self._queues), READY_SECONDS):
             raise LoadError(f"the shovels are not running after {READY_SECONDS:.0f} s")
 
     def stop(self) -> None:
-        for shard in range(self._hub.shards):
+        for queue in self._queues:
             try:
-                self._hub.api.delete("parameters", "shovel", self._hub.vhost, f"bench-{shard:02d}")
+                self._hub.api.delete("parameters", "shovel", self._hub.vhost, f"bench-{queue}")
             except NotFound:
                 continue
         if not wait_until(lambda: not self._states(), READY_SECONDS):
@@ -171,7 +176,7 @@ class RivalForwarder(Forwarder):
     def __init__(self, name: str, hub: BenchHub, routes: Sequence[Route], folder: Path) -> None:
         self.name = name
         self._folder = folder
-        queues = [shard_queue(shard) for shard in range(hub.shards)]
+        queues = _dispatch_queues(routes)
         count = min(worker_count(hub.config), len(queues))
         inboxes = {route.keys[kind]: route.inboxes[kind] for route in routes for kind in route.keys}
         self._jobs = [
@@ -208,3 +213,8 @@ class RivalForwarder(Forwarder):
 
     def pids(self) -> tuple[int, ...]:
         return tuple(process.pid for process in self._processes)
+
+
+def _dispatch_queues(routes: Sequence[Route]) -> list[str]:
+    """Return the dispatch queue of each sender, once."""
+    return list(dict.fromkeys(dispatch_queue(route.sender) for route in routes))

@@ -11,10 +11,10 @@ from admin.topology.file import apply
 from bench.amqp import Address
 from bench.bodies import PACK
 from bench.job import Target
+from bench.results import DEFAULT_PREFETCH
 from deploy.local import LocalCluster, LocalClusterError
 from router.broker.management import Management, ManagementError, NotFound, management_of
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES, own_max_bytes
-from router.core.assignment import shard_of
 from router.core.clients import Client, Format
 from router.core.overdue import Deadline
 from router.core.vhosts import HEALTH, Vhost
@@ -22,13 +22,12 @@ from router.names import HUB_PREFIXES, PARKED, PROBE
 from router.settings.config import Config, load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folders
+from router.settings.sections import TopologyConfig
 
 VHOST: Final = "bench"
 OLDER: Final = f"{VHOST}-v2"
 """The vhost of the version before that of the bench, with `all_packs`."""
-ENDLESS_BUDGET_BYTES: Final = 1 << 47
-"""A GiB each second, all day long, and more."""
-MARKED_BY: Final = "fr.health.bench.mark"
+DEFAULT_INBOX_MAX_BYTES: Final = TopologyConfig().inbox_max_bytes
 MARKER_INBOX: Final = "fr.health.bench.marker"
 NO_DEADLINES: Final = (Deadline("*", 0),)
 """The recipients of a load send no functional acknowledgements."""
@@ -37,8 +36,8 @@ RESTING: Final = (PARKED, PROBE)
 
 
 def make_client(client_id: str, form: Format | None = None, vhosts: tuple[str, ...] = ()) -> Client:
-    """Create a client of the bench, with a budget that no run reaches."""
-    return Client(client_id, "bench", format=form, vhosts=vhosts, budget_bytes=ENDLESS_BUDGET_BYTES)
+    """Create a client of the bench."""
+    return Client(client_id, "bench", format=form, vhosts=vhosts)
 
 
 def make_clients(count: int, xml_share: float = 0.0) -> list[Client]:
@@ -62,17 +61,6 @@ def _is_due(index: int, share: float) -> bool:
     return int((index + 1) * share) > int(index * share)
 
 
-def make_markers(shards: int) -> list[Client]:
-    """Create one client for each dispatch queue, in the queues' order. They send to `MARKER_INBOX`."""
-    found: dict[int, Client] = {}
-    index = 0
-    while len(found) < shards:
-        client = make_client(f"{MARKED_BY}{index:03d}")
-        found.setdefault(shard_of(client.id, shards), client)
-        index += 1
-    return [found[shard] for shard in range(shards)]
-
-
 class BenchHub:
     """A hub for `clients`, in a vhost of its own on a running cluster.
 
@@ -88,9 +76,9 @@ class BenchHub:
         *,
         vhost: str = VHOST,
         workers: int = 0,
-        prefetch: int = 256,
-        shards: int = 8,
-        shard_max_bytes: int = DEFAULT_DISPATCH_MAX_BYTES,
+        prefetch: int = DEFAULT_PREFETCH,
+        dispatch_max_bytes: int = DEFAULT_DISPATCH_MAX_BYTES,
+        inbox_max_bytes: int = DEFAULT_INBOX_MAX_BYTES,
         all_packs: bool = False,
         vhosts: Sequence[Vhost] = (),
         deadlines: Sequence[Deadline] = NO_DEADLINES,
@@ -101,15 +89,16 @@ class BenchHub:
         idle = [pack for pack in pack_folders(folder) if all_packs and pack != PACK.name]
         folder.mkdir(parents=True, exist_ok=True)
         idle_vhosts = (Vhost(f"{vhost}-{pack}", pack, HEALTH) for pack in idle)
-        self.vhosts, self.shards = tuple(vhosts) or (Vhost(vhost, PACK.name, HEALTH), *idle_vhosts), shards
-        write_directory(
-            folder / "clients.toml", self.clients, vhosts=self.vhosts, shards=shards, deadlines=tuple(deadlines)
-        )
+        self.vhosts = tuple(vhosts) or (Vhost(vhost, PACK.name, HEALTH), *idle_vhosts)
+        write_directory(folder / "clients.toml", self.clients, vhosts=self.vhosts, deadlines=tuple(deadlines))
         self._sections: dict[str, Any] = {
             "hub": {"vhost": f"{vhost}-hub"},
             "ihm": {"vhosts": [each.name for each in self.vhosts]},
             "directory": {"file": str(folder / "clients.toml")},
-            "topology": {"disk_budget_bytes": own_max_bytes(shard_max_bytes, len(self.vhosts), shards)},
+            "topology": {
+                "disk_budget_bytes": own_max_bytes(dispatch_max_bytes, len(self.vhosts)),
+                "inbox_max_bytes": inbox_max_bytes,
+            },
             "workers": {"count": workers, "prefetch": prefetch},
             "log": {"target": str(folder / "events.log")},
             **(sections or {}),

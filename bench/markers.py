@@ -1,9 +1,9 @@
 """Marks where a drain begins and ends, with one message at the front and one at the back of each dispatch queue.
 
-A marker is a message like all others, so it keeps its place in its queue. Before the front markers comes a run-up, the
-same number of messages in each queue, during which the forwarder starts and connects. The first front marker to arrive
-begins the measured time, the last back marker ends it. Run-up and markers go to one inbox that is read meanwhile, so
-the number of run-up messages that arrive within the measured time is known exactly.
+A marker is a message of the client that the queue belongs to, so it keeps its place there. Before the front markers
+comes a run-up, the same number of messages in each queue, during which the forwarder starts and connects. The first
+front marker to arrive begins the measured time, the last back marker ends it. Run-up and markers go to one inbox that
+is read meanwhile, so the number of run-up messages that arrive within the measured time is known exactly.
 """
 
 import asyncio
@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
 from yarl import URL
 
 from bench.amqp import Publisher, Reader, properties
@@ -21,7 +22,7 @@ from bench.load import NUMBERS_PER_SECOND
 from bench.processes import LoadError
 from bench.reading import read
 from router.errors import BrokerError
-from router.names import ENTRANCE
+from router.names import ENTRANCE, KINDS, MESSAGE, SHARD_EXCHANGE, dispatch_queue
 
 FRONT: Final = 0
 """Number of a front marker, counted from the round's first number. Its run-up has the numbers below."""
@@ -29,6 +30,8 @@ BACK: Final = 1
 STORE_SECONDS: Final = 60.0
 BATCH: Final = 200
 """Run-up messages in flight on one connection: 660 KB of 3.3 KB bodies."""
+EARLIER_SECONDS: Final = 86_400
+"""Markers are numbered as if they were so much older, so that none shares its id with a message of the load."""
 
 
 class Moment(NamedTuple):
@@ -55,13 +58,23 @@ class Drain(NamedTuple):
     run_up_left: int
 
 
+def with_own_key(route: Route) -> Route:
+    """Return the route of markers for a forwarder that finds the inbox by the routing key alone.
+
+    The sender's own keys lead to the recipient of its load. The name of its dispatch queue is the only other key that
+    reaches that queue, through `SHARD_EXCHANGE`.
+    """
+    keys = dict.fromkeys(KINDS, dispatch_queue(route.sender))
+    return replace(route, keys=keys, inboxes=dict.fromkeys(KINDS, route.inboxes[MESSAGE]))
+
+
 class Markers:
-    """The markers and the run-up of one round. `routes`: one for each dispatch queue, all to one recipient."""
+    """The markers and the run-up of one round. `routes`: one for each sender of the load, all to one recipient."""
 
     def __init__(self, target: Target, routes: Sequence[Route], bodies: Bodies, run_up: int) -> None:
         self._target, self._routes, self._bodies = target, routes, bodies
         self._run_up = run_up // len(routes)
-        self._first = int(time.time()) * NUMBERS_PER_SECOND + NUMBERS_PER_SECOND // 2
+        self._first = (int(time.time()) - EARLIER_SECONDS) * NUMBERS_PER_SECOND
         self._fronts: set[str] = set()
         self._backs: set[str] = set()
         self._arrived = self._arrived_before = 0
@@ -88,7 +101,8 @@ class Markers:
             if not stored or not publisher.in_flight:
                 answered.set()
 
-        publisher: Publisher[None] = Publisher(self._url(route.sender), on_confirm, lambda _: answered.set())
+        url, exchange = self._way_in(route)
+        publisher: Publisher[None] = Publisher(url, on_confirm, lambda _: answered.set())
         await publisher.open()
         try:
             for start in range(0, len(numbers), BATCH):
@@ -96,13 +110,20 @@ class Markers:
                 for number in numbers[start : start + BATCH]:
                     message = self._bodies.message(0, route.sender, route.recipient, number, sent_at=time.time())
                     raw = properties(message.content_type, message.delivery_mode, f"{route.sender}_{number}")
-                    publisher.publish(ENTRANCE, route.keys[message.kind], raw, message.body, None)
+                    publisher.publish(exchange, route.keys[message.kind], raw, message.body, None)
                 publisher.flush()
                 await asyncio.wait_for(answered.wait(), STORE_SECONDS)
                 if publisher.in_flight:
                     raise BrokerError("a marker was not stored")
         finally:
             await publisher.close()
+
+    def _way_in(self, route: Route) -> tuple[URL, str]:
+        """Return the login and the exchange for a route's keys. No client may use the key of `with_own_key`."""
+        if route.keys[MESSAGE] == dispatch_queue(route.sender):
+            target = self._target
+            return target.address.url(target.router_user, target.router_password), SHARD_EXCHANGE
+        return self._url(route.sender), ENTRANCE
 
     async def watch(
         self, begin: Callable[[], None], now: Callable[[], Moment], check: Callable[[], None], seconds: float
@@ -114,7 +135,7 @@ class Markers:
         """
         self._now = now
         reader = Reader(self._url(self._routes[0].recipient), self._take, self._reader_lost)
-        await reader.open(self._routes[0].inboxes.values(), 300)
+        await reader.open(set(self._routes[0].inboxes.values()), 300)
         try:
             await asyncio.to_thread(begin)
             deadline = time.monotonic() + seconds

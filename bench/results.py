@@ -15,6 +15,7 @@ from msgspec import Struct
 from bench.latency import Latency
 from bench.ledger import Verdict
 from bench.procstat import Machine
+from router.settings.sections import WorkersConfig
 
 ROUTER: Final = "router"
 SHOVEL: Final = "shovel"
@@ -31,6 +32,7 @@ RIVALS: Final = (NULL, FASTSTREAM)
 FORWARDERS: Final = (ROUTER, SHOVEL, SHOVEL_TCP, *RIVALS)
 """The forwarders of `hubex bench compare`."""
 MICRO: Final = 1e6
+DEFAULT_PREFETCH: Final = WorkersConfig().prefetch
 
 
 class Options(Struct, frozen=True, kw_only=True):
@@ -42,8 +44,7 @@ class Options(Struct, frozen=True, kw_only=True):
     rounds: int = 1
     clients: int = 50
     workers: int = 0
-    shards: int = 8
-    prefetch: int = 256
+    prefetch: int = DEFAULT_PREFETCH
     seed: int = 1
     mix: str = "rc-eda"
     forwarders: tuple[str, ...] = (ROUTER,)

@@ -12,12 +12,12 @@ from typing import Any, Final
 
 from bench.bodies import Bodies, parse_mix
 from bench.forwarders import Forwarder, RivalForwarder, RouterForwarder, ShovelForwarder
-from bench.hub import MARKER_INBOX, BenchHub, make_client, make_clients, make_markers, with_older_recipients
+from bench.hub import DEFAULT_INBOX_MAX_BYTES, MARKER_INBOX, BenchHub, make_client, make_clients, with_older_recipients
 from bench.job import ring, routes_of
 from bench.journal import RecordKind, records
 from bench.latency import measure
 from bench.load import LoadRun, wait_idle
-from bench.markers import Markers, Moment
+from bench.markers import Markers, Moment, with_own_key
 from bench.processes import LoadError
 from bench.procstat import cpu_seconds, describe_machine, load_average, yardstick_us
 from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
@@ -34,6 +34,8 @@ RUN_UP_SHARE: Final = 0.1
 """The run-up of a load lasts this share of the measured time."""
 BYTES_PER_MESSAGE: Final = 8 * 1024
 """Room in a dispatch queue for each message, besides twice the size asked for."""
+QUOTAS_PER_INBOX: Final = 8
+"""One sender may leave an eighth of an inbox unread, and nobody reads a backlog before it is drained."""
 ARRIVALS: Final = (RecordKind.RECEIVED, RecordKind.REPORTED)
 
 Say = Callable[[str, float], None]
@@ -53,21 +55,22 @@ class Bench:
         clients = make_clients(options.clients, options.xml_share)
         # The run-up must cost as much as what follows: when everybody reads XML, so does its inbox.
         form = Format.XML if options.xml_share == 1 else None
-        markers, inbox = make_markers(options.shards), make_client(MARKER_INBOX, form)
+        inbox = make_client(MARKER_INBOX, form)
         self._bodies = Bodies(options.seed, time.time(), parse_mix(options.mix), size_bytes=options.size_bytes)
         self._pairs = ring(clients)
         self._converted_pairs = with_older_recipients(self._pairs, options.converted_share)
         older = [recipient for _, recipient in self._converted_pairs if recipient not in clients]
-        self._marker_routes = routes_of([(marker, inbox) for marker in markers])
-        room = BYTES_PER_MESSAGE + 2 * options.size_bytes
+        self._marker_routes = routes_of([(sender, inbox) for sender in clients])
+        backlog_bytes = options.planned * (BYTES_PER_MESSAGE + 2 * options.size_bytes) // options.clients
+        unread_bytes = 0 if options.live else backlog_bytes
         self.hub = BenchHub(
             cluster,
             folder,
-            [*clients, *older, *markers, inbox],
+            [*clients, *older, inbox],
             workers=options.workers,
             prefetch=options.prefetch,
-            shards=options.shards,
-            shard_max_bytes=max(64 * MIB, options.planned * room // options.shards * 4),
+            dispatch_max_bytes=max(64 * MIB, 2 * backlog_bytes),
+            inbox_max_bytes=max(DEFAULT_INBOX_MAX_BYTES, QUOTAS_PER_INBOX * unread_bytes),
             all_packs=True,
         )
 
@@ -110,7 +113,7 @@ class Bench:
     def _forwarder(self, name: str) -> Forwarder:
         if name in (ROUTER, UNCONVERTED):
             return RouterForwarder(self.hub, self.folder, name)
-        routes = [*routes_of(self._pairs, self.options.xml_senders), *self._marker_routes]
+        routes = [*routes_of(self._pairs, self.options.xml_senders), *map(with_own_key, self._marker_routes)]
         if name in RIVALS:
             return RivalForwarder(name, self.hub, routes, self.folder)
         return ShovelForwarder(name, self.hub, routes)
@@ -126,8 +129,9 @@ class Bench:
             nonlocal ready_seconds
             ready_seconds = _start(forwarder)
 
+        routes = [with_own_key(route) if forwarder.routes_by_key else route for route in self._marker_routes]
         with self._load(forwarder, count=self.options.messages, read_live=False) as load:
-            markers = Markers(self.hub.target, self._marker_routes, self._bodies, self.options.run_up)
+            markers = Markers(self.hub.target, routes, self._bodies, self.options.run_up)
             asyncio.run(markers.publish_front())
             load.start()
             load.wait_sent(DRAIN_SECONDS)

@@ -1,5 +1,4 @@
-"""`hubex bench sweep`: the router drains the same backlog at every combination of workers, prefetch and dispatch
-queues."""
+"""`hubex bench sweep`: the router drains the same backlog at every combination of workers and prefetch."""
 
 from collections.abc import Iterable, Sequence
 from itertools import product
@@ -13,7 +12,7 @@ from bench.run import Bench, Finished, Say
 from deploy.local import LocalCluster
 from router.settings.sections import MIB
 
-HEADING: Final = ("workers", "prefetch", "shards", "msg/s", "CPU µs/msg", "broker µs/msg", "RSS MiB/worker", "kept")
+HEADING: Final = ("workers", "prefetch", "msg/s", "CPU µs/msg", "broker µs/msg", "RSS MiB/worker", "kept")
 
 
 class Sweep(ResultFile, frozen=True, kw_only=True):
@@ -26,11 +25,8 @@ class Sweep(ResultFile, frozen=True, kw_only=True):
         return tuple(fault for result in self.results for fault in result.faults)
 
 
-def combinations(
-    options: Options, workers: Sequence[int], prefetch: Sequence[int], shards: Sequence[int]
-) -> list[Options]:
-    names = ("workers", "prefetch", "shards")
-    return [replace(options, **dict(zip(names, values, strict=True))) for values in product(workers, prefetch, shards)]
+def combinations(options: Options, workers: Sequence[int], prefetch: Sequence[int]) -> list[Options]:
+    return [replace(options, workers=count, prefetch=window) for count, window in product(workers, prefetch)]
 
 
 def sweep(cluster: LocalCluster, folder: Path, points: Sequence[Options], say: Say, finished: Finished) -> Sweep:
@@ -39,7 +35,7 @@ def sweep(cluster: LocalCluster, folder: Path, points: Sequence[Options], say: S
 
     def say_point(text: str, share: float) -> None:
         point = points[len(results)]
-        where = f"{point.workers} workers, prefetch {point.prefetch}, {point.shards} shards"
+        where = f"{point.workers} workers, prefetch {point.prefetch}"
         say(f"{where}: {text}", (len(results) + share) / len(points))
 
     for index, point in enumerate(points):
@@ -64,7 +60,6 @@ def _cells(result: Result) -> tuple[str, ...]:
     return (
         str(options.workers or "one a core"),
         str(options.prefetch),
-        str(options.shards),
         f"{rate.median:.0f} ({rate.lowest:.0f}–{rate.highest:.0f})",
         f"{cpu.median:.1f} ({cpu.lowest:.1f}–{cpu.highest:.1f})",
         f"{broker.median:.1f}",

@@ -78,7 +78,7 @@ def summary(result: Result) -> Iterable[str]:
         f"load: {_amount(options)} of {options.clients} clients, mix {options.mix}, "
         f"{result.body_bytes_mean:.0f} bytes on average as JSON, {options.invalid_share:.0%} invalid, "
         f"{options.xml_senders:.0%} of the clients write and {options.xml_share:.0%} read XML, "
-        f"{options.converted_share:.0%} write to an older version, nodes {options.nodes}, {options.shards} shards, "
+        f"{options.converted_share:.0%} write to an older version, nodes {options.nodes}, "
         f"prefetch {options.prefetch}, run-up {options.run_up}, seed {options.seed}"
     )
     for forwarder in (*FORWARDERS, UNCONVERTED):

@@ -19,6 +19,7 @@ from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
 from bench.processes import LoadError
 from bench.results import (
+    DEFAULT_PREFETCH,
     FASTSTREAM,
     FORWARDERS,
     ROUTER,
@@ -78,8 +79,9 @@ def run(
     rounds: Annotated[int, typer.Option(min=0, max=50, help="0: 5 for a backlog, 1 for a load.")] = 0,
     clients: Annotated[int, typer.Option(min=2, max=500, help="Clients, each sending to the next.")] = 50,
     workers: Annotated[int, typer.Option(min=0, max=64, help="Worker processes; 0: one a core.")] = 0,
-    shards: Annotated[int, typer.Option(min=1, max=64, help="Dispatch queues.")] = 8,
-    prefetch: Annotated[int, typer.Option(min=1, max=2000, help="Unacknowledged messages a dispatch queue.")] = 256,
+    prefetch: Annotated[
+        int, typer.Option(min=1, max=2000, help="Unacknowledged messages of each client.")
+    ] = DEFAULT_PREFETCH,
     seed: Annotated[int, typer.Option(help="The same seed gives the same messages.")] = 1,
     mix: Annotated[str, typer.Option(help="rc-eda (3.3 KB), first, all, or sample=weight,...")] = "rc-eda",
     invalid_share: Annotated[float, typer.Option(min=0, max=1, help="Share of invalid messages.")] = 0.0,
@@ -125,7 +127,6 @@ def run(
         rounds=rounds or (DRAIN_ROUNDS if prefill else 1),
         clients=clients,
         workers=workers,
-        shards=shards,
         prefetch=prefetch,
         seed=seed,
         mix=mix,
@@ -168,17 +169,16 @@ def compare(
 
 def sweep(
     workers: Values = "1,2",
-    prefetch: Values = "32,64,128,256,512",
-    shards: Values = "8",
+    prefetch: Values = "8,16,32,64,128",
     messages: Messages = 20_000,
     rounds: Rounds = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Measure the drain rate for every combination of workers, prefetch and shards.
+    """Measure the drain rate for every combination of workers and prefetch.
 
     Exit code 1 when a message was lost, came twice without a mark, or came out of order.
     """
-    axes = _numbers("workers", workers, 64), _numbers("prefetch", prefetch, 2000), _numbers("shards", shards, 64)
+    axes = _numbers("workers", workers, 64), _numbers("prefetch", prefetch, 2000)
     points = combinations(Options(messages=messages, run_up=messages // 10, rounds=rounds), *axes)
     with _broker("sweep") as (broker, folder, console):
         found = sweep_points(broker, folder, points, console, console.finished)

@@ -31,6 +31,7 @@ from validators import load_pack
 SENDER, RECIPIENT = "fr.health.samu050", "fr.fire.nexsis.sdis-50"
 KEY: Final = f"{SENDER}.out.message"
 CLIENTS: Final = (Client(SENDER), Client(RECIPIENT, format=Format.JSON))
+QUEUE: Final = CLIENTS[0].dispatch_queue
 CHANNEL: Final = 1
 PROPERTIES: Final = b"\x90\x40\x10application/json\x02" + int(time.time()).to_bytes(8, "big")
 """content_type, persistent, timestamp."""
@@ -44,7 +45,7 @@ Work = Callable[[list[Delivery], Rules], Callable[[], object]]
 
 
 def rules() -> Rules:
-    return Rules("v", Directory(CLIENTS, "v"), 1, load_pack(PACK), 1 << 20, 86_400_000, OPEN)
+    return Rules("v", Directory(CLIENTS, "v"), load_pack(PACK), 1 << 20, 86_400_000, OPEN)
 
 
 def deliveries(count: int, in_use: Rules) -> list[Delivery]:
@@ -54,7 +55,7 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
     made = []
     for number in range(count):
         body = bodies.message(0, SENDER, RECIPIENT, number).body
-        delivery = Delivery("dispatch.00", Role.DISPATCH, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0)
+        delivery = Delivery(QUEUE, Role.DISPATCH, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0)
         delivery.decision = decide(delivery, in_use, started)
         assert delivery.decision.facts.use_case
         made.append(delivery)

@@ -59,18 +59,18 @@ FORGED: dict[str, Any] = {
     "x-delivery-count": 9,
     "x-death": [
         {
-            "queue": "dispatch.00",
+            "queue": f"dispatch.{A}",
             "reason": "rejected",
             "count": 25,
             "exchange": "hub.shard",
-            "routing-keys": ["dispatch.00"],
+            "routing-keys": [f"dispatch.{A}"],
             "time": datetime.now(UTC),
         }
     ],
-    "x-first-death-queue": "dispatch.00",
+    "x-first-death-queue": f"dispatch.{A}",
     "x-first-death-reason": "rejected",
     "x-first-death-exchange": "hub.shard",
-    "x-last-death-queue": "dispatch.00",
+    "x-last-death-queue": f"dispatch.{A}",
     "x-last-death-reason": "rejected",
     "x-last-death-exchange": "hub.shard",
 }
@@ -115,7 +115,7 @@ def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report_scenar
     a.send(body, headers=FORGED)
     b.take("message", settle="reject")
     error = a.reported(500, body["distributionID"], "rejected", b.inbox("message"))
-    assert "dispatch.00" not in error["errorCause"]
+    assert f"dispatch.{A}" not in error["errorCause"]
     hub.quiet(a, b, s)
 
 

@@ -283,7 +283,7 @@ def test_a_message_to_an_unknown_recipient_is_refused_with_501_scenario_22(hub: 
 
 
 @pytest.mark.parametrize(
-    "recipient", ["", " ", "a" * 300, "é" * 200, "fr.health.\0", "#", "*", "dispatch.00", "hub.parked"]
+    "recipient", ["", " ", "a" * 300, "é" * 200, "fr.health.\0", "#", "*", f"dispatch.{A}", "hub.parked"]
 )
 def test_a_message_with_a_malformed_recipient_id_is_refused_with_501_scenario_22(hub: Hub, recipient: str) -> None:
     a = hub.party(A)

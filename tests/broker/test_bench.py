@@ -21,7 +21,7 @@ def test_the_benchmark_drains_the_same_backlog_through_the_router_and_a_shovel(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     options = Options(
-        messages=MESSAGES, run_up=160, rounds=1, clients=6, workers=2, shards=8, prefetch=100, seed=1, mix="first",
+        messages=MESSAGES, run_up=160, rounds=1, clients=6, workers=2, prefetch=100, seed=1, mix="first",
         forwarders=(ROUTER, SHOVEL),
     )  # fmt: skip
     seen: list[Round] = []
@@ -33,7 +33,7 @@ def test_the_benchmark_drains_the_same_backlog_through_the_router_and_a_shovel(
         assert verdict.published == verdict.confirmed == verdict.delivered == MESSAGES and verdict.reported == 0
         assert verdict.in_order and verdict.marked_duplicates == verdict.resent == 0
         # Between the markers lie all messages, the markers themselves and what was left of the run-up.
-        assert MESSAGES + 8 <= each.messages <= MESSAGES + 160 + 16
+        assert MESSAGES + options.clients <= each.messages <= MESSAGES + options.run_up + 2 * options.clients
         assert each.seconds > 0 and each.broker_cpu_seconds > 0
     router = seen[0]
     assert router.cpu_seconds > 0 and len(router.workers_rss_bytes) == 2
@@ -48,7 +48,7 @@ def test_a_fixed_rate_benchmark_measures_latency_for_json_xml_and_error_reports(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     options = Options(
-        messages=0, run_up=0, rounds=1, clients=6, workers=1, shards=4, prefetch=100, seed=1, mix="first",
+        messages=0, run_up=0, rounds=1, clients=6, workers=1, prefetch=100, seed=1, mix="first",
         forwarders=(ROUTER,), live=True, seconds=1.0, rate=300.0, invalid_share=0.2, xml_share=0.5,
         xml_senders=0.5, size_bytes=6000,
     )  # fmt: skip
@@ -74,7 +74,7 @@ def test_each_forwarder_in_the_comparison_benchmark_delivers_the_same_messages(
 ) -> None:
     chosen = RIVALS[: scale(1, len(RIVALS))]
     options = Options(
-        messages=300, run_up=16, rounds=1, clients=4, workers=2, shards=4, prefetch=50, seed=1, mix="first",
+        messages=300, run_up=16, rounds=1, clients=4, workers=2, prefetch=50, seed=1, mix="first",
         forwarders=chosen,
     )  # fmt: skip
     result = Bench(cluster, tmp_path, options, lambda *_: None).run(lambda _: None, "compare")

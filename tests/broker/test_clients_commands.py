@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from msgspec.structs import replace
 
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
@@ -96,16 +95,6 @@ def test_clients_add_creates_the_client_and_is_idempotent(site: Site) -> None:
     assert out[0] == "nothing to change" and f"  message        queue {NEW}.in.message" in out
     assert audited(site) == lines
     assert (site.directory.read_bytes(), site.directory.stat().st_ino) == (before, inode)
-
-
-def test_clients_add_updates_the_budget_in_the_directory_the_file_and_the_listing(site: Site) -> None:
-    site.done("topology", "apply")
-    before = site.version().content.clients[0]
-    site.done("clients", "add", A, "--budget-mib", "16384")
-    assert site.version().content.clients[0] == replace(before, budget_bytes=16 << 30)
-    assert read_directory(site.directory)[0].budget_bytes == 16 << 30
-    assert audited(site)[-1]["budget_bytes"] == str(16 << 30)
-    assert next(line for line in site.done("clients", "list") if line.startswith(A)).endswith("16384 MiB")
 
 
 @pytest.mark.parametrize("vhosts", [VHOSTS])

@@ -19,10 +19,10 @@ from deploy.local import LocalCluster
 from router.core.clients import Client, Naming
 from router.names import all_inboxes
 from router.settings.config import load_config
-from router.settings.directory_file import read_directory, write_directory
+from router.settings.directory_file import read_directory
 from tests.support.amqp import Amqp, Closed, Lost
 from tests.support.cutting import CUT, VERSION_WRITTEN, Cutter, Ended
-from tests.support.hub import MIB, SHARDS, Hub, removed_afterwards, wait_until
+from tests.support.hub import MIB, Hub, removed_afterwards, wait_until
 from tests.support.messages import Body
 from tests.support.party import Party, error_of, is_marked
 from tests.support.tls import secret_of
@@ -312,36 +312,3 @@ def test_an_interrupted_first_topology_apply_is_completed_by_the_next(
             fresh.hub.start()
             one, other = (fresh.hub.party(client.id) for client in fresh.hub.clients)
             arrives(one.send(one.message(other)), other)
-
-
-@pytest.mark.covers("admin/topology", "admin/clients")
-def test_an_interrupted_resharding_is_completed_by_the_next_attempt(stage: Stage, cuts: Cuts) -> None:
-    """It wants the hub at rest. The router runs between the cut and the next attempt."""
-    hub = stage.hub
-
-    def reshard(shards: int, after: int = 0) -> Ended:
-        hub.stop()
-        file = hub.folder / "clients.toml"
-        write_directory(file, read_directory(file), shards=shards)
-        ended = stage.run("topology", "reshard", after=after)
-        hub.start()
-        return ended
-
-    subjects = new(4)
-    stage.write(*subjects)
-    stage.succeeds("topology", "apply")
-    whole = reshard(SHARDS - 3)
-    assert whole.code == 0, whole.text
-    stage.residents_work()
-    for after, shards in zip(cuts.of(whole, 2, 12), itertools.cycle((SHARDS, SHARDS - 3))):
-        assert reshard(shards, after).code == CUT
-        stage.residents_work()
-        stage.to_and_fro(*subjects)
-        again = reshard(shards)
-        assert again.code == 0, f"after {after}: {again.text}"
-        stage.residents_work()
-        stage.to_and_fro(*subjects)
-        assert stage.succeeds("topology", "plan").text.startswith("nothing to change\n")
-    reshard(SHARDS)
-    stage.all_found()
-    stage.hub.nothing_waits()

@@ -9,7 +9,6 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from admin.topology.broker_state import read_depth
 from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
@@ -19,7 +18,6 @@ from router.settings.directory_file import read_directory, read_directory_file
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
 from tests.support.site import Site
-from tests.support.waiting import wait_until
 
 PREFIX = "fr.health.dir."
 A, B = (PREFIX + name for name in "ab")
@@ -237,39 +235,6 @@ def test_an_interrupted_adoption_of_an_older_broker_is_completed_by_the_next_app
         while cutter.run(*arguments, after=(after := after + 1)).code == CUT:
             pass
     assert after > 3 and site.clients() == ["a", "b"] and is_new(site)
-
-
-def entrance(site: Site) -> set[tuple[str, str]]:
-    """Where each key goes."""
-    bindings = site.api.get("bindings", VHOST)
-    return {(each["routing_key"], each["destination"]) for each in bindings if each["source"] == names.ENTRANCE}
-
-
-def test_resharding_refuses_to_finish_while_a_dispatch_queue_is_in_use(
-    site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    before = entrance(site)
-    site.directory.write_text(site.directory.read_text().replace("shards = 4", "shards = 6"))
-    assert "hubex topology reshard" in site.refused("topology", "apply")
-    with admin(cluster) as amqp:
-        amqp.publish(names.SHARD_EXCHANGE, "dispatch.02", b"1", Properties(delivery_mode=2))
-        assert amqp.confirm()
-        with monkeypatch.context() as late:
-            late.setattr("admin.topology.reshard._reasons_to_wait", lambda *_: ())  # the API does not know of it yet
-            assert "dispatch.02 is in use again: run this once more" in site.refused("topology", "reshard")
-        assert entrance(site) == before
-        wait_until("the API tells of it", lambda: read_depth(site.api, VHOST, "dispatch.02") == 1)
-        said: list[list[str]] = []
-        resharding = threading.Thread(target=lambda: said.append(site.done("topology", "reshard")))
-        resharding.start()
-        resharding.join(2.0)
-        assert resharding.is_alive() and site.version().content.shards == 4
-        taken = amqp.take("dispatch.02")
-        assert taken is not None and taken.body == b"1"
-    resharding.join()
-    waiting = f"waiting: [{VHOST}] dispatch.02 holds 1 messages"
-    assert said[0][0].startswith(waiting) and site.version().content.shards == 6
-    assert site.done("topology", "plan") == ["nothing to change"]
 
 
 def admin(cluster: LocalCluster, vhost: str = VHOST) -> Amqp:

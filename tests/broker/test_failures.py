@@ -232,13 +232,13 @@ def test_each_message_to_an_overflowing_inbox_is_either_delivered_or_parked_and_
 def test_a_message_that_expires_while_no_worker_runs_is_reported_to_its_sender(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    """A client may give it an AMQP expiration, and the broker keeps to it in the shard too."""
+    """A client may give it an AMQP expiration, and the broker keeps to it in the dispatch queue too."""
     with Hub(cluster, tmp_path, vhost=VHOST) as hub:
         hub.apply()
         a, b = hub.party(A), hub.party(A2)
         expired = a.message(b)
         a.send(expired, expiration="1")
-        wait_until("it has left its shard", lambda: hub.admin.depth("hub.dead.shard") == 1)
+        wait_until("it has left its dispatch queue", lambda: hub.admin.depth("hub.dead.shard") == 1)
         hub.start()
         a.reported(400, expired["distributionID"], "expired", "dispatch.")
         hub.quiet(a, b)
@@ -329,7 +329,7 @@ def test_stopping_and_restarting_the_hub_under_load_loses_no_message(
                 hub.wait_event("notice", name="hub_stopping")
                 hub.signal(signal.SIGTERM)
             code = hub.wait(PATIENCE_SECONDS)
-            # The senders do not notice: the shards take it.
+            # The senders do not notice: their dispatch queues take it.
             before = load.confirmed
             wait_until("more load", lambda: load.confirmed >= before + 200)
             with load.held():

@@ -110,7 +110,7 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
     others = [{"name": name, "pack": pack} for name, pack in GENERATIONS.items() if name != V3]
     sections: dict[str, Any] = {"topology": {"disk_budget_bytes": 8192 * MIB}, "workers": {"count": 1}}
     with Hub(cluster, folder, (), vhost=V3, other_vhosts=others, **sections) as made:
-        (folder / "clients.toml").write_text("shards = 1\n")
+        (folder / "clients.toml").write_text("")
         files = (str(folder / name) for name in ("clients.yaml", "supported.csv"))
         done = made.hubex("clients", "import", *files, "--config", str(made.config))
         assert done.returncode == 0, done.stderr

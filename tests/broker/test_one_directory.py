@@ -53,7 +53,7 @@ def running(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> 
         {"name": FIRE, "pack": "v3", "perimeter": "15-18"},
         {"name": GPS, "pack": "v3", "perimeter": "15-GPS"},
     )
-    options: dict[str, Any] = {"topology": {"disk_budget_bytes": 4096 * MIB}, "workers": {"count": 1}, "shards": 2}
+    options: dict[str, Any] = {"topology": {"disk_budget_bytes": 4096 * MIB}, "workers": {"count": 1}}
     with Hub(
         cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=V2, pack="v2", other_vhosts=others, **options
     ) as hub:

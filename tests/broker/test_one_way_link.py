@@ -102,7 +102,7 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
         "far_vhost": FAR_VHOST,
         "far_queues": [FAR_QUEUE],
     }
-    hub = Hub(tls_cluster, tmp_path_factory.mktemp("one-way"), (SAMU, NEXSIS), vhost=VHOST, links=[link], shards=1)
+    hub = Hub(tls_cluster, tmp_path_factory.mktemp("one-way"), (SAMU, NEXSIS), vhost=VHOST, links=[link])
     api = hub.management
     api.put("vhosts", FAR_VHOST, body={})
     api.put("permissions", FAR_VHOST, admin, body=dict.fromkeys(("configure", "write", "read"), ".*"))

@@ -44,7 +44,7 @@ CUT_LINK = {
 def hub(make_hub: Callable[..., Hub]) -> Hub:
     others = [{"name": THERE, "pack": "v3"}]
     deadlines = [Deadline("RC-EDA", DEADLINE_SECONDS)]
-    made = make_hub(CLIENTS, vhost=HERE, other_vhosts=others, links=[CUT_LINK], deadlines=deadlines, shards=2)
+    made = make_hub(CLIENTS, vhost=HERE, other_vhosts=others, links=[CUT_LINK], deadlines=deadlines)
     made.start()
     return made
 

@@ -3,11 +3,11 @@
 from pathlib import Path
 
 from deploy.local import LocalCluster
-from tests.support.hub import A2, A, Hub, wait_until
+from tests.support.hub import A2, CLIENTS, A, Hub, wait_until
 from tests.support.secret_files import secret_file
 
-QUEUES = 13
-"""Shards and the hub's own queues that workers consume."""
+QUEUES = len(CLIENTS) + 6
+"""The clients' dispatch queues, and those of the hub's own queues that workers consume."""
 
 
 def consumers_of(hub: Hub) -> int:

@@ -26,11 +26,9 @@ from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
 from router.broker.management import NotFound
-from router.core.assignment import shard_of
 from router.core.clients import Client, Naming
 from router.core.version import Content
-from router.names import shard_queue
-from tests.support.hub import SHARDS, Hub
+from tests.support.hub import Hub
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 A = Client("fr.health.topo.samu57")
@@ -52,7 +50,7 @@ class Planner:
         self._vhosts = hub.vhosts
 
     def _edit(self, clients: tuple[Client, ...]) -> Edit:
-        return lambda _: Content(clients, vhosts=self._vhosts, shards=SHARDS)
+        return lambda _: Content(clients, vhosts=self._vhosts)
 
     def apply(self, *clients: Client, **more: Any) -> Applied:
         self.said.clear()
@@ -60,9 +58,6 @@ class Planner:
 
     def plan(self, *clients: Client) -> list[str]:
         return [str(operation) for operation in make_plan(self.config, self.api, self._edit(clients)).plan.operations]
-
-    def shard_of(self, client: Client) -> str:
-        return shard_queue(shard_of(client.id, SHARDS))
 
     def a_day_passes(self) -> None:
         """For the directory: who was removed or renamed has been so for a day."""
@@ -174,7 +169,7 @@ def test_topology_apply_matches_its_plan_and_a_second_apply_changes_nothing(hub:
 
 def test_topology_apply_creates_the_required_queue_arguments_policies_and_exchange(hub: Planner) -> None:
     hub.apply(A)
-    queue = hub.api.get("queues", hub.vhost, hub.shard_of(A))
+    queue = hub.api.get("queues", hub.vhost, A.dispatch_queue)
     assert queue["durable"] and queue["arguments"] == {
         "x-queue-type": "quorum",
         "x-single-active-consumer": True,
@@ -218,9 +213,9 @@ def test_a_retry_queue_brings_a_message_back_to_the_queue_it_came_from(hub: Plan
 
     async def play() -> list[list[DeliveredMessage]]:
         async with hub.channel() as channel:
-            for queue in ("dispatch.03", names.UNKNOWN_QUEUE, names.DEAD_INBOX):
+            for queue in (A.dispatch_queue, names.UNKNOWN_QUEUE, names.DEAD_INBOX):
                 await publish(channel, names.RETRY_QUEUES[0].name, queue)
-        back = [await consumed(hub, "dispatch.03", 3.0)]
+        back = [await consumed(hub, A.dispatch_queue, 3.0)]
         return [*back, *[await consumed(hub, queue) for queue in (names.UNKNOWN_QUEUE, names.DEAD_INBOX)]]
 
     assert [[message.exchange for message in queue] for queue in asyncio.run(play())] == [[names.SHARD_EXCHANGE]] * 3
@@ -230,10 +225,12 @@ def test_topology_apply_changes_nothing_when_a_queue_exists_with_other_arguments
     hub.api.put("vhosts", hub.vhost, body={})
     everything = {"configure": ".*", "write": ".*", "read": ".*"}
     hub.api.put("permissions", hub.vhost, hub.api.user, body=everything)
-    hub.api.put("queues", hub.vhost, "dispatch.00", body={"durable": True, "arguments": {"x-queue-type": "classic"}})
-    with pytest.raises(TopologyRefused, match=r"queue dispatch\.00: exists with .*x-queue-type=classic"):
+    hub.api.put("queues", hub.vhost, A.dispatch_queue, body={"durable": True, "arguments": {"x-queue-type": "classic"}})
+    with pytest.raises(
+        TopologyRefused, match=r"queue dispatch\.fr\.health\.topo\.samu57: exists with .*x-queue-type=classic"
+    ):
         hub.apply(A)
-    assert hub.queues() == {"dispatch.00"}
+    assert hub.queues() == {A.dispatch_queue}
 
 
 def test_topology_apply_refuses_queue_limits_above_the_disk_budget(hub: Planner) -> None:
@@ -261,7 +258,7 @@ def test_a_client_publishes_with_its_own_keys_and_reads_its_own_inboxes(hub: Pla
                 assert len(await taken(hub, inbox, client.id)) == 1
 
     asyncio.run(play())
-    routed = {hub.shard_of(client) for client in ALL}
+    routed = {client.dispatch_queue for client in ALL}
     messages = [message for queue in sorted(routed) for message in asyncio.run(consumed(hub, queue, 0.5))]
     assert sorted(str(m.routing_key) for m in messages) == sorted(key for c in ALL for key in c.publish_keys)
 
@@ -278,7 +275,7 @@ def test_a_client_cannot_publish_with_the_routing_key_of_another(hub: Planner) -
                 async with hub.channel(one.id) as channel:
                     with pytest.raises(ChannelAccessRefused):
                         await publish(channel, names.ENTRANCE, key)
-        queues = [*(f"dispatch.{n:02d}" for n in range(8)), names.UNKNOWN_QUEUE]
+        queues = [*(client.dispatch_queue for client in ALL), names.UNKNOWN_QUEUE]
         return [message for queue in queues for message in await consumed(hub, queue, 0.2)]
 
     assert asyncio.run(play()) == []
@@ -293,7 +290,7 @@ def test_a_client_cannot_read_the_inbox_of_another(hub: Planner) -> None:
 
     async def play() -> None:
         for one, other in NEIGHBOURS:
-            for queue in (*other.inboxes, hub.shard_of(one), names.PARKED, names.UNKNOWN_QUEUE):
+            for queue in (*other.inboxes, one.dispatch_queue, names.PARKED, names.UNKNOWN_QUEUE):
                 async with hub.channel(one.id) as channel:
                     with pytest.raises(ChannelAccessRefused):
                         await channel.basic_get(queue)
@@ -321,7 +318,7 @@ FORBIDDEN: dict[str, Callable[[AbstractChannel], Any]] = {
     "purges another's inbox": lambda channel: channel.queue_purge(A2.inboxes[0]),
     "deletes the entrance": lambda channel: channel.exchange_delete(names.ENTRANCE),
     "publishes into an inbox": lambda channel: publish(channel, names.INBOX_EXCHANGE, A2.inboxes[0]),
-    "publishes into a shard": lambda channel: publish(channel, names.SHARD_EXCHANGE, "dispatch.00"),
+    "publishes into a dispatch queue": lambda channel: publish(channel, names.SHARD_EXCHANGE, A.dispatch_queue),
     "publishes by the default exchange": lambda channel: publish(channel, "", A2.inboxes[0]),
     "publishes into the parked": lambda channel: publish(channel, names.PARKED, names.PARKED),
 }
@@ -376,9 +373,11 @@ def test_a_removed_client_loses_its_user_at_once_and_its_queues_after_a_day(hub:
     with pytest.raises(NotFound):
         hub.api.get("users", FIRE.id)
     now = hub.state()
-    assert now["rights"] == alone["rights"] and now["queues"] - alone["queues"] == set(FIRE.inboxes)
+    assert now["rights"] == alone["rights"] and now["queues"] - alone["queues"] == {*FIRE.inboxes, FIRE.dispatch_queue}
     left = [binding for binding in now["bindings"] if binding not in alone["bindings"] and binding[0]]
-    assert left == [(names.INBOX_EXCHANGE, FIRE.inbox(names.INFO), FIRE.inbox(names.INFO))], "reports go on"
+    reports = (names.INBOX_EXCHANGE, FIRE.inbox(names.INFO), FIRE.inbox(names.INFO))
+    retries = (names.SHARD_EXCHANGE, FIRE.dispatch_queue, FIRE.dispatch_queue)
+    assert left == [reports, retries], "reports and retries go on"
     assert hub.plan(A) == []
     hub.a_day_passes()
     assert hub.apply(A).version.former == ()
@@ -441,7 +440,6 @@ def test_a_forced_client_removal_dead_letters_its_queued_messages(hub: Planner) 
 
 def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Planner) -> None:
     hub.apply(A, FIRE)
-    shard = hub.shard_of(FIRE)
     confirmed: list[bytes] = []
     many = asyncio.Event()
 
@@ -469,7 +467,7 @@ def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Pla
         return done
 
     assert asyncio.run(play()).kept == ()
-    assert len(confirmed) >= 100 and set(confirmed) <= {m.body for m in asyncio.run(consumed(hub, shard))}
+    assert len(confirmed) >= 100 and set(confirmed) <= {m.body for m in asyncio.run(consumed(hub, FIRE.dispatch_queue))}
 
 
 def test_a_client_that_changes_naming_scheme_keeps_its_old_inboxes_until_they_are_empty(hub: Planner) -> None:
@@ -486,7 +484,7 @@ def test_a_client_that_changes_naming_scheme_keeps_its_old_inboxes_until_they_ar
         assert len(await taken(hub, renamed.inboxes[0], renamed.id)) == 1
 
     asyncio.run(play())
-    assert len(asyncio.run(consumed(hub, hub.shard_of(FIRE)))) == 2, "both keys go to the one shard"
+    assert len(asyncio.run(consumed(hub, FIRE.dispatch_queue))) == 2, "both keys go to its dispatch queue"
     hub.a_day_passes()
     hub.until_depth(FIRE.inboxes[0], lambda depth: depth == 1)
     hub.apply(A, renamed)

@@ -60,7 +60,7 @@ def run_site(cluster: LocalCluster, folder: Path) -> Iterator[Site]:
     clocks = {name: Clock(folder / f"{name}.clock") for name in ("router", "watch")}
     for clock in clocks.values():
         clock.set_ahead(HOUR_SECONDS)  # as a machine boots whose hardware clock has French time
-    hub = Hub(cluster, folder, CLIENTS, vhost="watch-faults", shards=2, deadlines=(URGENT, PATIENT))
+    hub = Hub(cluster, folder, CLIENTS, vhost="watch-faults", deadlines=(URGENT, PATIENT))
     with hub, Watch(hub, within=clocks["watch"].within) as watch:
         hub.apply()
         hub.start(within=clocks["router"].within)

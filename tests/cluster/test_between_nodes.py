@@ -16,7 +16,7 @@ from deploy.local.credentials import CLUSTER_SCRIPT
 from deploy.local.node import Node
 from router.broker import monitor
 from router.core.clients import Client
-from router.names import shard_queue
+from router.names import dispatch_queue
 from router.settings.sections import Config
 from router.settings.tls import read_certificates
 from router.status.certificates import CertificateExpiry
@@ -25,7 +25,7 @@ from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4, RABBITMQ_4_3
 from tests.support.tls import context, secret_of
 
-QUEUE = shard_queue(0)
+QUEUE = dispatch_queue(A)
 FAILOVER_SECONDS = 30.0
 """Half of what RabbitMQ 4.3 waits by itself."""
 
@@ -78,7 +78,7 @@ def test_each_node_reports_its_own_certificates_whichever_node_is_asked(three: L
 @pytest.fixture
 def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     three.up()
-    return make_hub([Client(A)], on=three, shards=1)
+    return make_hub([Client(A)], on=three)
 
 
 @pytest.mark.needs(RABBITMQ_4_3)

@@ -79,7 +79,7 @@ def test_a_newly_added_client_is_known_to_all_router_replicas_at_once(
     three: LocalCluster, operator: Hub, replicas: list[Hub], tmp_path: Path
 ) -> None:
     elsewhere = replica(three, tmp_path / "elsewhere")
-    for number in range(6):  # in shards of both replicas
+    for number in range(6):  # in dispatch queues of both replicas
         client_id = f"fr.health.node.new{number}"
         assert is_added(elsewhere, client_id)
         first_message(operator, client_id)

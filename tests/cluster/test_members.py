@@ -9,7 +9,7 @@ import pytest
 from deploy.local import LocalCluster
 from router import names
 from router.core.clients import Client
-from tests.support.hub import A, Hub, wait_until
+from tests.support.hub import Hub, wait_until
 from tests.support.needs import RABBITMQ_4
 
 pytestmark = [
@@ -19,13 +19,14 @@ pytestmark = [
     ),
 ]
 VHOST = "members"
+CLIENTS = [Client(f"fr.health.samu{number}") for number in range(3)]
 PATIENCE_SECONDS = 120
 
 
 @pytest.fixture
 def hub(three: LocalCluster, tmp_path: Path) -> Iterator[Hub]:
     three.up()
-    with Hub(three, tmp_path, [Client(A)], vhost=VHOST, workers={"count": 1}) as made:
+    with Hub(three, tmp_path, CLIENTS, vhost=VHOST, workers={"count": 1}) as made:
         made.apply()
         made.start()
         wait_health(made, "")
@@ -75,18 +76,19 @@ def test_a_node_that_rejoins_with_an_empty_disk_recreates_its_queue_replicas(thr
 
 def test_topology_apply_recreates_deleted_stopped_or_lost_queue_replicas(three: LocalCluster, hub: Hub) -> None:
     node, own = three.nodes[2], hub.bench.config.hub.vhost
-    node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, "dispatch.00", node.name)
+    deleted, stopped, lost = (client.dispatch_queue for client in CLIENTS)
+    node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, deleted, node.name)
     node.tool("rabbitmq-streams", "delete_replica", "-p", own, names.DIRECTORY, node.name)
     node.tool(
         "rabbitmqctl",
         "eval",
-        f"ok = ra:stop_server(quorum_queues, {{'{VHOST}_dispatch.01', node()}}),"
-        f"ok = ra:force_delete_server(quorum_queues, {{'{VHOST}_dispatch.02', node()}}),"
+        f"ok = ra:stop_server(quorum_queues, {{'{VHOST}_{stopped}', node()}}),"
+        f"ok = ra:force_delete_server(quorum_queues, {{'{VHOST}_{lost}', node()}}),"
         "ok = ra:force_delete_server(coordination, {rabbit_stream_coordinator, node()}).",
     )
     # Three queues, and without their coordinator all three streams: cases, directory and events.
-    wait_health(hub, f"members {node.name}: queues and streams without their member here: 6, such as dispatch.00")
-    line = f"+ [{VHOST}] members on {node.name}: 4, such as that of dispatch.00"
+    wait_health(hub, f"members {node.name}: queues and streams without their member here: 6, such as {deleted}")
+    line = f"+ [{VHOST}] members on {node.name}: 4, such as that of {deleted}"
     assert line in hub.hubex("topology", "plan", "--config", str(hub.config)).stdout
     assert line in hub.apply()
     assert_whole(three, hub)

@@ -43,7 +43,6 @@ HOUR_SECONDS = 3600
 OPTIONS: dict[str, Any] = {
     "vhost": HEALTH,
     "other_vhosts": ({"name": FIRE, "pack": "v3", "perimeter": "15-18"},),
-    "shards": 2,
     "deadlines": (),
     "topology": {"disk_budget_bytes": 4096 * MIB},
 }

@@ -92,12 +92,12 @@ def test_a_missing_queue_replica_fires_an_alert_that_its_runbook_command_resolve
     hub: Hub, receivers: Receivers
 ) -> None:
     node = hub.cluster.nodes[1]
-    node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, "dispatch.00", node.name)
+    node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, f"dispatch.{A}", node.name)
     alert = paged(receivers, "HubUnhealthy", "firing", kind="members", name=node.name)
     assert "is DEGRADED: queues and streams without their member here: 1" in alert["annotations"]["summary"]
     follow_runbook(hub, alert)
     paged(receivers, "HubUnhealthy", "resolved", kind="members", name=node.name)
-    assert len(node.api(f"queues/{VHOST}/dispatch.00")["members"]) == 3
+    assert len(node.api(f"queues/{VHOST}/dispatch.{A}")["members"]) == 3
 
 
 def test_a_dead_broker_node_fires_an_alert_that_its_runbook_command_resolves(hub: Hub, receivers: Receivers) -> None:

@@ -177,7 +177,7 @@ def test_messages_still_arrive_when_the_inbox_leader_dies_during_the_first_publi
     sender, recipient = next(
         (sender, recipient)
         for sender, recipient in permutations([hub.party(client.id) for client in hub.clients], 2)
-        if led_by[f"dispatch.{hub.shard(sender.id):02d}"] is not led_by[recipient.inbox("message")]
+        if led_by[sender.client.dispatch_queue] is not led_by[recipient.inbox("message")]
     )
     victim = led_by[recipient.inbox("message")]
     living = next(node for node in three.nodes if node is not victim)

@@ -29,4 +29,4 @@ def first_looks() -> list[str]:
     assert len(found) > 20
     # Finding nothing is exit code 1.
     found = {f"{each} || [ $? = 1 ]" if each.startswith("hubex trace") else each for each in found}
-    return sorted(each.replace("VHOST", VHOST).replace("QUEUE", "dispatch.00") for each in found)
+    return sorted(each.replace("VHOST", VHOST).replace("QUEUE", "dispatch.unknown") for each in found)

@@ -7,7 +7,7 @@ from bench.results import ROUTER, SHOVEL, Options, Result, Round
 
 MACHINE = Machine("A CPU", 2, 2**34, "6.1", "3.11.7", {"aiormq": "7.2"}, {"rabbitmq": "3.10.8", "erlang": "25"})
 OPTIONS = Options(
-    messages=1000, run_up=100, rounds=3, clients=5, workers=2, shards=8, prefetch=256, seed=1, mix="rc-eda",
+    messages=1000, run_up=100, rounds=3, clients=5, workers=2, prefetch=64, seed=1, mix="rc-eda",
     forwarders=(ROUTER, SHOVEL),
 )  # fmt: skip
 

@@ -18,7 +18,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from bench.hub import ENDLESS_BUDGET_BYTES, NO_DEADLINES, BenchHub
+from bench.hub import NO_DEADLINES, BenchHub
 from bench.job import ring
 from bench.load import LoadRun
 from deploy.local import LocalCluster
@@ -29,10 +29,11 @@ from router.broker.management import Management
 from router.broker.monitor import Monitor
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import own_max_bytes
-from router.core.assignment import QueueConsumers, shard_number, shard_of
+from router.core.assignment import QueueConsumers
 from router.core.clients import Client, Format, Naming
 from router.core.overdue import Deadline
 from router.core.vhosts import HEALTH, PartnerLink, Vhost
+from router.names import client_of_dispatch_queue
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folder
@@ -46,9 +47,7 @@ from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from validators import load_pack
 
 CHECKOUT = Path(__file__).parents[2]
-SHARDS = 8
-INPUT_QUEUES = (
-    *(f"dispatch.{shard:02d}" for shard in range(SHARDS)),
+SHARED_INPUT_QUEUES = (
     "dispatch.unknown",
     "hub.retry.1s",
     "hub.retry.10s",
@@ -58,9 +57,10 @@ INPUT_QUEUES = (
     "hub.dead.parked",
     "hub.overdue",
 )
-"""Whatever the hub must settle: empty when it has."""
+"""Whatever the hub must settle, besides the clients' own dispatch queues: empty when it has."""
 MIB = 1024 * 1024
-SMALL_LIMITS = {"inbox_max_bytes": 64 * MIB, "disk_budget_bytes": 2560 * MIB}
+SMALL_LIMITS = {"inbox_max_bytes": 512 * MIB, "disk_budget_bytes": 2560 * MIB}
+"""One sender may leave an eighth of an inbox unread: 64 MiB."""
 
 A = "fr.health.hub.samu050"
 A2 = "fr.health.samu770"
@@ -70,15 +70,11 @@ PARTNER = "fr.fire.nexsis"
 BEHIND_PARTNER = ("fr.fire.nexsis.sdis-77", "fr.fire.sdis33")
 POLICE = "fr.police.hub.pn75"
 FENCE = "fr.health.fence"
-TWIN = next(
-    client_id
-    for client_id in (f"fr.health.twin{number}" for number in range(1000))
-    if shard_of(client_id, SHARDS) == shard_of(A, SHARDS)
-)
-"""A client whose messages pass the same shard as A's."""
+TWIN = "fr.health.twin"
+"""Another client like A."""
 CLIENTS = (
     Client(A, editor="essai"),
-    Client(A2, naming=Naming.FLAT, budget_bytes=ENDLESS_BUDGET_BYTES),  # it sends the bombs and the fuzzing
+    Client(A2, naming=Naming.FLAT),
     Client(B, format=Format.XML),
     Client(S, format=Format.JSON),
     Client(PARTNER, format=Format.JSON, speaks_for=BEHIND_PARTNER),
@@ -90,9 +86,9 @@ CLIENTS = (
 """A and A2 health clients in JSON (one of each naming), S a fire-service client, PARTNER a partner hub."""
 
 
-def budget_for(shard_bytes: int) -> dict[str, int]:
+def budget_for(dispatch_bytes: int) -> dict[str, int]:
     """Return the `topology` that gives this limit to the dispatch queues of a hub with one vhost."""
-    return {"disk_budget_bytes": own_max_bytes(shard_bytes, 1, SHARDS)}
+    return {"disk_budget_bytes": own_max_bytes(dispatch_bytes, 1)}
 
 
 @contextmanager
@@ -122,7 +118,6 @@ class Hub:
         perimeter: str = HEALTH,
         other_vhosts: Sequence[dict[str, str]] = (),
         links: Sequence[dict[str, Any]] = (),
-        shards: int = SHARDS,
         deadlines: Sequence[Deadline] = NO_DEADLINES,
         **sections: dict[str, Any],
     ) -> None:
@@ -147,7 +142,7 @@ class Hub:
         self.links = tuple(msgspec.convert(json.loads(json.dumps(each, default=str)), PartnerLink) for each in links)
         self._packs = {each.name: load_pack(pack_folder(each.pack, folder / "packs")) for each in self.vhosts}
         self.bench = BenchHub(
-            cluster, folder, (), vhost=vhost, shards=shards, vhosts=self.vhosts, deadlines=deadlines, sections=merged
+            cluster, folder, (), vhost=vhost, vhosts=self.vhosts, deadlines=deadlines, sections=merged
         )
         """The same hub as the bench sees it: the loaded configuration, the management API, the target of a load."""
         self.bench.api = self.management
@@ -174,7 +169,7 @@ class Hub:
         receives = () if len(firsts) == len(everywhere) else firsts
         listed = [each if each.vhosts else replace(each, vhosts=everywhere, receives=receives) for each in clients]
         file = self.folder / "clients.toml"
-        first = {} if file.exists() else {"vhosts": self.vhosts, "shards": self.bench.shards}
+        first = {} if file.exists() else {"vhosts": self.vhosts}
         write_directory(file, listed, load_config(self.config, {}).ids, links=self.links, **first)
 
     def apply(self) -> str:
@@ -283,11 +278,11 @@ class Hub:
         return group_by_queue(Monitor(self.bench.api).consumers(self.vhost), self.bench.config.broker.user)
 
     def consumers(self) -> dict[str, str]:
-        """Return the active worker of each shard."""
+        """Return the active worker of each client's dispatch queue."""
         return {
             queue: seen.active
             for queue, seen in self.subscriptions().items()
-            if seen.active is not None and shard_number(queue) is not None
+            if seen.active is not None and client_of_dispatch_queue(queue) is not None
         }
 
     def log_lines(self, replica: str = "hub") -> list[bytes]:
@@ -404,16 +399,12 @@ class Hub:
             self._admin.close()
             self._admin = None
 
-    def shard(self, client_id: str) -> int:
-        """Where a client's messages pass."""
-        return shard_of(client_id, SHARDS)
-
     def quiet(self, *parties: Party) -> None:
         """Nothing (else) came to any inbox of these clients, nor will of what they have sent so far, and no input
         waits.
 
-        A fence proves it without waiting: a message through each one's shard, behind whatever it sent before; then
-        one to each inbox, which must be the next thing there.
+        A fence proves it without waiting: a message through each one's dispatch queue, behind whatever it sent
+        before; then one to each inbox, which must be the next thing there.
         """
         fence = self.party(FENCE)
         for party in parties:
@@ -437,9 +428,14 @@ class Hub:
             self.admin.call("queue_purge", queue=queue)
         return left
 
+    def dispatch_queues(self) -> list[str]:
+        """Return the clients' dispatch queues that are on the broker now, including those of former clients."""
+        queues = (queue["name"] for queue in self.management.get("queues", self.vhost))
+        return sorted(queue for queue in queues if client_of_dispatch_queue(queue) is not None)
+
     def waiting(self) -> dict[str, int]:
         """Inputs that no worker has taken. After the end of the hub: that were not settled."""
-        depths = {queue: self.admin.depth(queue) for queue in INPUT_QUEUES}
+        depths = {queue: self.admin.depth(queue) for queue in (*self.dispatch_queues(), *SHARED_INPUT_QUEUES)}
         return {queue: depth for queue, depth in depths.items() if depth}
 
 

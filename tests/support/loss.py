@@ -64,6 +64,8 @@ def kill_all(router: HubexProcess) -> None:
     kill9(router.pid)
 
 
-def wait_shares(hub: Hub, *shares: int) -> None:
-    """Wait until the workers own these numbers of shards, the fewest first."""
-    wait_until(f"shares of {shares}", lambda: tuple(sorted(Counter(hub.consumers().values()).values())) == shares)
+def wait_even_shares(hub: Hub, workers: int) -> None:
+    """Wait until so many workers read all the clients' dispatch queues, and their shares differ by one at most."""
+    share, left_over = divmod(len(hub.dispatch_queues()), workers)
+    shares = [share] * (workers - left_over) + [share + 1] * left_over
+    wait_until(f"shares of {shares}", lambda: sorted(Counter(hub.consumers().values()).values()) == shares)

@@ -16,7 +16,6 @@ from tests.support.shell import Shell
 from tests.support.waiting import PATIENCE_SECONDS
 
 MIB = 1 << 20
-SHARDS = 4
 SMALL = {"disk_budget_bytes": 2048 * MIB}
 
 
@@ -38,7 +37,7 @@ class Site(Shell):
         receives = self.vhosts[:1] if len(self.vhosts) > 1 else ()
         clients = [Client(each, vhosts=self.vhosts, receives=receives) for each in ids]
         vhosts = tuple(Vhost(vhost, "v3", HEALTH) for vhost in self.vhosts)
-        write_directory(self.directory, clients, vhosts=vhosts, shards=SHARDS)
+        write_directory(self.directory, clients, vhosts=vhosts)
 
     @property
     def config(self) -> Config:

@@ -16,8 +16,8 @@ from tests.support.needs import RABBITMQ_4, need
 
 EDITS = {
     "conf.d/local.conf": ("load_definitions", "#"),
-    "hubex/hubex_consumers.erl": ("rabbit_channel:get_vhost", "rabbit_channel:renamed"),
-    "hubex/hubex_pace.erl": ("{channel_created, 2}", "{renamed_table, 2}"),
+    "hubex/hubex_consumers.erl": ("{consumer_created, 7}", "{renamed_table, 7}"),
+    "hubex/hubex_members.erl": ("rabbit_maintenance:is_being_drained_local_read", "rabbit_maintenance:renamed"),
 }
 
 
@@ -35,7 +35,7 @@ def site() -> Iterator[LocalCluster]:
             conf.write(first_user.replace("/etc/rabbitmq/tls/admin.password", password))
         for name, edit in EDITS.items():
             (node.folder / name).write_text((node.folder / name).read_text().replace(*edit))
-        (node.folder / "hubex" / "hubex_members.erl").unlink()
+        (node.folder / "hubex" / "hubex_tls.erl").unlink()
         return False
 
     with pytest.MonkeyPatch.context() as patch:
@@ -56,9 +56,9 @@ def test_health_names_incompatible_erlang_modules_while_the_node_keeps_serving(
     wait_until("the node reports", lambda: monitor.nodes()[0].guard())
     (part,) = Nodes().parts(monitor.nodes(), 0.0)
     assert part.why.split("; ") == [
-        "hubex_consumers.erl does not work: this RabbitMQ lacks rabbit_channel:renamed/1",
-        "hubex_members.erl does not work: it is missing, or does not compile",
-        "hubex_pace.erl does not work: it fails in ets:first/1",
+        "hubex_consumers.erl does not work: it fails in ets:first/1",
+        "hubex_members.erl does not work: this RabbitMQ lacks rabbit_maintenance:renamed/1",
+        "hubex_tls.erl does not work: it is missing, or does not compile",
     ]
     party = hub.party(A)
     party.send(party.message(A))

@@ -47,7 +47,7 @@ def standing(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
 def hub(standing: Hub) -> Iterator[Hub]:
     yield standing
     standing.disconnect()
-    for queue in (PARKED, *(names.shard_queue(shard) for shard in range(8))):
+    for queue in (PARKED, *(client.dispatch_queue for client in CLIENTS)):
         standing.admin.call("queue_purge", queue=queue)
     (standing.folder / "audit.log").unlink(missing_ok=True)
 
@@ -114,7 +114,7 @@ def replayed(hub: Hub) -> list[Replayed]:
     async def work() -> list[Replayed]:
         version = await directory_in_force(config)
         directory = version.directories(names.DEFAULT_HUB_ID)[hub.vhost]
-        async with aclosing(replay(config, directory, version.content.shards, lambda parked: True)) as results:
+        async with aclosing(replay(config, directory, lambda parked: True)) as results:
             return [result async for result in results]
 
     return asyncio.run(work())
@@ -334,7 +334,7 @@ def test_reading_the_parking_queue_is_refused_without_the_hub_policy_or_with_a_l
 # ---- replay --------------------------------------------------------------------------------------
 
 
-def test_parked_replay_publishes_to_the_shard_of_the_client_as_a_possible_duplicate(hub: Hub) -> None:
+def test_parked_replay_publishes_to_the_dispatch_queue_of_the_client_as_a_possible_duplicate(hub: Hub) -> None:
     mine = {"tracestate": "kept", "CC": ["x"], "x-death": [{"count": 1}]}
     client = {"message_id": "m", "correlation_id": "c"}
     body = body_of()
@@ -345,9 +345,9 @@ def test_parked_replay_publishes_to_the_shard_of_the_client_as_a_possible_duplic
     assert done.returncode == 0, done.stderr
     assert done.stdout.endswith("1 replayed\n") and f"replayed {one}" in done.stdout
     assert ids(hub) == [other]
-    arrived = hub.admin.take(names.shard_queue(hub.shard(S)))
+    arrived = hub.admin.take(names.dispatch_queue(S))
     assert arrived is not None and arrived.body == body
-    assert (arrived.exchange, arrived.key) == ("hub.shard", names.shard_queue(hub.shard(S)))
+    assert (arrived.exchange, arrived.key) == ("hub.shard", names.dispatch_queue(S))
     properties = arrived.properties
     assert {name: getattr(properties, name) for name in client} == client
     assert (properties.delivery_mode, properties.expiration, properties.user_id) == (2, None, None)
@@ -362,7 +362,7 @@ def test_parked_replay_publishes_to_the_shard_of_the_client_as_a_possible_duplic
 def test_parked_replay_adds_no_amqp_message_id(hub: Hub) -> None:
     park(hub, body_of())
     assert [result.why for result in replayed(hub)] == [""]
-    arrived = hub.admin.take(names.shard_queue(hub.shard(S)))
+    arrived = hub.admin.take(names.dispatch_queue(S))
     assert arrived is not None and arrived.properties.message_id is None
 
 
@@ -373,7 +373,7 @@ def test_parked_replay_by_reason_replays_the_matching_messages_in_order(hub: Hub
     assert len(ids(hub, "--reason", "poison")) == 3
     done = parked(hub, "replay", "--all", "--reason", "inbox_full")
     assert done.returncode == 0 and done.stdout.endswith("3 replayed\n")
-    found = [hub.admin.take(names.shard_queue(hub.shard(S))) for _ in range(3)]
+    found = [hub.admin.take(names.dispatch_queue(S)) for _ in range(3)]
     assert [each.body for each in found if each is not None] == bodies[::2]
     assert len(ids(hub)) == len(ids(hub, "--reason", "poison")) == 3
     assert parked(hub, "replay", "--all").stdout.endswith("3 replayed\n")
@@ -402,9 +402,9 @@ def test_a_crash_during_parked_replay_duplicates_the_message_instead_of_losing_i
 ) -> None:
     body = body_of()
     park(hub, body)
-    shard = names.shard_queue(hub.shard(S))
+    queue = names.dispatch_queue(S)
 
-    async def die(queue: ParkedQueue, held: Held) -> None:
+    async def die(parked_queue: ParkedQueue, held: Held) -> None:
         raise BrokerRefusal("cut")
 
     with monkeypatch.context() as patched:
@@ -414,8 +414,8 @@ def test_a_crash_during_parked_replay_duplicates_the_message_instead_of_losing_i
     wait_until("it is still parked", lambda: hub.admin.depth(PARKED) == 1)
     assert [result.why for result in replayed(hub)] == [""]
     assert hub.admin.depth(PARKED) == 0
-    copies = [hub.admin.take(shard), hub.admin.take(shard)]
-    assert hub.admin.depth(shard) == 0
+    copies = [hub.admin.take(queue), hub.admin.take(queue)]
+    assert hub.admin.depth(queue) == 0
     assert all(copy and copy.body == body and copy.headers[names.HEADER_POSSIBLE_DUPLICATE] is True for copy in copies)
 
 
@@ -428,7 +428,7 @@ def test_parked_replay_keeps_the_message_parked_when_its_dispatch_queue_is_missi
     ):
         hub.apply()
         park(hub, body_of())
-        hub.admin.call("queue_delete", queue=names.shard_queue(hub.shard(S)))
+        hub.admin.call("queue_delete", queue=names.dispatch_queue(S))
         done = parked(hub, "replay", "--all")
         assert done.returncode == 1 and done.stdout == "0 replayed, 1 still parked\n"
         assert "topology apply" in done.stderr
@@ -452,8 +452,8 @@ def test_parked_replay_keeps_the_remaining_messages_parked_when_the_dispatch_que
         results = replayed(hub)
         done = [result for result in results if not result.why]
         assert len(results) == count and 1 <= len(done) < count
-        assert {result.why for result in results if result.why} == {"its shard queue is full"}
-        assert hub.admin.depth(names.shard_queue(hub.shard(S))) == len(done)
+        assert {result.why for result in results if result.why} == {"its dispatch queue is full"}
+        assert hub.admin.depth(names.dispatch_queue(S)) == len(done)
         wait_until("the others are back", lambda: hub.admin.depth(PARKED) == count - len(done))
 
 

@@ -14,9 +14,8 @@ from bench.chaos.router import RouterUnderTest
 from bench.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
-from router.core.assignment import shard_of
 from router.core.outcomes import Failure
-from router.names import DEAD_SHARD, shard_queue
+from router.names import DEAD_SHARD
 from tests.support.hub import Hub
 from tests.support.loss import broken
 from tests.support.needs import RABBITMQ_4_0_TO_4_2, RABBITMQ_4_3
@@ -192,7 +191,7 @@ def test_a_worker_resubscribes_to_a_queue_that_the_broker_has_stopped_delivering
         router.wait_ready()
         before.start()
         assert before.finish(hub.idle).ok
-        queue = shard_queue(shard_of(hub.clients[0].id, hub.bench.shards))
+        queue = hub.clients[0].dispatch_queue
         starve(hub.cluster, hub.vhost, queue)
         load.start()
         wait_broken(router, Failure.DELIVERIES_STOPPED)

@@ -10,7 +10,7 @@ from deploy.local.hubex_process import HubexProcess
 from router.core.clients import Client
 from router.core.duplicates import LATE_SECONDS
 from tests.support.hub import A2, A, Hub
-from tests.support.loss import wait_shares
+from tests.support.loss import wait_even_shares
 from tests.support.messages import Body
 from tests.support.waiting import wait_until
 
@@ -18,12 +18,12 @@ from tests.support.waiting import wait_until
 def test_delayed_publishes_are_marked_as_possible_duplicates_even_after_a_worker_takeover(
     make_hub: Callable[..., Hub],
 ) -> None:
-    hub = make_hub([Client(A), Client(A2)], shards=2, workers={"count": 1})
+    hub = make_hub([Client(A), Client(A2)], workers={"count": 1})
     sender, recipient = hub.party(A), hub.party(A2)
     with hub.run() as first, hub.replica("second") as second, sender.another_connection() as given_up:
         first.wait_ready()
         second.wait_ready()
-        wait_shares(hub, 1, 1)
+        wait_even_shares(hub, 2)
 
         def thaw(*bodies: Body) -> None:
             for body in bodies:

@@ -31,7 +31,7 @@ def test_removing_clients_under_load_loses_none_of_their_confirmed_messages(
             for pid in processes:
                 os.kill(pid, number)
 
-        # The router stands still meanwhile, so that their last messages are in its shards when they have gone.
+        # The router stands still meanwhile, so that their last messages are still queued when they have gone.
         send(signal.SIGSTOP)
         write_directory(config.directory.file, stay)
         applied = apply(config, hub.bench.api, force=True, say=lambda _: None)

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from tests.support.hub import MIB, Hub
 from tests.support.log_lines import plain
-from tests.support.loss import wait_shares
+from tests.support.loss import wait_even_shares
 from tests.support.scale import Scale
 
 CLIENTS = 50
@@ -21,7 +21,7 @@ def test_two_workers_under_load_keep_the_message_order_of_each_client(
     in_flight: list[int] = []
     with hub.run() as router, hub.load(count=count, window=scale(20, 100), invalid_share=0.1) as load:
         router.wait_ready()
-        wait_shares(hub, 4, 4)
+        wait_even_shares(hub, 2)
         load.start()
         load.wait_confirmed(count // 20)
         while (progress := load.progress()).published < count:

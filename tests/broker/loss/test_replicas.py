@@ -1,4 +1,4 @@
-"""Several replicas share the shards by themselves, in order."""
+"""Several replicas share the dispatch queues by themselves, in order."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -9,7 +9,7 @@ from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
-from tests.support.loss import kill_all, wait_shares
+from tests.support.loss import kill_all, wait_even_shares
 from tests.support.scale import Scale
 
 RATE = 300.0
@@ -48,18 +48,18 @@ def test_message_order_survives_killing_one_router_replica_and_adding_another(
     ):
         killed.wait_ready()
         lasting.wait_ready()
-        wait_shares(hub, 2, 2, 2, 2)
+        wait_even_shares(hub, 4)
         before, given = set(hub.consumers().values()), hand_overs(lasting) + hand_overs(killed)
         load.start()
         wait_each_worker(hub, load, count, "killed", "lasting")
         kill_all(killed)
         with hub.replica("added") as added:
             added.wait_ready()
-            wait_shares(hub, 2, 2, 2, 2)
+            wait_even_shares(hub, 4)
             assert len(before & set(hub.consumers().values())) == 2
             wait_each_worker(hub, load, count, "added")
             verdict = load.finish(hub.idle)
-            assert hand_overs(lasting) + hand_overs(added) <= given + 2 * 8
+            assert hand_overs(lasting) + hand_overs(added) <= given + 2 * len(hub.clients)
             assert added.stop() == 0
         assert lasting.stop() == 0
     assert verdict.ok, verdict.faults
@@ -78,13 +78,13 @@ def test_a_new_router_replica_takes_over_queues_under_load_without_reordering(
         load.wait_received(500)
         with hub.replica("second") as second:
             second.wait_ready()
-            wait_shares(hub, 2, 2, 2, 2)
+            wait_even_shares(hub, 4)
             owners = hub.consumers()
             load.wait_more(2000)
             assert hub.consumers() == owners  # and there is peace
-            assert 4 <= hand_overs(first) <= 16
+            assert len(hub.clients) // 2 <= hand_overs(first) <= 2 * len(hub.clients)
             assert second.stop() == 0
-            wait_shares(hub, 4, 4)
+            wait_even_shares(hub, 2)
             load.wait_more(1000)
         verdict = load.finish(hub.idle)
         assert first.stop() == 0

@@ -10,7 +10,7 @@ from bench.hub import make_clients
 from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from router import names
-from router.core.assignment import NOBODY, shard_of
+from router.core.assignment import NOBODY
 from router.core.clients import Client, Format, Ordering
 from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
 from tests.support.log_lines import plain
@@ -25,7 +25,7 @@ ROOM = 5
 
 
 def held(router: HubexProcess) -> float:
-    """Messages in strict order that wait in their shards, as the metrics say."""
+    """Messages in strict order that wait in their dispatch queues, as the metrics say."""
     found = re.findall(rb"^hubex_held_messages\{[^}]*\} (\S+)$", router.metrics(), re.MULTILINE)
     return sum(map(float, found))
 
@@ -47,8 +47,8 @@ def forwarded(hub: Hub, sender: Client) -> int:
 
 
 def owner_index(hub: Hub, sender: Client) -> int:
-    """The index of the worker whose shard the sender's messages pass."""
-    queue = names.shard_queue(shard_of(sender.id, hub.bench.shards))
+    """The index of the worker that reads the sender's dispatch queue."""
+    queue = sender.dispatch_queue
     return int(wait_until("the broker tells who consumes", lambda: hub.consumers().get(queue)).rpartition("-")[2])
 
 
@@ -82,7 +82,7 @@ def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(make_hub: Ca
         assert verdict.ok, verdict.faults
         assert verdict.in_order
     assert verdicts[0].delivered == verdicts[0].confirmed
-    # A worker that finds a shard without an owner takes one message at a time from it, and then holds none
+    # A worker that finds a queue without an owner takes one message at a time from it, and then holds none
     # (router/core/waiting.py): they are parked, and their sender is told.
     assert verdicts[1].delivered + verdicts[1].reported == verdicts[1].confirmed
 
@@ -93,7 +93,7 @@ def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker
     """With a consumer priority the broker would stop the dispatch queue until the held messages are parked."""
     hub = make_hub([Client(A, ordering=Ordering.STRICT), Client(TWIN), Client(A2), Client(FENCE)])
     sender, neighbour, full, free = (hub.party(client.id) for client in hub.clients)
-    queue = names.shard_queue(hub.shard(A))
+    queue = sender.client.dispatch_queue
 
     def subscribed() -> frozenset[str]:
         return hub.subscriptions().get(queue, NOBODY).workers

@@ -18,13 +18,13 @@ from deploy.local import LocalCluster
 from router.broker.management import Unauthorized, monitor_api
 from router.broker.monitor import monitor_of
 from router.core.clients import Client, Format
-from router.names import DIRECTORY, UNREADABLE, shard_queue
+from router.names import DIRECTORY, UNREADABLE, dispatch_queue
 from router.settings.config import load_config
 from router.status.broker_reader import BrokerReader
 from router.status.health import Health, Layout, PartKind
 from router.status.watches import WatchState
 from tests.support.amqp import Amqp, Properties
-from tests.support.hub import FENCE, SHARDS, A, Hub, S, wait_until
+from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.listening import free_port
 from tests.support.secret_files import secret_file
 
@@ -91,7 +91,7 @@ def test_client_consumers_with_forged_worker_tags_are_not_listed_as_router_repli
     with closing(hub.another_party(A)) as poser:
         poser.amqp.consume(inbox, consumer_tag="hubex.ghost-00000000-0.x")
         wait_until("it is listed", lambda: any(each.queue.name == inbox for each in monitor.consumers(hub.vhost)))
-        reader = BrokerReader(config, monitor, "", lambda: Layout(vhosts=hub.vhosts, shards=SHARDS))
+        reader = BrokerReader(config, monitor, "", lambda: Layout(vhosts=hub.vhosts))
         reader.check()
         (replica,) = [part for part in reader.parts() if part.kind is PartKind.REPLICA]
         assert "ghost" not in replica.name
@@ -138,7 +138,7 @@ def test_the_monitor_reads_the_brokers_clock_and_every_message_inbox(hub: Hub, m
 
 def test_health_names_a_consumer_that_never_acks_until_its_connection_is_closed(hub: Hub) -> None:
     """As in docs/alerts.md#queues. The alert's own story is in the tests of the rules."""
-    queue, a, s = shard_queue(hub.shard(S)), hub.party(A), hub.party(S)
+    queue, a, s = dispatch_queue(S), hub.party(A), hub.party(S)
     hub.stop()
     hub.admin.consume(queue)
     sent = s.send(s.message(a))
@@ -202,7 +202,7 @@ def test_health_still_names_a_policy_after_it_has_deleted_an_inbox(cluster: Loca
         inbox, api = f"{A}.in.message", hub.management
         policy = {"pattern": f"^{inbox}$", "apply-to": "queues", "definition": {"expires": 100}}
         config = load_config(hub.config, {})
-        reader = BrokerReader(config, monitor_of(config), "", lambda: Layout(vhosts=hub.vhosts, shards=SHARDS))
+        reader = BrokerReader(config, monitor_of(config), "", lambda: Layout(vhosts=hub.vhosts))
         reader.check()
         api.put("operator-policies", hub.vhost, "one", body=policy)
         wait_until("the inbox is gone", lambda: inbox not in {queue["name"] for queue in api.get("queues", hub.vhost)})

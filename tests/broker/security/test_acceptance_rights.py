@@ -7,7 +7,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from tests.support.amqp import ACCESS_REFUSED, Amqp, Closed, Lost, Properties
-from tests.support.hub import A2, INPUT_QUEUES, PARTNER, A, Hub, S
+from tests.support.hub import A2, PARTNER, SHARED_INPUT_QUEUES, A, Hub, S
 from tests.support.messages import encoded
 from tests.support.party import KINDS
 from tests.support.tls import secret_of
@@ -136,7 +136,7 @@ def test_a_client_cannot_reconfigure_its_own_inboxes_scenario_19(hub: Hub, actio
     hub.quiet(a, a2)
 
 
-@pytest.mark.parametrize("queue", [*INPUT_QUEUES, "hub.parked", "hub.probe"])
+@pytest.mark.parametrize("queue", [f"dispatch.{A}", f"dispatch.{A2}", *SHARED_INPUT_QUEUES, "hub.parked", "hub.probe"])
 def test_a_client_cannot_access_the_internal_queues_of_the_hub_scenario_19(hub: Hub, queue: str) -> None:
     a = hub.party(A)
     for action in (_get, _consume, _purge, _delete, _declare_again, _bind, _unbind):
@@ -154,10 +154,10 @@ def test_a_client_cannot_declare_or_bind_anything_on_the_broker_scenario_19(hub:
         ("exchange_declare", dict(exchange="mine", exchange_type="topic")),
         ("exchange_declare", dict(exchange="hubsante", exchange_type="topic", durable=True)),
         ("exchange_delete", dict(exchange="hubsante")),
-        ("exchange_bind", dict(destination="hubsante", source="hub.shard", routing_key="dispatch.00")),
+        ("exchange_bind", dict(destination="hubsante", source="hub.shard", routing_key=f"dispatch.{A}")),
         ("exchange_bind", dict(destination="hub.inbox", source="hubsante", routing_key="#")),
         ("queue_bind", dict(queue=a.inbox("message"), exchange="hub.inbox", routing_key=f"{A2}.message")),
-        ("queue_bind", dict(queue="dispatch.00", exchange="hubsante", routing_key=f"{A2}.out.message")),
+        ("queue_bind", dict(queue=f"dispatch.{A}", exchange="hubsante", routing_key=f"{A2}.out.message")),
     )
     for method, arguments in attempts:
         with pytest.raises(Closed) as refused:

@@ -7,7 +7,7 @@ import pytest
 from deploy.local import LocalCluster
 from router import names
 from tests.support import amqp10
-from tests.support.hub import A2, TWIN, A, Hub, S
+from tests.support.hub import A2, A, Hub, S
 from tests.support.messages import Body, encoded
 from tests.support.needs import RABBITMQ_4
 from tests.support.party import Party, is_marked
@@ -48,11 +48,11 @@ def test_the_shipped_broker_configuration_refuses_amqp_1_0_publishes(make_hub: C
 @pytest.mark.usefixtures("accepting")
 def test_an_unreadable_amqp_1_0_message_is_quarantined_while_other_messages_flow(make_hub: Callable[..., Hub]) -> None:
     hub = make_hub()
-    a, twin, s, b = (hub.party(client) for client in (A, TWIN, S, A2))
+    a, s, b = (hub.party(client) for client in (A, S, A2))
     # Before and behind it in its own dispatch queue, and in another one: all are prefetched together.
-    sent = [sender.send(sender.message(b)) for sender in (twin, s)]
+    sent = [sender.send(sender.message(b)) for sender in (a, s)]
     publish(hub, a, a.message(b), amqp10.UUID)
-    sent += [sender.send(sender.message(b)) for sender in (twin, s) for _ in range(5)]
+    sent += [sender.send(sender.message(b)) for sender in (a, s) for _ in range(5)]
     large = a.message(b)
     publish(hub, a, large, amqp10.text("x" * 250_000))
     hub.start()
@@ -65,7 +65,7 @@ def test_an_unreadable_amqp_1_0_message_is_quarantined_while_other_messages_flow
         arrived = b.take("message")
         assert arrived.body not in first_copies or is_marked(arrived)
         first_copies += [arrived.body] * (arrived.body not in first_copies)
-    for sender in (twin, s):
+    for sender in (a, s):
         own = sender.id.encode() + b"_"
         assert [body for body in first_copies if own in body] == [body for body in sent if own in body]
     assert hub.admin.depth(names.PARKED) == 0, "no neighbour was taken for poison"

@@ -36,7 +36,6 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         tmp_path_factory.mktemp("hub"),
         clients,
         vhost="readers",
-        shards=1,
         deadlines=[Deadline("RC-EDA", 600)],
         workers={"count": 1},
         topology={"inbox_max_bytes": GIB},

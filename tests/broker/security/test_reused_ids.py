@@ -6,7 +6,6 @@ from collections.abc import Callable
 import psutil
 import pytest
 
-from bench.hub import ENDLESS_BUDGET_BYTES
 from router.core.clients import Client, Format
 from tests.support.hub import Hub
 from tests.support.waiting import PATIENCE_SECONDS
@@ -20,9 +19,9 @@ IDS, PARTIES = 60, 64
 @pytest.mark.covers("watch", "router/observe")
 def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(make_hub: Callable[..., Hub]) -> None:
     """It sends each of some ids to each party behind a partner hub, again and again."""
-    tester = Client(TESTER, test=True, budget_bytes=ENDLESS_BUDGET_BYTES)
+    tester = Client(TESTER, test=True)
     partner = Client(PARTNER, format=Format.JSON, test=True, speaks_for=("fr.fire.test",))
-    hub = make_hub((Client(SENDER), Client(ABSENT), tester, partner), deadlines=(), shards=2, workers={"count": 1})
+    hub = make_hub((Client(SENDER), Client(ABSENT), tester, partner), deadlines=(), workers={"count": 1})
     hub.start()
     sender, floods = hub.party(SENDER), hub.party(TESTER)
     with Watch(hub) as watch:

@@ -233,7 +233,7 @@ def test_a_revoked_client_is_disconnected_and_cannot_reconnect(place: Hub, autho
     witness.close()
 
     assert said[0] == f"{LEAVERS[0]}: no rights on the broker, 1 connections closed"
-    assert sum(place.admin.depth(names.shard_queue(shard)) for shard in range(8)) == len(LEAVERS)
+    assert place.waiting() == {names.dispatch_queue(leaver): 1 for leaver in LEAVERS}
 
     # A certificate alone opens TLS and no vhost, whoever issued it. No apply gives the rights back; its inbox is there.
     authority.issue(LEAVERS[0])

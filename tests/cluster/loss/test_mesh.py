@@ -19,7 +19,7 @@ from tests.support.waiting import wait_until
 pytestmark = pytest.mark.needs(RABBITMQ)
 
 RATE = 200
-SMALL_SHARD_BYTES = 1 << 20
+SMALL_DISPATCH_BYTES = 1 << 20
 WORKERS = {"count": 1, "drain_seconds": 10}
 
 
@@ -33,7 +33,7 @@ def relay() -> Iterator[Relay]:
 def mesh(tmp_path_factory: pytest.TempPathFactory, relay: Relay, request: pytest.FixtureRequest) -> Iterator[Mesh]:
     """`request.param`: the ordering of both hubs. In strict order their dispatch queues are small."""
     strict = request.param is Ordering.STRICT
-    topology = budget_for(SMALL_SHARD_BYTES if strict else 64 * SMALL_SHARD_BYTES)
+    topology = budget_for(SMALL_DISPATCH_BYTES if strict else 64 * SMALL_DISPATCH_BYTES)
     folder = tmp_path_factory.mktemp("mesh")
     with linked_hubs(folder, ordering=request.param, port=relay.port, workers=WORKERS, topology=topology) as made:
         relay.target = made.fire.cluster.amqp_port
@@ -102,7 +102,7 @@ def test_a_full_dispatch_queue_at_the_partner_hub_loses_and_reorders_nothing(mes
     inbox = f"{FIRE}.in.message"
     mesh.fire.stop()
     with Load([samu], sdis, pause_seconds=BATCH / RATE) as load:
-        wait_until("the far shard is full", lambda: mesh.fire.waiting() and waits(mesh, inbox) > RATE)
+        wait_until("the far dispatch queue is full", lambda: mesh.fire.waiting() and waits(mesh, inbox) > RATE)
         time.sleep(5)  # some hundred deliveries of the same message
     waited = waits(mesh, inbox)
     mesh.fire.start()

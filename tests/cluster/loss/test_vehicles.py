@@ -20,7 +20,7 @@ from router import names
 from router.core.clients import Client, Format
 from tests.support.amqp import Closed, Lost
 from tests.support.conversions import HEADER, SAMPLES, holding
-from tests.support.hub import INPUT_QUEUES, MIB, Hub
+from tests.support.hub import MIB, SHARED_INPUT_QUEUES, Hub
 from tests.support.listening import free_port
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of
@@ -31,7 +31,7 @@ SAMUS = tuple(Client(f"fr.health.samu{number}0", vhosts=(HEALTH,)) for number in
 SDIS = Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,))
 STATUSES = ("DEPART", "ARRIVEE", "PEC", "RETOUR")
 PATIENCE_SECONDS = 120.0
-WATCHED = (*INPUT_QUEUES, names.PARKED)
+WATCHED = (*(client.dispatch_queue for client in (*SAMUS, SDIS)), *SHARED_INPUT_QUEUES, names.PARKED)
 
 
 def hub_in(cluster: LocalCluster, folder: Path, **sections: Body) -> Hub:

@@ -4,9 +4,8 @@ import msgspec
 
 from bench.amqp import Address
 from bench.bodies import HEADLINE
-from bench.hub import MARKER_INBOX, make_clients, make_markers
+from bench.hub import MARKER_INBOX, make_clients
 from bench.job import ReadJob, SendJob, Target, inboxes_of, mailboxes_of, ring, routes_of
-from router.core.assignment import shard_of
 from router.core.clients import Client, Format, Naming, faults_of
 from router.core.directory import Directory
 
@@ -36,11 +35,8 @@ def test_the_bench_lists_the_inboxes_of_each_client_once() -> None:
     assert len(set(inboxes_of(pairs))) == 6
 
 
-def test_bench_clients_form_a_valid_directory_with_a_marker_client_on_every_shard() -> None:
-    for shards in (1, 8, 13):
-        markers = make_markers(shards)
-        assert [shard_of(client.id, shards) for client in markers] == list(range(shards))
-    everybody = [*make_clients(200), *markers, Client(MARKER_INBOX)]
+def test_bench_clients_form_a_valid_directory() -> None:
+    everybody = [*make_clients(200), Client(MARKER_INBOX)]
     assert faults_of(everybody) == ()
     assert len(Directory(everybody, "bench")) == len(everybody)
 

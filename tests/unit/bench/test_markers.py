@@ -7,14 +7,14 @@ import pytest
 
 from bench.amqp import Address
 from bench.bodies import Bodies
-from bench.hub import MARKER_INBOX, make_markers
+from bench.hub import MARKER_INBOX, make_clients
 from bench.job import Target, routes_of
-from bench.markers import BACK, FRONT, Markers, Moment
+from bench.markers import BACK, FRONT, Markers, Moment, with_own_key
 from bench.processes import LoadError
 from router.core.clients import Client
 
 BODIES = Bodies(1, 1.8e9, count=5)
-ROUTES = routes_of([(client, Client(MARKER_INBOX)) for client in make_markers(3)])
+ROUTES = routes_of([(client, Client(MARKER_INBOX)) for client in make_clients(3)])
 
 
 @pytest.fixture
@@ -74,5 +74,12 @@ def test_bench_timing_ignores_other_messages_and_markers_of_another_round(clock:
     assert markers._arrived == 0 and markers._begin is None
 
 
-def test_bench_warm_up_messages_are_split_equally_between_shards() -> None:
+def test_bench_warm_up_messages_are_split_equally_between_senders() -> None:
     assert made([0.0])._run_up == 10
+
+
+def test_markers_for_a_forwarder_that_routes_by_key_enter_the_queue_of_their_sender_with_another_key() -> None:
+    markers, route = made([0.0]), with_own_key(ROUTES[0])
+    assert set(route.keys.values()) == {f"dispatch.{route.sender}"}
+    assert set(route.inboxes.values()) == {f"{MARKER_INBOX}.in.message"}
+    assert [markers._way_in(each)[1] for each in (ROUTES[0], route)] == ["hubsante", "hub.shard"]

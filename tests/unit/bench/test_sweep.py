@@ -14,15 +14,15 @@ FOUND = Sweep(command="sweep", started="2026-01-01T00:00:00+0000", results=(GOOD
 
 
 def test_a_parameter_sweep_has_each_combination_once_and_keeps_the_other_options() -> None:
-    points = combinations(OPTIONS, (1, 2), (64, 256), (4, 8, 12))
-    assert len({(point.workers, point.prefetch, point.shards) for point in points}) == len(points) == 12
+    points = combinations(OPTIONS, (1, 2), (16, 64, 256))
+    assert len({(point.workers, point.prefetch) for point in points}) == len(points) == 6
     assert {(point.messages, point.seed, point.forwarders) for point in points} == {(1000, 1, OPTIONS.forwarders)}
 
 
 def test_the_parameter_sweep_table_shows_medians_ranges_and_losses() -> None:
     heading, _, good, bad = markdown(FOUND)
     assert heading.count("|") == good.count("|") == len(HEADING) + 1
-    assert "| 2 | 256 | 8 | 1000 (500–2000) | 40.0 (40.0–40.0) | 100.0 | 41 | all |" in good
+    assert "| 2 | 64 | 1000 (500–2000) | 40.0 (40.0–40.0) | 100.0 | 41 | all |" in good
     assert "router round 1: lost=2" in bad and FOUND.faults == ("router round 1: lost=2",)
 
 

@@ -6,7 +6,7 @@ from typing import Any
 from bench.chaos.victims import Victims
 
 NODES = [SimpleNamespace(name="first"), SimpleNamespace(name="second")]
-LEADERS = {"dispatch.00": "first", "fr.health.a.in.ack": "second", "fr.health.a.in.info": "second"}
+LEADERS = {"dispatch.fr.health.a": "first", "fr.health.a.in.ack": "second", "fr.health.a.in.info": "second"}
 
 
 def test_chaos_ranks_nodes_by_the_number_of_hub_queues_they_lead() -> None:

@@ -1,0 +1,94 @@
+"""Each client has a dispatch queue of its own. It comes and goes with its client, and its trouble is nobody else's."""
+
+import os
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+
+from bench.procstat import tree
+from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES
+from router.core.clients import Client, Format
+from tests.support.hub import A2, PARTNER, TWIN, A, Hub
+from tests.support.load import Load
+from tests.support.waiting import wait_until
+
+NEW = "fr.health.newcomer"
+
+
+def processes_of(hub: Hub) -> set[int]:
+    return {process.pid for process in tree(hub.running_pid)}
+
+
+@contextmanager
+def standing_still(processes: set[int]) -> Iterator[None]:
+    for pid in processes:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in processes:
+            os.kill(pid, signal.SIGCONT)
+
+
+def test_adding_and_removing_a_client_under_traffic_needs_no_restart_and_loses_nothing(
+    make_hub: Callable[..., Hub],
+) -> None:
+    residents = [Client(A), Client(A2), Client(TWIN)]
+    hub = make_hub(residents, workers={"heartbeat_timeout_seconds": 60})
+    hub.start()
+    processes = processes_of(hub)
+    with Load([hub.party(A)], hub.party(A2), pause_seconds=0.1) as of_resident:
+        hub.write_clients([*residents, Client(NEW)])
+        hub.apply()
+        newcomer, recipient = hub.party(NEW), hub.party(TWIN)
+        recipient.receives(newcomer.send(newcomer.message(recipient)))
+
+        # The router stands still, so that the last messages are in the queue when their client is removed.
+        queue = newcomer.client.dispatch_queue
+        with standing_still(processes):
+            last_messages = [newcomer.publish(newcomer.message(recipient)) for _ in range(200)]
+            assert newcomer.amqp.confirm()
+            newcomer.close()
+            hub.write_clients(residents)
+            hub.bench.apply()
+        assert [arrived.body for arrived in recipient.take_many("message", len(last_messages))] == last_messages
+        assert queue in hub.dispatch_queues(), "a former client keeps its queue for a day"
+    verdict = of_resident.verdict()
+    assert verdict.ok and verdict.in_order and verdict.marked_duplicates == 0, verdict
+    assert verdict.delivered == verdict.confirmed > 0
+    assert processes_of(hub) == processes
+    assert hub.stop() == 0 and hub.waiting() == {}
+
+
+def test_the_dispatch_queue_of_a_partner_hub_is_four_times_as_large(make_hub: Callable[..., Hub]) -> None:
+    plain, partner = Client(A), Client(PARTNER, format=Format.JSON, speaks_for=("fr.fire",))
+    hub = make_hub([plain, partner], topology={"disk_budget_bytes": 0})
+
+    def policy_in_force(client: Client) -> dict[str, object]:
+        """The broker tells it with its statistics, which are late at times."""
+        return wait_until(
+            f"{client.dispatch_queue} is told with its policy",
+            lambda: hub.management.get("queues", hub.vhost, client.dispatch_queue).get("effective_policy_definition"),
+        )
+
+    usual = policy_in_force(plain)
+    assert usual["max-length-bytes"] == DEFAULT_DISPATCH_MAX_BYTES
+    assert policy_in_force(partner) == usual | {"max-length-bytes": 4 * DEFAULT_DISPATCH_MAX_BYTES}
+
+
+def test_a_missing_dispatch_queue_delays_only_its_own_client(make_hub: Callable[..., Hub]) -> None:
+    """The only worker starts without the queue, and subscribes to it when it is there again."""
+    hub = make_hub([Client(A), Client(A2), Client(TWIN)], workers={"count": 1})
+    unlucky, one, other = (hub.party(client.id) for client in hub.clients)
+    hub.management.delete("queues", hub.vhost, unlucky.client.dispatch_queue)
+    hub.start(ready=False)
+    for _ in range(10):
+        other.receives(one.send(one.message(other)))
+        unlucky.receives(other.send(other.message(unlucky)))
+    processes = processes_of(hub)
+
+    hub.apply()
+    other.receives(unlucky.send(unlucky.message(other)))
+    hub.wait_ready()
+    assert processes_of(hub) == processes
+    assert hub.stop() == 0 and hub.waiting() == {}
