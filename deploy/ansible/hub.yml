@@ -29,3 +29,11 @@
   tasks:
     - ansible.builtin.include_role: {name: hubex, tasks_from: machine}
       when: not goes_first
+
+- name: Change what needs the new release on every machine
+  hosts: hubex
+  <<: *usual
+  tasks:
+    - ansible.builtin.include_role: {name: hubex, tasks_from: topology}
+      vars: {may_move_clients: true}
+      when: inventory_hostname == keeper and ansible_play_hosts_all | length == groups.hubex | length

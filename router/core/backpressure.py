@@ -17,7 +17,7 @@ FLOOR_BYTES: Final = 4 * 1024 * 1024
 """The rates a second up to which a sender is never paused. A large SAMU sends 20 small messages a second."""
 AHEAD_MESSAGES: Final = 2 * BATCH_MESSAGES
 AHEAD_BYTES: Final = 2 * BATCH_MAX_BYTES
-"""A fast sender may have this much unread in an inbox. The same limits hold for the queue of dead letters."""
+"""A fast sender may have this much unread in an inbox. The same limits hold for what comes back from there."""
 SLOW_PAUSES: Final = 2
 SLOW_SECONDS: Final = 10.0
 """After `SLOW_PAUSES` pauses in a row in which the recipient read less than a batch, it causes none for so long."""
@@ -39,11 +39,14 @@ class Backpressure:
         self._read_before = account.read_messages
         return now < self._ends_at
 
-    def must_wait(self, account: InboxAccount, dead_letters: int, now: float) -> bool:
-        """Return whether the pause goes on, after a new measurement of the inbox and of the queue of dead letters."""
+    def must_wait(self, account: InboxAccount, returned_messages: int, now: float) -> bool:
+        """Return whether the pause goes on, after a new measurement of the inbox.
+
+        `returned_messages` is the backlog of what comes back from there: dead letters, or the recipient's answers.
+        """
         read_messages = account.read_messages - self._read_before
         is_ahead = (
-            _is_backlog(account.unread_messages, account.unread_bytes)
+            (_is_backlog(account.unread_messages, account.unread_bytes) or account.is_beyond_half_quota)
             and account.is_being_read(now)
             and now >= self._ignored_until.get(account, -inf)
             # Once the recipient has read two batches, one more batch still lets the backlog shrink.
@@ -53,7 +56,7 @@ class Backpressure:
             self._slow_pauses.pop(account, None)
         if now < self._ends_at:
             mean_bytes = account.batch_bytes // account.batch_messages
-            return is_ahead or _is_backlog(dead_letters, dead_letters * mean_bytes)
+            return is_ahead or _is_backlog(returned_messages, returned_messages * mean_bytes)
         if is_ahead and read_messages < account.batch_messages:
             self._note_slow_reader(account, now)
         return False

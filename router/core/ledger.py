@@ -82,6 +82,10 @@ class Inputs:
         self._taken.append(delivery)
         return delivery
 
+    def unsettled(self) -> list[Delivery]:
+        """Return the deliveries that are decided on, and whose outputs are not all confirmed."""
+        return [delivery for delivery in self._taken if delivery.place is _UNSETTLED]
+
     def requeue(self) -> None:
         """Give the first pending delivery back to the broker."""
         delivery = self.pending.popleft()

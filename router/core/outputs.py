@@ -162,10 +162,11 @@ def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: flo
     return Output(OutputKind.PARK, delivery, names.PARKED, names.PARKED, *halves, delivery.body)
 
 
-def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
+def retry(delivery: Delivery, reason: str, now: float, returns_to: str = "") -> Output | None:
     """Return the publish of the input to its next retry queue, or None if it has none (docs/delivery.md#retries).
 
-    An input whose report failed repeats the longest delay.
+    An input whose report failed repeats the longest delay. It returns to the queue that it came from, unless
+    `returns_to` names another.
     """
     attempt, delays = delivery.attempt, names.RETRY_QUEUES
     is_last = attempt >= len(delays) and reason != names.REASON_REPORT_FAILED
@@ -176,7 +177,7 @@ def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
         headers += entry(names.HEADER_DEATH, " ".join(delivery.death()))
     halves = encode_halves(delivery.properties, headers, None)
     delay = delays[min(attempt, len(delays) - 1)]
-    return Output(OutputKind.RETRY, delivery, delay.name, delivery.queue, *halves, delivery.body)
+    return Output(OutputKind.RETRY, delivery, delay.name, returns_to or delivery.queue, *halves, delivery.body)
 
 
 def _history(delivery: Delivery, reason: str, now: float) -> bytes:

@@ -79,8 +79,10 @@ BATCH_SHARE: Final = 1 / 128
 """An inbox is measured each time that a sender has added so many messages, so many bytes, or this share of it."""
 FRESH_SECONDS: Final = 0.25
 """No message is turned away because of a measurement that is older than this."""
-READING_SECONDS: Final = 10.0
-"""An inbox counts as being read for so long after a measurement showed that messages had left it."""
+READING_SECONDS: Final = 15.0
+"""An inbox counts as being read for so long after messages have left it."""
+BENEFIT_SECONDS: Final = 1.0
+"""If they left at some time in a longer interval between two measurements, it counts as being read for this long."""
 DOUBT_SECONDS: Final = 5.0
 """A queue that answers too late reports no messages and no consumers. Such answers must last this long before the
 worker forgets what a sender had waiting."""
@@ -142,7 +144,7 @@ class InboxAccount:
         """The totals at earlier measurements, oldest first. All messages up to the first one have been read."""
         self._others_depth = 0
         """The inbox's last known depth, less the count of all messages that it had confirmed of this sender then."""
-        self._measured_at = -inf
+        self._measured_at = now
         self._read_at = -inf
         self._doubted_since: float | None = None
 
@@ -182,6 +184,11 @@ class InboxAccount:
         self.batch_bytes = 0
         self.batch_began_at = now
 
+    @property
+    def is_beyond_half_quota(self) -> bool:
+        """Whether the unread messages would use half of a quota, if nobody read the inbox."""
+        return 2 * self.unread_bytes >= self._inbox_bytes * _SHARES[Traffic.CASE].unread
+
     def is_being_read(self, now: float) -> bool:
         """Return whether messages have lately left the inbox."""
         return now - self._read_at < READING_SECONDS
@@ -195,7 +202,7 @@ class InboxAccount:
 
         `depth` is None if the broker did not answer. Without evidence, nothing is refused.
         """
-        self._measured_at = now
+        measured_before, self._measured_at = self._measured_at, now
         if asked.messages > self._snapshots[-1].messages:
             self._snapshots.append(asked)
         if depth is None:
@@ -205,7 +212,7 @@ class InboxAccount:
 
         oldest_unread = max(self._snapshots[0].messages, asked.messages - depth.messages)
         if self._is_trusted(depth, now):
-            self._note_reading(asked, depth, now)
+            self._note_reading(asked, depth, max(measured_before, now - READING_SECONDS + BENEFIT_SECONDS))
             while len(self._snapshots) > 1 and self._snapshots[1].messages <= oldest_unread:
                 self._snapshots.popleft()
 
@@ -223,12 +230,12 @@ class InboxAccount:
             self._doubted_since = now
         return now - self._doubted_since >= DOUBT_SECONDS
 
-    def _note_reading(self, asked: Totals, depth: Depth, now: float) -> None:
-        """Note that the inbox is being read if it holds less than before, counting what this sender has added."""
+    def _note_reading(self, asked: Totals, depth: Depth, since: float) -> None:
+        """Note that the inbox was read `since` if it holds less than before, counting what this sender has added."""
         left_messages = self._others_depth + asked.messages - depth.messages
         if left_messages > 0:
             self.read_messages += left_messages
-            self._read_at = now
+            self._read_at = since
         self._others_depth = depth.messages - self._messages
 
     def _judge(self, unread_bytes: list[int], all_senders_bytes: int, now: float) -> None:

@@ -191,7 +191,7 @@ class Channels:
                     await self._publishing.close_channel(publishing)
             await asyncio.sleep(random.uniform(pause_seconds / 2, pause_seconds))
             if pipeline.is_removed:
-                del self._flow.pipelines[pipeline.source.queue]
+                self._flow.pipelines.pop(pipeline.source.queue, None)
                 return
             pipeline.restarting, pause_seconds = False, RESTART_SECONDS
             try:

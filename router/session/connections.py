@@ -22,7 +22,7 @@ from router.errors import FrameError, MalformedProperties
 from router.names import PROBE
 from router.session.channels import Channels
 from router.session.flow import Flow
-from router.session.measuring import Measuring
+from router.session.measuring import ANSWER_SECONDS, Measuring
 from router.session.other_vhosts import OtherVhosts
 from router.session.outbox import (
     Alarm,
@@ -39,6 +39,7 @@ from router.session.outbox import (
 from router.session.scope import ConnectionScope
 
 CHECK_SECONDS: Final = 0.5
+CONFIRM_CHECK_SECONDS: Final = 0.002
 LATE_SECONDS: Final = 2.0
 PROBE_SECONDS: Final = 5.0
 """The interval at which an empty, short-lived message is published to check that the broker stores."""
@@ -238,6 +239,12 @@ class Connections:
             self.proceed()
 
     async def _measure(self, request: Measure) -> None:
+        """Measure an inbox once it has confirmed the last batch, or has had its time for that. Then resume."""
+        pipeline, deadline = self.flow.pipelines.get(request.queue), time.monotonic() + ANSWER_SECONDS
+        while pipeline is not None and pipeline.awaits_confirm_of(request.account.inbox):
+            if time.monotonic() >= deadline:
+                break
+            await asyncio.sleep(CONFIRM_CHECK_SECONDS)
         await self._measuring.after_batch(request.account, request.backpressure)
         self.flow.resume(request.queue)
         self.proceed()

@@ -175,7 +175,8 @@ class Pipeline:
         if admission is Admission.MEASURE:
             self._pause_to_measure(delivery, account)
         elif admission is Admission.FULL:
-            self._retry(delivery, names.REASON_NACKED)
+            # This sender may be flooding. A retry that returned to its full dispatch queue would block the retry queue.
+            self._retry(delivery, names.REASON_NACKED, returns_to=names.UNKNOWN_QUEUE)
         else:
             self._carry_out(delivery, over_quota(decision), wall)
         return None
@@ -190,6 +191,11 @@ class Pipeline:
         is_catching_up = delivery.tag <= self.backlog_messages
         backpressure = None if is_catching_up else self._backpressure
         self._shared.outbox.requests.append(Measure(self.source.queue, account, backpressure))
+
+    def awaits_confirm_of(self, inbox: str) -> bool:
+        """Return whether a message is on its way to an inbox, where a measurement would not count it yet."""
+        decisions = (delivery.decision for delivery in self.inputs.unsettled())
+        return any(isinstance(decision, Forward | Relay) and decision.queue == inbox for decision in decisions)
 
     def _convert(self, delivery: Delivery, decision: Convert, wall: float) -> None:
         """Relay a message to another vhost, unless it must wait."""
@@ -281,12 +287,12 @@ class Pipeline:
             delivery.possible_duplicate |= said.client.inbox(names.INFO) in shared.breaker.open
             self._publish(outputs.build_report(delivery, said, said.client, shared.rules, shared.wall()))
 
-    def _retry(self, delivery: Delivery, reason: str) -> None:
+    def _retry(self, delivery: Delivery, reason: str, returns_to: str = "") -> None:
         """Publish the input to its next retry queue, unless it must keep its place or no retry queue can take it."""
         shared, decision = self._shared, delivery.decision
         if self.waiting.keeps_order(delivery, reason, shared.rules.directory):
             self._hold(delivery, reason)
-        elif (output := outputs.retry(delivery, reason, shared.wall())) is None:
+        elif (output := outputs.retry(delivery, reason, shared.wall(), returns_to)) is None:
             self._park(delivery, reason, reason)
         else:
             delivery.decision = Retry(reason, decision.client_id, decision.facts)

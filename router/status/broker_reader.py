@@ -39,6 +39,8 @@ TIMEOUT_SECONDS: Final = 15.0
 STALE_SECONDS: Final = 45.0
 INBOXES_SECONDS: Final = 60.0
 """The interval at which the names of all inboxes are read."""
+STANDSTILLS_NAMED: Final = 8
+"""Each name costs a question to the broker, and a worker that hangs may hold the queues of a hundred clients."""
 _CLIENT_QUEUE: Final = re.compile(f"{INBOX_PATTERN}|{DISPATCH_PATTERN}")
 
 
@@ -145,10 +147,13 @@ class BrokerReader:
     def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> list[Part]:
         queues = monitor.hub_queues(vhost)
         faults = []
-        for still in movement.standstills(queues, self._clock()):
+        standstills = movement.standstills(queues, self._clock())
+        for still in standstills[:STANDSTILLS_NAMED]:
             who = holder(monitor.consumers_of(vhost, still.queue), self._config.broker.user)
             waits = f"{still.messages} waiting, none settled for {still.seconds:.0f} s"
             faults.append(f"{still.queue} stands still: {waits}, held by {who}")
+        if len(standstills) > STANDSTILLS_NAMED:
+            faults.append(f"more queues that stand still: {len(standstills) - STANDSTILLS_NAMED}")
         if unreadable := sum(queue.messages_ready for queue in queues if queue.name == UNREADABLE):
             faults.append(f"{UNREADABLE} holds messages that the hub could not read: {unreadable}")
         layout = self._layout()

@@ -12,13 +12,12 @@ import pytest
 
 from admin.trace import story
 from deploy.local import LocalCluster
-from router.core.assignment import shard_of
 from router.core.crash_marks import POISON_CRASHES
 from tests.support.hub import MIB, Hub
-from tests.support.model.ledger import Violation
+from tests.support.model.ledger import OWN_QUOTA_ONLY, READER_NEVER_REFUSED, Violation
 from tests.support.model.machine import NOBODY, Step, explore
 from tests.support.model.oracle import HOSTILE, INBOX_MAX_BYTES, KIB, SDIS, A, B, C, E, Inbox, Message
-from tests.support.model.site import SHARDS, WORKERS
+from tests.support.model.site import WORKERS
 from tests.support.model.words import IN_TIME, NOTICE, TRACE, VERDICT
 from tests.support.model.world import LOSS_TOLD, NOTHING_WAITS, SERVED, World
 from tests.support.sabotage.watch import FAULTS
@@ -114,7 +113,8 @@ REFUSED = replace(VALID, to=NOBODY), replace(VALID, flaw="invalid"), Message(HOS
 ATTACKS = {
     "few refused": Step("flood", (E, REFUSED, 2, NEIGHBOURS)),
     "many refused": Step("flood", (E, REFUSED, 200, NEIGHBOURS)),  # more than a worker has in hand
-    "large": Step("flood", (E, (VALID, replace(VALID, padding_bytes=64 * KIB)), 30, NEIGHBOURS)),
+    "large": Step("flood", (E, (VALID, replace(VALID, padding_bytes=64 * KIB)), 80, NEIGHBOURS)),
+    "read at once": Step("send_in_turn", (replace(VALID, client=B, padding_bytes=64 * KIB), 80)),  # an honest client
     "poison": Step("poison", (replace(VALID, poison=True), NEIGHBOURS)),
 }
 
@@ -128,12 +128,11 @@ def play(world: World, attack: str) -> None:
 
 
 @pytest.mark.covers("router", "tests/support/model")
-def test_clients_sharing_a_dispatch_queue_with_an_attacker_are_served_under_each_attack(make_world: MakeWorld) -> None:
-    assert len({shard_of(client, SHARDS) for client in (HOSTILE, B, C, E)}) == 1
+def test_the_other_clients_are_served_under_each_attack(make_world: MakeWorld) -> None:
     world = make_world()
     for attack in ATTACKS:
         play(world, attack)
-    recorded = "300", "501", "501 budget", "500 poison", "notice", "client's report"
+    recorded = "300", "501", "501 quota", "500 poison", "notice", "client's report"
     assert all(world.outcomes[f"{each} recorded"] for each in recorded), world.outcomes
     assert world.outcomes["worker died"] >= POISON_CRASHES
 
@@ -143,9 +142,9 @@ def test_clients_sharing_a_dispatch_queue_with_an_attacker_are_served_under_each
     ("sabotage", "attack", "invariants"),
     [
         ("waits_for_room", "few refused", {NOTHING_WAITS}),
-        ("waits_for_room", "many refused", {SERVED}),
-        ("no_budget", "large", {SERVED}),
-        ("one_budget", "large", {"only a client that has spent its budget is refused for it"}),
+        ("no_quota", "large", {SERVED}),
+        ("one_quota", "large", {OWN_QUOTA_ONLY}),
+        ("daily_quota", "read at once", {READER_NEVER_REFUSED}),
         # On a fast machine the broker's delivery limit parks the neighbours before their time is over.
         ("forgetful", "poison", {SERVED, "nobody is delayed by a third"}),
     ],

@@ -7,31 +7,25 @@ the neighbours' waits would measure the test.
 import json
 import re
 import time
-from itertools import count
+from contextlib import suppress
 from pathlib import Path
 from threading import Event
 from typing import Final, NamedTuple
 
-from router.core.assignment import shard_of
 from router.core.clients import Client
 from router.names import ACK, ENTRANCE, HEADER_NOT_FINAL, MESSAGE
-from tests.support.amqp import Amqp, Properties
-from tests.support.hub import SHARDS, Hub
+from tests.support.amqp import Amqp, Closed, Lost, Properties
+from tests.support.hub import Hub
 from tests.support.messages import encoded, message
 
 FLOODER: Final = "fr.health.floods"
-SAME_QUEUE, READER, SAME_RECIPIENT, RECIPIENT, TOLD, ABSENT = (
-    next(
-        client_id
-        for client_id in (f"fr.health.{name}{number}" for number in count())
-        if (shard_of(client_id, SHARDS) == shard_of(FLOODER, SHARDS)) is (name == "beside")
-    )
-    for name in ("beside", "reader", "writer", "recipient", "told", "absent")
+BYSTANDER, READER, SAME_RECIPIENT, RECIPIENT, TOLD, ABSENT = (
+    f"fr.health.{name}" for name in ("bystander", "reader", "writer", "recipient", "told", "absent")
 )
-"""Only `SAME_QUEUE` shares the flooder's dispatch queue, and writes to `READER`. `SAME_RECIPIENT` writes to
-`RECIPIENT`, as the flooder does. `TOLD` writes to `ABSENT`, and gets overdue notices."""
+"""`BYSTANDER` writes to `READER`. `SAME_RECIPIENT` writes to `RECIPIENT`, as the flooder does. `TOLD` writes to
+`ABSENT`, and gets overdue notices."""
 NEIGHBOURS: Final = (
-    *map(Client, (SAME_QUEUE, SAME_RECIPIENT, RECIPIENT, TOLD, ABSENT)),
+    *map(Client, (BYSTANDER, SAME_RECIPIENT, RECIPIENT, TOLD, ABSENT)),
     Client(READER, acknowledges=False),
 )
 NUMBERED: Final = f"{FLOODER}_n00000000"
@@ -56,25 +50,63 @@ def login_of(hub: Hub, client_id: str) -> Login:
     return Login(target.address.host, target.address.port, hub.vhost, client_id, target.clients_password)
 
 
-def flood(login: Login, body: bytes, waits_for_confirms: bool, seconds: float, most: int) -> tuple[set[int], int]:
-    """Publish as fast as a loop can, for so long or so many. Return the confirmed numbers, and the count of nacks."""
-    ends_at, number, nacked = time.monotonic() + seconds, 0, set[int]()
+class Style(NamedTuple):
+    """How a flooder publishes. `expiration` and `priority` are AMQP properties."""
+
+    connections: int = 1
+    waits_for_confirms: bool = False
+    expiration: str | None = None
+    priority: int | None = None
+
+
+class _Line:
+    """One connection of a flooder, and the numbers of the messages that it has published on it."""
+
+    def __init__(self, login: Login) -> None:
+        self.amqp = Amqp(*login)
+        self.numbers: list[int] = []
+
+    def close(self) -> set[int]:
+        """Close the connection, and return the numbers of the confirmed messages."""
+        not_stored = self.amqp.nacked | self.amqp.unconfirmed
+        self.amqp.close()
+        return {number for tag, number in enumerate(self.numbers, 1) if tag not in not_stored}
+
+    def wait_for_answers(self) -> None:
+        while self.amqp.unconfirmed:
+            self.amqp.next(0.001)
+
+
+def flood(login: Login, body: bytes, style: Style, seconds: float, most: int) -> tuple[set[int], int]:
+    """Publish as fast as a loop can, for so long or so many, and connect again whenever the broker hangs up.
+
+    Return the confirmed numbers, and the count of all others.
+    """
+    properties = Properties("application/json", delivery_mode=2, expiration=style.expiration, priority=style.priority)
     key, parts = Client(FLOODER).publish_keys[0], body.split(NUMBERED.encode())
-    with Amqp(*login) as amqp:
-        while time.monotonic() < ends_at and number < most:
-            number += 1
-            amqp.publish(ENTRANCE, key, f"{NUMBERED[:-8]}{number:08d}".encode().join(parts), _PERSISTENT)
-            if waits_for_confirms and not amqp.confirm():
-                nacked.add(number)
-            elif number % 100 == 0:
-                amqp.look()
-        while amqp.unconfirmed:
-            amqp.next(0.1)
-        nacked |= amqp.nacked
-    return set(range(1, number + 1)) - nacked, len(nacked)
+    lines = [_Line(login) for _ in range(style.connections)]
+    ends_at, number, confirmed = time.monotonic() + seconds, 0, set[int]()
+    while time.monotonic() < ends_at and number < most:
+        number += 1
+        line = lines[number % len(lines)]
+        line.numbers.append(number)
+        try:
+            line.amqp.publish(ENTRANCE, key, f"{NUMBERED[:-8]}{number:08d}".encode().join(parts), properties)
+            if style.waits_for_confirms:
+                line.wait_for_answers()
+            elif len(line.numbers) % 100 == 0:
+                line.amqp.look()
+        except (Closed, Lost):
+            confirmed |= line.close()
+            lines[number % len(lines)] = _Line(login)
+    for line in lines:
+        with suppress(Closed, Lost):
+            line.wait_for_answers()
+        confirmed |= line.close()
+    return confirmed, number - len(confirmed)
 
 
-def read(login: Login, kind: str, stop: Path) -> set[int]:
+def read(login: Login, kind: str, stop: Path, acknowledges_flood: bool = False) -> set[int]:
     """Read an inbox until the file `stop` exists and nothing more comes, and acknowledge the neighbours' cases.
 
     Return the numbers of the flooder's messages that came, or about which a final report came."""
@@ -85,11 +117,12 @@ def read(login: Login, kind: str, stop: Path) -> set[int]:
             if arrived is None:
                 continue
             amqp.ack(arrived)
-            if (found := NUMBER.search(arrived.body)) is None and kind == MESSAGE:
+            found = NUMBER.search(arrived.body)
+            if kind == MESSAGE and (found is None or acknowledges_flood):
                 case = json.loads(arrived.body)
                 answer = message(client.id, case["senderID"], "Ack", about=case["distributionID"])
                 amqp.publish(ENTRANCE, f"{client.id}.out.{ACK}", encoded(answer), _PERSISTENT)
-            elif found is not None and HEADER_NOT_FINAL not in arrived.headers:
+            if found is not None and HEADER_NOT_FINAL not in arrived.headers:
                 numbers.add(int(found[1]))
     return numbers
 

@@ -143,21 +143,27 @@ def test_the_test_oracle_fails_when_the_hub_calls_a_nearly_empty_inbox_full() ->
     ledger.confirmed(mistyped, "first", ())
     with pytest.raises(Violation, match="listens"):
         ledger.recorded(ledger.sent["first"], INBOX_FULL, 501, "")
-    for number in range(200):
+    for number in range(800):
         ledger.confirmed(mistyped, str(number), ())
-    ledger.recorded(ledger.sent["199"], INBOX_FULL, 501, "")
+    ledger.recorded(ledger.sent["799"], INBOX_FULL, 501, "")
 
 
-def test_the_test_oracle_fails_when_a_client_within_its_budget_is_refused_for_it() -> None:
+def test_the_test_oracle_fails_when_a_message_is_refused_for_quota_while_its_recipient_reads() -> None:
     ledger = Ledger(FIRST)
-    for number, client in enumerate((HOSTILE, HOSTILE, C)):
-        ledger.confirmed(Message(client, "v3", "fr.health.nobody", "RS-DR"), str(number), (), 64 * KIB)
-    first, second, neighbours = ledger.open()
-    for sent in (first, neighbours):
-        with pytest.raises(Violation, match="spent its budget"):
-            ledger.reported(sent, Inbox(sent.message.client, "v3", "info"), 501, "over its budget")
-    ledger.reported(second, Inbox(HOSTILE, "v3", "info"), 501, "over its budget")
-    assert ledger.open() == [first, neighbours]
+    ledger.confirmed(Message(C, "v3", B, "RS-DR"), "large", (), 1024 * KIB)
+    with pytest.raises(Violation, match="while its recipient reads"):
+        ledger.reported(ledger.sent["large"], Inbox(C, "v3", "info"), 501, "reached your quota")
+
+
+def test_the_test_oracle_fails_when_a_client_is_refused_for_the_quota_that_another_has_used() -> None:
+    ledger = Ledger(FIRST)
+    ledger.stopped_reading(B)
+    ledger.confirmed(Message(HOSTILE, "v3", B, "RS-DR"), "large", (), 1024 * KIB)
+    ledger.confirmed(Message(C, "v3", B, "RS-DR"), "small", (), KIB)
+    with pytest.raises(Violation, match="its own quota"):
+        ledger.reported(ledger.sent["small"], Inbox(C, "v3", "info"), 501, "reached your quota")
+    ledger.reported(ledger.sent["large"], Inbox(HOSTILE, "v3", "info"), 501, "reached your quota")
+    assert ledger.open() == [ledger.sent["small"]]
 
 
 def test_the_test_oracle_rejects_parking_a_harmless_message_as_poison() -> None:

@@ -1,4 +1,4 @@
-"""While one client floods, its neighbours are served, and the hub calms down by itself (docs/delivery.md#budget).
+"""While one client floods, its neighbours are served, and the hub calms down by itself (docs/delivery.md#quota).
 
 The long test has the default limits. `-rP` shows its figures, and `--flood-seconds` shortens it.
 """
@@ -15,7 +15,6 @@ from typing import NamedTuple
 
 import pytest
 
-from router.core.budget import LEAST_BYTES
 from router.core.clients import Client
 from router.core.delivery import Untold
 from router.names import ACK, INFO, MESSAGE
@@ -24,16 +23,17 @@ from router.settings.sections import TopologyConfig
 from tests.support.bombs import Room, bombs
 from tests.support.flood import (
     ABSENT,
+    BYSTANDER,
     FLOODER,
     NEIGHBOURS,
     NUMBER,
     NUMBERED,
     READER,
     RECIPIENT,
-    SAME_QUEUE,
     SAME_RECIPIENT,
     TOLD,
     Errand,
+    Style,
     flood,
     login_of,
     read,
@@ -47,9 +47,12 @@ from validators.reading import MAX_VALUES
 from watch.verdict import UNREAD_SECONDS
 
 MISTYPED = "fr.health.nobody"
-SERVED_SECONDS = 15.0
-"""What docs/delivery.md#delays allows for the death of a node. It holds for a notice too, after its time has come."""
-CALM_SECONDS = 60.0
+SERVED_SECONDS = 5.0
+NOTICED_SECONDS = 15.0
+"""What docs/delivery.md#delays allows for the death of a node. It holds for a notice, after its time has come."""
+CALM_SECONDS = 300.0
+"""The time in which the hub must work off a full dispatch queue, on a slow machine."""
+FOR_A_NOTICE = "for a notice that is due"
 NEIGHBOURS_NOTICES_MAX = 20
 """In two seconds."""
 
@@ -68,6 +71,8 @@ def costly(name: str) -> bytes:
 BODIES: dict[str, Callable[[], bytes]] = {
     "valid-small": lambda: case_to(RECIPIENT),
     "valid-1MiB": lambda: case_to(RECIPIENT, MIB),
+    "unread-small": lambda: case_to(ABSENT),
+    "unread-1MiB": lambda: case_to(ABSENT, MIB),
     "invalid-small": lambda: case_to(MISTYPED),
     "invalid-1MiB": lambda: case_to(MISTYPED, MIB),
     "costly-small": lambda: costly("contents without anything"),
@@ -76,20 +81,29 @@ BODIES: dict[str, Callable[[], bytes]] = {
 
 
 class Flood(NamedTuple):
+    """A flood. With `reads`, the flooder reads its reports. With `is_acknowledged`, its recipient answers it."""
+
     body: str
-    reads: bool
-    waits_for_confirms: bool = False
+    reads: bool = False
+    style: Style = Style()
+    is_acknowledged: bool = False
 
     def __str__(self) -> str:
-        return f"{self.body}-{'reading' if self.reads else 'deaf'}{'-confirmed' * self.waits_for_confirms}"
+        unusual = (f"{key}={value}" for key, value in self.style._asdict().items() if value != getattr(Style(), key))
+        words = self.body, "reading" if self.reads else "deaf", *unusual, *["acknowledged"] * self.is_acknowledged
+        return "-".join(words)
 
 
 FLOODS = (
-    *(Flood(body, reads) for body in BODIES if "costly" not in body for reads in (True, False)),
-    Flood("valid-small", reads=False, waits_for_confirms=True),
-    Flood("invalid-small", reads=False, waits_for_confirms=True),
-    Flood("costly-small", reads=False),
-    Flood("costly-large", reads=False),
+    Flood("valid-small", reads=True),
+    Flood("valid-small", style=Style(connections=20, priority=9), is_acknowledged=True),
+    Flood("valid-1MiB", style=Style(connections=20)),
+    Flood("unread-small", reads=True),
+    Flood("unread-1MiB", style=Style(waits_for_confirms=True)),
+    Flood("invalid-small", style=Style(connections=20, expiration="60")),
+    Flood("invalid-1MiB", reads=True, style=Style(expiration="60", priority=9)),
+    Flood("costly-small"),
+    Flood("costly-large"),
 )
 
 
@@ -126,28 +140,36 @@ def is_calm(hub: Hub, watch: Watch) -> bool:
     return not hub.waiting() and has_read_all and json.loads(hub.get("/health")[1])["health"] == "UP"
 
 
+def check_who_is_named(hub: Hub) -> None:
+    """Assert that the metric behind HubClientFloods sets the flooder apart, even from a client that answers it."""
+    flooded_bytes = hub.metric("hubex_sender_bytes_total", sender=FLOODER)
+    print(f"the hub has read {flooded_bytes / MIB:.0f} MiB of the flood")
+    assert hub.metric("hubex_sender_bytes_total", sender=RECIPIENT) < flooded_bytes / 100
+
+
 def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict[str, set[int]]:
     """Flood a hub while the neighbours work, and assert that they are served, that it calms down and that nothing is
     lost. Return the numbers of the flooder's messages by what became of them."""
     hub.start()
     stop = hub.folder / "stop"
     errands = {
-        "on the same dispatch queue": Errand(hub, SAME_QUEUE, READER, READER, MESSAGE),
+        "to another recipient": Errand(hub, BYSTANDER, READER, READER, MESSAGE),
         "to the same recipient, and back": Errand(hub, SAME_RECIPIENT, RECIPIENT, SAME_RECIPIENT, ACK),
-        "for a notice that is due": Errand(hub, TOLD, ABSENT, TOLD, INFO, UNREAD_SECONDS),
+        FOR_A_NOTICE: Errand(hub, TOLD, ABSENT, TOLD, INFO, UNREAD_SECONDS),
     }
     with Watch(hub) as watch, get_context("spawn").Pool(3, import_module, [flood.__module__]) as processes:
         watch.start()
-        delivered = processes.apply_async(read, (login_of(hub, RECIPIENT), MESSAGE, stop))
+        delivered = processes.apply_async(read, (login_of(hub, RECIPIENT), MESSAGE, stop, kind.is_acknowledged))
         reading = read, (login_of(hub, FLOODER), INFO, stop)
         reported = processes.apply_async(*reading) if kind.reads else None
-        job = login_of(hub, FLOODER), BODIES[kind.body](), kind.waits_for_confirms, seconds, most
+        job = login_of(hub, FLOODER), BODIES[kind.body](), kind.style, seconds, most
         with at_work(*errands.values()):
             confirmed, nacks = processes.apply_async(flood, job).get(seconds + PATIENCE_SECONDS)
             ended_at = time.monotonic()
-            wait_until("all is calm", lambda: is_calm(hub, watch), 3 * CALM_SECONDS)
+            check_who_is_named(hub)
+            wait_until("all is calm", lambda: is_calm(hub, watch), CALM_SECONDS)
             calm_seconds = time.monotonic() - ended_at
-            print(f"{kind}: {len(confirmed)} confirmed, {nacks} nacked; calm after {calm_seconds:.1f} s")
+            print(f"{kind}: {len(confirmed)} confirmed, {nacks} nacked or cut off; calm after {calm_seconds:.1f} s")
             for each in errands.values():
                 each.is_sending = False
             wait_until("the neighbours' cases are done", lambda: not any(each.due_at for each in errands.values()))
@@ -155,17 +177,20 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
             print(f"longest wait {name}: {max(each.waits_seconds):.1f} s, of {len(each.waits_seconds)}")
         stop.touch()
         told = (reported or processes.apply_async(*reading)).get(10 * PATIENCE_SECONDS)
-        fates = {"delivered": delivered.get(PATIENCE_SECONDS), "reported": told, "recorded": recorded(hub)}
+        unread = processes.apply_async(read, (login_of(hub, ABSENT), MESSAGE, stop)).get(10 * PATIENCE_SECONDS)
+        fates = {"delivered": delivered.get(PATIENCE_SECONDS) | unread, "reported": told, "recorded": recorded(hub)}
     print("of the flood:", ", ".join(f"{len(numbers)} {fate}" for fate, numbers in fates.items()))
     assert len(confirmed.difference(*fates.values())) == 0, "lost"
     assert [each.nacks for each in errands.values()] == [0, 0, 0]
-    assert [hub.admin.depth(Client(each).inbox(INFO)) for each in (SAME_QUEUE, SAME_RECIPIENT)] == [0, 0]
-    assert max(wait for each in errands.values() for wait in each.waits_seconds) < SERVED_SECONDS
-    assert calm_seconds < CALM_SECONDS
+    assert [hub.admin.depth(Client(each).inbox(INFO)) for each in (BYSTANDER, SAME_RECIPIENT)] == [0, 0]
+    assert hub.metric("hubex_sender_messages_total", sender=TOLD, outcome="over_quota") == 0
+    assert hub.metric("hubex_broker_failures_total") == 0, "the broker raised an alarm, or cut off a worker"
+    for name, each in errands.items():
+        assert max(each.waits_seconds) < (NOTICED_SECONDS if name == FOR_A_NOTICE else SERVED_SECONDS), name
     return fates
 
 
-@pytest.mark.covers("deploy/rabbitmq/hubex/hubex_pace.erl", "router/core/budget.py", "watch")
+@pytest.mark.covers("deploy/rabbitmq/hubex", "router/core/quota.py", "router/core/backpressure.py", "watch")
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
 def test_other_clients_are_served_while_one_client_floods(
     make_hub: Callable[..., Hub], pytestconfig: pytest.Config, kind: Flood
@@ -179,36 +204,14 @@ def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_ot
     make_hub: Callable[..., Hub],
 ) -> None:
     """The limits are so small that the flood fills the client's inbox, and its reports would fill a retry queue."""
-    limits = budget_for(2 * MIB) | {"inbox_max_bytes": MIB // 4}
-    count, budget_count = 1200, 600
-    looping = Client(FLOODER, test=True, budget_bytes=budget_count * LEAST_BYTES)
-    hub = make_hub((looping, *NEIGHBOURS), topology=limits, deadlines=(), workers={"count": 1})
-    fates = endure(hub, Flood("invalid-small", reads=False, waits_for_confirms=True), 5 * PATIENCE_SECONDS, count)
+    limits = budget_for(8 * MIB) | {"inbox_max_bytes": MIB}
+    count = 2400
+    hub = make_hub((Client(FLOODER, test=True), *NEIGHBOURS), topology=limits, deadlines=(), workers={"count": 1})
+    fates = endure(hub, Flood("invalid-small", style=Style(waits_for_confirms=True)), 5 * PATIENCE_SECONDS, count)
     assert fates["reported"] and fates["recorded"] == set(range(1, count + 1)) - fates["reported"]
     assert {each["unreported"] for each in hub.events("refused") if "unreported" in each} == {Untold.INBOX_FULL}
-    assert 0 < len(hub.events("refused", over_budget=True)) <= count - budget_count
     assert hub.events("retried") == hub.events("parked") == []
 
     party = hub.party(FLOODER)  # it has read its inbox now, and is told again
-    party.send(large := case_to(MISTYPED, MIB // 8))
-    party.reported(501, json.loads(large)["distributionID"], "has spent its budget")
-
-
-def test_the_broker_throttles_a_flood_without_loss_while_the_worker_is_behind(make_hub: Callable[..., Hub]) -> None:
-    """The test is the worker here, and acknowledges nothing. Unhindered, the flood takes a tenth of the time."""
-    hub = make_hub((Client(FLOODER), *NEIGHBOURS))
-    queue, body = f"dispatch.{hub.shard(FLOODER):02d}", case_to(RECIPIENT)
-
-    def seconds_for(count: int) -> float:
-        began = time.monotonic()
-        for _ in range(count // 50):
-            for _ in range(50):
-                hub.party(FLOODER).publish(body)
-            assert hub.party(FLOODER).amqp.confirm()
-        return time.monotonic() - began
-
-    seconds_for(1500)
-    hub.admin.consume(queue)
-    assert seconds_for(1000) > 3.0
-    assert hub.admin.depth(queue) == 2499
-    hub.disconnect()
+    party.send(mistyped := case_to(MISTYPED))
+    party.reported(501, json.loads(mistyped)["distributionID"], "is unknown to this hub")

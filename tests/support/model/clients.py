@@ -22,7 +22,7 @@ from tests.support.model.site import Site
 from tests.support.model.words import Words
 from tests.support.party import KINDS, is_marked
 
-BALLAST = bytes(INBOX_MAX_BYTES * 2 // 3)
+BALLAST = bytes(INBOX_MAX_BYTES // 5)
 HUB_ID = "fr.health.hub"
 
 
@@ -240,7 +240,7 @@ class Clients:
 
 def outcome_of(code: int, cause: str) -> str:
     """Return the name under which a report is counted."""
-    return next((f"{code} {word}" for word in ("poison", "parked", "budget") if word in cause), str(code))
+    return next((f"{code} {word}" for word in ("poison", "parked", "quota") if word in cause), str(code))
 
 
 def _expect_confirm(amqp: Amqp, identifier: str) -> None:

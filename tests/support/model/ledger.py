@@ -11,7 +11,6 @@ from dataclasses import dataclass, field
 
 from tests.support.model.oracle import (
     ABOUT_VEHICLES,
-    BUDGET_BYTES,
     HOSTILE,
     INBOX_FULL,
     INBOX_MAX_BYTES,
@@ -20,6 +19,7 @@ from tests.support.model.oracle import (
     NO_INBOX,
     NOT_CONVERTED,
     PARKING,
+    QUOTA_BYTES,
     READS_NO_REPORTS,
     WITH_DEADLINE,
     Directory,
@@ -31,10 +31,10 @@ from tests.support.model.oracle import (
 CANARY = "Canari-du-patient"
 """Health clients write it where the models have a patient's data."""
 UNDELIVERED, UNROUTABLE = 500, 501
-CHARGE_MIN_BYTES = 4 * KIB
-CHARGES_MAX, CHARGES_MAX_IF_HELD_UP = 4, 32
-"""How often a budget may be charged with a message's size: for a conversion, a delivery, another one after a crash, and
-a report; at a full inbox also for each retry and each parked copy."""
+READER_NEVER_REFUSED = "nothing is refused for quota while its recipient reads"
+OWN_QUOTA_ONLY = "only a client that has used its own quota is refused for it"
+GROWTH_MAX = 4
+"""How many times its size a message may take in an inbox: it may be converted, and delivered again after a crash."""
 REPORTS_MAX_BYTES = 6 * KIB
 """The size of all reports about one message: a notice, that it is parked, and its end."""
 
@@ -68,6 +68,8 @@ class Sent:
     lost."""
     is_held_up: bool = False
     """It met a full inbox other than `info`, or waits behind a message that did."""
+    met_unread_inbox: bool = False
+    """Its recipient was not reading at some time after it was sent."""
     is_settled: bool = False
     """The log says that the hub is done with it. Only what clients read, or a record, makes it `is_done`."""
     is_resent: bool = False
@@ -95,8 +97,8 @@ class Sent:
 
     @property
     def may_fail(self) -> bool:
-        """Whether it may be refused. The hostile client may always have spent its budget."""
-        return bool(self.codes) or self.message.client == HOSTILE
+        """Whether it may be refused. Its client may have used up its quota in an inbox that nobody reads."""
+        return bool(self.codes) or self.message.client == HOSTILE or (self.met_unread_inbox and self.is_held_up)
 
     @property
     def needs_notice(self) -> bool:
@@ -121,6 +123,7 @@ class Ledger:
     def __init__(self, directory: Directory) -> None:
         self.directory = directory
         self.full: set[Inbox] = set()
+        self._not_reading: set[str] = set()
         self.sent: dict[str, Sent] = {}
         self._unread_report_bytes = 0
         """The most that the hostile client's `info` inbox may hold."""
@@ -158,6 +161,14 @@ class Ledger:
         self.full.add(inbox)
         for sent in self.sent.values():
             self._judge(sent)
+
+    def stopped_reading(self, client: str) -> None:
+        self._not_reading.add(client)
+        for sent in self.sent.values():
+            sent.met_unread_inbox |= any(inbox.client == client for inbox in sent.inboxes)
+
+    def resumed_reading(self, client: str) -> None:
+        self._not_reading.discard(client)
 
     def restored(self) -> None:
         self.full.clear()
@@ -198,6 +209,7 @@ class Ledger:
         wants_notices = member is not None and member.notices and member.reports
         sent.may_be_noticed |= wants_notices and sent.is_timed and bool(sent.inboxes)
         sent.may_lack_notice |= not wants_notices
+        sent.met_unread_inbox |= any(inbox.client in self._not_reading for inbox in sent.inboxes)
         sent.is_held_up |= self._finds_no_room(sent) or self._waits(sent)
 
     def _finds_no_room(self, sent: Sent) -> bool:
@@ -216,18 +228,19 @@ class Ledger:
             for other in self.sent.values()
         )
 
-    def _may_be_over_budget(self, sent: Sent) -> bool:
-        """Return whether its client's messages, up to this one, may have cost more than its budget."""
-        client, vhost = sent.message.client, sent.message.vhost
-        own = [each for each in self.sent.values() if (each.message.client, each.message.vhost) == (client, vhost)]
-        if not sent.is_held_up:  # else it comes back from a retry queue behind later ones
-            own = own[: own.index(sent) + 1]
-        most_bytes = sum(
-            max(each.size_bytes, CHARGE_MIN_BYTES) * (CHARGES_MAX_IF_HELD_UP if each.is_held_up else CHARGES_MAX)
-            for each in own
-        )
-        member = self.directory.members.get(client)
-        return most_bytes > (BUDGET_BYTES if member is None else member.budget_bytes)
+    def _check_quota(self, sent: Sent, detail: str) -> None:
+        """Judge a refusal for quota. Raises Violation."""
+        if not sent.met_unread_inbox:
+            raise Violation(READER_NEVER_REFUSED, detail, sent)
+        same_way = [
+            each
+            for each in self.sent.values()
+            if each.message.client == sent.message.client and each.inboxes.keys() & sent.inboxes.keys()
+        ]
+        has_used_quota = GROWTH_MAX * sum(each.size_bytes for each in same_way) >= QUOTA_BYTES
+        is_crowded = sent.is_held_up or bool(self.full & sent.inboxes.keys())
+        if not (has_used_quota or is_crowded):
+            raise Violation(OWN_QUOTA_ONLY, detail, sent)
 
     def _list_same_case(self, sent: Sent) -> list[Sent]:
         """Return the messages about the vehicles of its case, itself included."""
@@ -294,9 +307,8 @@ class Ledger:
         self._judge_report(sent, code, cause, detail)
 
     def _judge_report(self, sent: Sent, code: int, cause: str, detail: str) -> None:
-        if code == UNROUTABLE and "budget" in cause:
-            if not self._may_be_over_budget(sent):
-                raise Violation("only a client that has spent its budget is refused for it", detail, sent)
+        if code == UNROUTABLE and "quota" in cause:
+            self._check_quota(sent, detail)
             sent.is_done = True
         elif code == UNDELIVERED and "poison" in cause and sent.message.poison:
             sent.is_done = True
@@ -338,7 +350,7 @@ class Ledger:
 
     def recorded(self, sent: Sent, why: str, code: int, cause: str) -> None:
         """Judge the record of a report about a message, which stands for that report. Raises Violation."""
-        if not (sent.message.kind == "Error" and "budget" in cause):  # nobody gets a report about a report
+        if not (sent.message.kind == "Error" and "quota" in cause):  # nobody gets a report about a report
             self._check_untold(sent, sent.message.client, why)
         self._judge_report(sent, code, cause, f"{code} was recorded: {cause}")
 

@@ -177,7 +177,7 @@ class Story(RuleBasedStateMachine):
     @_at_most(2, "flood")
     @rule(data=st.data())
     def hostile_client_floods(self, data: Any) -> None:
-        """Two budgets fill no inbox, even if a replay brings them together."""
+        """A flood may exceed its quota several times, but it stays below three quarters of an inbox."""
         victim = self._pick(data, self._clients)
         if self._pick(data, (True, False)):
             self._do("fill_inbox", Inbox(HOSTILE, HOSTILE_VHOST, "info"))
@@ -186,7 +186,7 @@ class Story(RuleBasedStateMachine):
         for size, flaw in zip(sizes, ("", "invalid", ""), strict=False):
             burst.append(Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", flaw=flaw, padding_bytes=size))
         burst.append(Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", padding_bytes=min(sizes[-1], 64 * KIB)))
-        times = {0: 100, 64 * KIB: 30}.get(sizes[-1], 6)
+        times = {0: 100, 64 * KIB: 20}.get(sizes[-1], 6)
         self._do("flood", victim, tuple(burst), times, self._neighbours(data, victim))
 
     @_at_most(2, "poison")

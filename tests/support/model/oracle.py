@@ -61,9 +61,9 @@ PLATFORM = "platform.model.example.org"
 HOSTILE = "fr.health.model.loop"
 """It floods, sends poison, rejects what it gets and reads no report. The operator never touches it."""
 KIB = 1024
-INBOX_MAX_BYTES = 1024 * KIB
-BUDGET_BYTES, HOSTILE_BUDGET_BYTES = 256 * 1024 * KIB, 384 * KIB
-"""As with the default limits, a whole budget fills no inbox."""
+INBOX_MAX_BYTES = 4096 * KIB
+QUOTA_BYTES = INBOX_MAX_BYTES // 8
+"""What one sender may have unread in an inbox that is not crowded."""
 
 GROUP = "north"
 POLICIES: dict[str, dict[str, Any]] = {
@@ -146,7 +146,6 @@ class Member:
     force: str = ""
     reports: bool = True
     declines: tuple[str, ...] = ()
-    budget_bytes: int = BUDGET_BYTES
 
     def receives_in(self, perimeter: str) -> tuple[str, ...]:
         return tuple(vhost for vhost in self.receives if VHOSTS[vhost].perimeter == perimeter)
@@ -317,7 +316,7 @@ FIRST = Directory(
             force="fr.fire",
             reports=False,
         ),
-        HOSTILE: Member(("v3",), ("v3",), budget_bytes=HOSTILE_BUDGET_BYTES),
+        HOSTILE: Member(("v3",), ("v3",)),
     },
 )
 """Every story begins with it."""

@@ -7,15 +7,13 @@ from typing import Any
 from router.broker.monitor import Monitor
 from router.broker.queue_consumers import group_by_queue
 from router.core.assignment import NOBODY, readers
-from router.names import shard_queue
+from router.names import client_of_dispatch_queue
 from tests.support.amqp import Amqp
 from tests.support.hub import Hub
 from tests.support.model.oracle import DEADLINE_SECONDS, FIRST, GROUP, PARTIES, VHOSTS, WITH_DEADLINE
 from tests.support.sabotage import POISON
 
 WORKERS = 2
-SHARDS = 2
-"""Few, so that clients share them."""
 RETRY_QUEUES = ("hub.retry.1s", "hub.retry.10s", "hub.retry.60s")
 
 
@@ -45,14 +43,13 @@ class Site:
                 "force": member.force,
                 "reports": member.reports,
                 "declines": [*member.declines],
-                "budget_bytes": member.budget_bytes,
             }
             for client, member in FIRST.members.items()
         ]
         seconds = {"*": 0} | dict.fromkeys(WITH_DEADLINE, DEADLINE_SECONDS)
         deadlines = [{"use_case": each, "seconds": seconds[each]} for each in seconds]
         vhosts = [*map(self.vhost_table, FIRST.vhosts)]
-        return {"shards": SHARDS, "vhost": vhosts, "deadline": deadlines, "client": clients}
+        return {"vhost": vhosts, "deadline": deadlines, "client": clients}
 
     def vhost_table(self, vhost: str) -> dict[str, str]:
         return {"name": self.name(vhost), **VHOSTS[vhost]._asdict()}
@@ -135,7 +132,8 @@ class Site:
         living = (each for each in listed if each.channel_details.user)  # not those of a vhost that was deleted
         seen = group_by_queue(living, self._hub.bench.config.broker.user)
         workers = {worker for each in seen.values() for worker in each.workers}
-        wanted = readers([shard_queue(shard) for shard in range(SHARDS)], workers, self.name(vhost))
+        queues = Monitor(self._hub.management).queue_names(self.name(vhost))
+        wanted = readers([queue for queue in queues if client_of_dispatch_queue(queue)], workers, self.name(vhost))
         return len(workers) == WORKERS and all(
             seen.get(queue, NOBODY).active == each.owner for queue, each in wanted.items()
         )

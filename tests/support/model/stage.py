@@ -63,7 +63,7 @@ class Stage:
         return self.ledger.directory
 
     def begin(self) -> None:
-        """Bring the hub to the first directory, with every client reading and every budget whole."""
+        """Bring the hub to the first directory, with every client reading."""
         is_new = self._is_broken or self.directory.vhosts != FIRST.vhosts
         is_changed = self.directory != FIRST or bool(self.ledger.open())
         for inbox in () if is_new else self.ledger.full | self.clients.ignored:  # of a story that failed

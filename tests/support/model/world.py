@@ -93,6 +93,7 @@ class World(Stage):
             self._remembered.add(sent.id)
 
     def stop_reading(self, client: str) -> None:
+        self.ledger.stopped_reading(client)
         self.clients.paused.add(client)
         self._connect()
 
@@ -104,6 +105,7 @@ class World(Stage):
         self.clients.absent.discard(client)
         self.clients.paused.discard(client)
         self._connect()
+        self.ledger.resumed_reading(client)
 
     def fill_inbox(self, inbox: Inbox) -> None:
         """Stop the client's reading, and publish to its inbox until the broker refuses more."""
@@ -129,6 +131,12 @@ class World(Stage):
             self.site.hasten_retries(self.directory.vhosts)
             self._read_all()
 
+    def send_in_turn(self, message: Message, times: int) -> None:
+        """Send a message so many times, each time after the last one was read."""
+        for _ in range(times):
+            self.send(message)
+            self.expect_due()
+
     # ---- steps of the hostile client -------------------------------------------------------------
 
     def flood(self, victim: str, burst: tuple[Message, ...], times: int, neighbours: tuple[Message, ...]) -> None:
@@ -138,7 +146,7 @@ class World(Stage):
         """
         if self.hub.process is None:
             return
-        self._wait_until_calm()  # a worker that takes a queue over gives a new budget
+        self._wait_until_calm()  # a worker that takes a queue over gives a new quota
         self.stop_reading(victim)
         sent = [each for part in (times // 2, times - times // 2) for each in self.send(*burst * part, *neighbours)]
         hostile = {each for each in sent if each.message.client == HOSTILE}

@@ -21,19 +21,8 @@
       # The balancer needs some seconds to trust the nodes.
       retries: 3
 
-    # Without a file, --take applies the directory in force. clients.toml may hold edits that nobody wants applied yet.
-    - name: Make queues, users and rights fit the release
-      ansible.builtin.shell:
-        cmd: |
-          set -e
-          rm -f playbook.toml
-          HUBEX_DIRECTORY__FILE=$PWD/playbook.toml hubex topology apply --take
-          if [ -e clients.toml ]; then rm playbook.toml; else mv playbook.toml clients.toml; fi
-        chdir: /etc/hubex
-      throttle: 1
-      retries: 3
-      register: applied
-      changed_when: applied.stdout_lines | reject('match', 'into the file') != []
+- ansible.builtin.include_tasks: topology.yml
+  vars: {may_move_clients: "{{ goes_first }}"}
 
 - ansible.builtin.include_tasks: service.yml
   loop: "{{ services }}"

@@ -1,0 +1,17 @@
+"""A router whose quota counts what was sent, and not what lies unread."""
+
+import sys
+
+from router.core.quota import Depth, InboxAccount, Totals
+from tests.support.sabotage.poisoned import main
+
+
+def measured(self: InboxAccount, asked: Totals, depth: Depth | None, now: float) -> None:
+    real_measured(self, asked, Depth(messages=asked.messages, consumers=1), now)
+
+
+real_measured = InboxAccount.measured
+InboxAccount.measured = measured  # type: ignore[method-assign]
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,23 @@
+"""A router in which all senders to an inbox share one quota."""
+
+import sys
+
+from router.core import quota
+from router.core.quota import Admission, Depth, InboxAccount, Totals, Traffic
+from tests.support.sabotage.poisoned import main
+
+SHARED_QUOTA_MESSAGES = 12
+
+
+def measured(self: InboxAccount, asked: Totals, depth: Depth | None, now: float) -> None:
+    real_measured(self, asked, depth, now)
+    if depth is not None and depth.messages >= SHARED_QUOTA_MESSAGES:
+        self._admissions = [Admission.REFUSE] * len(Traffic)
+
+
+real_measured = InboxAccount.measured
+InboxAccount.measured = measured  # type: ignore[method-assign]
+quota.BATCH_MESSAGES = 0  # type: ignore[misc]
+
+if __name__ == "__main__":
+    sys.exit(main())
