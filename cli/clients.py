@@ -31,7 +31,6 @@ from router.core.clients import Format, Naming
 from router.core.version import Content, NotPossible, Version, completed
 from router.observe.audit import AuditFact
 from router.settings.packs import pack_of
-from router.settings.sections import MIB
 from router.settings.tls import PkiError
 
 NationalFiles = Annotated[
@@ -66,10 +65,6 @@ def add(
         list[str] | None,
         typer.Option(metavar="CN", help="The common name of a certificate that acts for it; by default its id."),
     ] = None,
-    budget_mib: Annotated[
-        int | None,
-        typer.Option(metavar="N", min=1, help="What the hub may publish because of it in a day; by default 256."),
-    ] = None,
     kit: Annotated[Path | None, typer.Option(metavar="DIR", help="Write all that its editor needs there.")] = None,
     config: ConfigFile = None,
 ) -> None:
@@ -79,13 +74,13 @@ def add(
     private authority (`hubex pki`) makes the certificate. With several vhosts, each has a folder.
 
     It may send as soon as the command ends. Repeated, the command changes nothing. A client that exists gets the
-    editor, the format, the budget, further vhosts and logins; its naming stays, and so do its routes
+    editor, the format, further vhosts and logins; its naming stays, and so do its routes
     (`hubex clients move`). Of several vhosts of one perimeter, a new client receives on the first.
     """
     with _failing():
         settings = settings_of(config)
         vhosts, logins = tuple(dict.fromkeys(vhost or ())), tuple(dict.fromkeys(login or ()))
-        wanted = Wanted(id, vhosts, editor, format, naming, test, logins, (budget_mib or 0) * MIB)
+        wanted = Wanted(id, vhosts, editor, format, naming, test, logins)
 
         def changed(before: Version | None) -> Content:
             content = completed(first_content(settings, before), before)
@@ -94,8 +89,6 @@ def add(
 
         options = {"vhosts": wanted.vhosts, "editor": editor, "format": format or "", "naming": naming or ""}
         facts: dict[str, AuditFact] = {"client": id, **options, "test": test, "logins": wanted.logins}
-        if wanted.budget_bytes:
-            facts["budget_bytes"] = str(wanted.budget_bytes)
         done = change(settings, management_of(settings), changed, Options("clients add", facts), say)
         follow(settings, done, [id], tell)
         if any(each.id == id and each.blocked for each in done.version.content.clients):

@@ -11,12 +11,12 @@ from msgspec import Struct
 
 from router.broker.monitor import QueueDepth
 from router.core.version import Content
-from router.names import INFO, DISPATCH_PREFIX
+from router.names import DISPATCH_PREFIX, INFO
 from router.status.health import Health, HealthReport, Part, PartKind
 from router.status.members import NOT_REPORTED
 from router.status.nodes import BLOCKED
 from watch.api import ClientDay
-from watch.daily import BY_BUDGET
+from watch.daily import BY_QUOTA, UNREAD_ANSWERS
 
 NOT_KNOWN: Final = "not known: "
 ASK_THE_BROKER: Final = frozenset(
@@ -29,9 +29,9 @@ HOLD_UP: Final = frozenset({PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCAT
 """Some messages do not pass while one of these parts is bad."""
 BROKER, ALARM, MANAGEMENT = "broker", "alarm", "management"
 """The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be asked."""
-OVER_BUDGET, NOT_LISTENING = "over_budget", "not_listening"
-"""The reasons for a call about what a client sends."""
-OVER_BUDGET_SECONDS: Final = 60.0
+OVER_QUOTA, NOT_LISTENING = "over_quota", "not_listening"
+"""With `UNREAD_ANSWERS`, the reasons for a call about what a client sends."""
+OVER_QUOTA_SECONDS: Final = 60.0
 NOT_LISTENING_SECONDS: Final = 900.0
 """Each of them lasts so long after its last event, as its alert does."""
 
@@ -61,8 +61,10 @@ class Cause(Struct, frozen=True):
 
 
 class SenderCall(Struct, frozen=True):
-    """A client that is beyond its budget, or has stopped listening. `count` is of the last day: its messages that were
-    refused for the budget, or the reports that it did not get. The last one was at `last_at`, in epoch seconds."""
+    """A client whose messages are refused for quota, or that does not read its answers or its error reports.
+
+    `count` is of the last day: the refused messages or answers, or the reports that it did not get. The last one was at
+    `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient` is the client that did not read the last one."""
 
     client: str
     phone: str
@@ -70,6 +72,8 @@ class SenderCall(Struct, frozen=True):
     reason: str
     count: int
     last_at: float
+    recipient: str = ""
+    recipient_phone: str = ""
 
 
 def find_causes(
@@ -149,16 +153,20 @@ def _cause(kind: str, health: Health, parts: Sequence[Part]) -> Cause:
 def find_sender_calls(
     content: Content, broker: BrokerView, days: Mapping[str, ClientDay], now: float
 ) -> list[SenderCall]:
-    """Return the clients that are beyond their budget now, or have stopped listening, the one with the most first."""
+    """Return the clients that are over a quota now, or do not read what comes back; the highest count first."""
     # Reports lie where the client's route leads, so any vhost counts.
     emptied = {queue.name for queue in broker.queues} - {queue.name for queue in broker.queues if queue.messages}
+    phones = {client.id: client.phone for client in content.clients}
     calls = []
     for client in content.clients:
         if (day := days.get(client.id)) is None:
             continue
         who = client.id, client.phone, client.test
-        if (at := day.over_budget_at) and now - at < OVER_BUDGET_SECONDS:
-            calls.append(SenderCall(*who, OVER_BUDGET, day.refused.get(BY_BUDGET, 0), at))
+        if (at := day.over_quota_at) and now - at < OVER_QUOTA_SECONDS:
+            recipient = day.over_quota_recipient, phones.get(day.over_quota_recipient, "")
+            calls.append(SenderCall(*who, OVER_QUOTA, day.refused.get(BY_QUOTA, 0), at, *recipient))
+        if (at := day.unread_answers_at) and now - at < OVER_QUOTA_SECONDS:
+            calls.append(SenderCall(*who, UNREAD_ANSWERS, day.refused.get(UNREAD_ANSWERS, 0), at))
         if (at := day.not_listening_at) and now - at < NOT_LISTENING_SECONDS and client.inbox(INFO) not in emptied:
             calls.append(SenderCall(*who, NOT_LISTENING, day.unreported, at))
     return sorted(calls, key=lambda call: -call.count)

@@ -82,9 +82,12 @@ class ClientDay(Struct, frozen=True):
     """A client's last day. It was connected for `connected_seconds` of the `observed_seconds` in which the watch knew.
 
     `sent` and `received` count deliveries, without acknowledgements and error reports. `refused` counts what it sent,
-    by cause. The percentiles are of the times that it took for its `acknowledged` messages. `unreported` counts the
-    reports that it did not get. The last two say when it was last refused for its budget, and when a report last found
-    its `info` inbox full, in epoch seconds."""
+    by cause, and as `unread_answers` the answers to it that were refused because it did not read them. The percentiles
+    are of the times that it took for its `acknowledged` messages. `unreported` counts the reports that it did not get.
+
+    The times are epoch seconds. At `over_quota_at` its last message was refused for quota, which was for the client
+    `over_quota_recipient`. At `unread_answers_at` the last answer to it was. At `not_listening_at` a report last found
+    its `info` inbox full."""
 
     client: str
     connected_seconds: float
@@ -96,8 +99,10 @@ class ClientDay(Struct, frozen=True):
     median_seconds: float | None
     p95_seconds: float | None
     unreported: int = 0
-    over_budget_at: float | None = None
+    over_quota_at: float | None = None
     not_listening_at: float | None = None
+    over_quota_recipient: str = ""
+    unread_answers_at: float | None = None
 
 
 class Minute(Struct, frozen=True, array_like=True):

@@ -18,6 +18,7 @@ from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientDay, Minute
+from watch.rate_limit import ClientOf
 from watch.waiting import Wait
 
 DAY_SECONDS: Final = 86_400
@@ -26,14 +27,17 @@ STEP: Final = 1.1
 """Times to acknowledge are counted in buckets that grow by this factor, so a percentile is within 5 %."""
 SHORTEST_SECONDS: Final = 0.001
 BY_POLICY: Final = "policy"
-BY_BUDGET: Final = "budget"
-"""The causes of a refusal by the sharing policy and by the budget. Any other is the code of the error report."""
+BY_QUOTA: Final = "quota"
+"""The causes of a refusal by the sharing policy and by the quota. Most others are the code of the error report."""
+UNREAD_ANSWERS: Final = "unread_answers"
+"""The cause of an answer's refusal by the quota. It counts for the client that does not read its answers: their sender
+has only answered what it was sent."""
 
 SCHEMA: Final = """
 CREATE TABLE slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) WITHOUT ROWID;
 CREATE TABLE day (client, name, label, count, PRIMARY KEY (client, name, label)) WITHOUT ROWID;
 CREATE TABLE minute (at PRIMARY KEY, forwarded, refused, last_forwarded_at) WITHOUT ROWID;
-CREATE TABLE latest (client, name, at, PRIMARY KEY (client, name)) WITHOUT ROWID;
+CREATE TABLE latest (client, name, at, other_client, PRIMARY KEY (client, name)) WITHOUT ROWID;
 """
 """`day` is the sum of all rows of `slot`. Counts are integers, so that it returns to exactly 0."""
 _ADD: Final = "ON CONFLICT DO UPDATE SET count = count + excluded.count"
@@ -41,7 +45,10 @@ _ADD_MINUTE: Final = """
 INSERT INTO minute VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET forwarded = forwarded + excluded.forwarded,
     refused = refused + excluded.refused, last_forwarded_at = max(last_forwarded_at, excluded.last_forwarded_at)
 """
-_SET_LATEST: Final = "INSERT INTO latest VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET at = max(at, excluded.at)"
+_SET_LATEST: Final = """
+INSERT INTO latest VALUES (?, ?, ?, ?)
+ON CONFLICT DO UPDATE SET at = excluded.at, other_client = excluded.other_client WHERE excluded.at >= at
+"""
 _SUBTRACT: Final = f"INSERT INTO day SELECT client, name, label, -count FROM slot WHERE at < ? {_ADD}"  # noqa: S608
 _SENT, _RECEIVED, _REFUSED, _UNREPORTED, _WAITED, _CONNECTED, _OBSERVED, _PASSED = (
     "sent", "received", "refused", "unreported", "waited", "connected_ms", "observed_ms", "passed",
@@ -57,13 +64,14 @@ class Daily:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
-    def count_events(self, events: Iterable[MessageEvent]) -> None:
+    def count_events(self, events: Iterable[MessageEvent], client_of: ClientOf = str) -> None:
         """Count deliveries, refusals and recorded reports. The caller gives each event once."""
         counts, minutes = Counter[_Key](), defaultdict[int, list[float]](lambda: [0, 0, 0.0])
-        latest: dict[tuple[str, str], float] = {}
+        latest: dict[tuple[str, str], tuple[float, str]] = {}
         for event in events:
             if event.unreported:
-                at = latest[event.unreported_to, event.unreported] = event.at.timestamp()
+                at = event.at.timestamp()
+                latest[event.unreported_to, event.unreported] = at, ""
                 counts[_slot(at), event.unreported_to, _UNREPORTED, ""] += 1
             if event.action not in (Action.FORWARDED, Action.REFUSED):
                 continue
@@ -72,10 +80,10 @@ class Daily:
             minute = minutes[int(at // 60) * 60]
             if event.action == Action.REFUSED:
                 minute[1] += 1
-                cause = BY_BUDGET if event.over_budget else BY_POLICY if event.rule else str(event.status_code)
-                counts[_slot(at), event.client, _REFUSED, cause] += 1
-                if event.over_budget:
-                    latest[event.client, BY_BUDGET] = at
+                client, cause, other_client = _attribute_refusal(event, client_of)
+                counts[_slot(at), client, _REFUSED, cause] += 1
+                if event.over_quota:
+                    latest[client, cause] = at, other_client
                 continue
             minute[0] += 1
             minute[2] = max(minute[2], at)
@@ -84,7 +92,7 @@ class Daily:
                 counts[_slot(at), names.reader_of(event.queue), _RECEIVED, ""] += 1
         self._add(counts)
         self._database.executemany(_ADD_MINUTE, [(at, *figures) for at, figures in minutes.items()])
-        self._database.executemany(_SET_LATEST, [(*key, at) for key, at in latest.items()])
+        self._database.executemany(_SET_LATEST, [(*key, *last) for key, last in latest.items()])
 
     def count_acknowledgements(self, waits: Iterable[Wait]) -> None:
         def key(wait: Wait) -> _Key:
@@ -117,7 +125,9 @@ class Daily:
         counts = defaultdict[tuple[str, str], dict[str, int]](dict)
         for client, name, label, count in self._database.execute("SELECT * FROM day"):
             counts[client, name][label] = count
-        latest = {(client, name): at for client, name, at in self._database.execute("SELECT * FROM latest")}
+        rows = self._database.execute("SELECT * FROM latest").fetchall()
+        latest = {(client, name): at for client, name, at, _ in rows}
+        other_clients = {(client, name): other_client for client, name, _, other_client in rows}
         return [
             ClientDay(
                 client,
@@ -130,8 +140,10 @@ class Daily:
                 median_seconds=_percentile_seconds(counts[client, _WAITED], 50),
                 p95_seconds=_percentile_seconds(counts[client, _WAITED], 95),
                 unreported=counts[client, _UNREPORTED].get("", 0),
-                over_budget_at=latest.get((client, BY_BUDGET)),
+                over_quota_at=latest.get((client, BY_QUOTA)),
                 not_listening_at=latest.get((client, Untold.INBOX_FULL)),
+                over_quota_recipient=other_clients.get((client, BY_QUOTA), ""),
+                unread_answers_at=latest.get((client, UNREAD_ANSWERS)),
             )
             for client in ids
         ]
@@ -147,6 +159,16 @@ class Daily:
     def last_forwarded_at(self) -> float | None:
         (at,) = self._database.execute("SELECT max(last_forwarded_at) FROM minute").fetchone()
         return float(at) if at else None
+
+
+def _attribute_refusal(event: MessageEvent, client_of: ClientOf) -> tuple[str, str, str]:
+    """Return the client for which a refusal counts, its cause, and the other client of a refusal for quota."""
+    if not event.over_quota:
+        return event.client, BY_POLICY if event.rule else str(event.status_code), ""
+    reader = client_of(event.recipient)
+    if event.kind in ABOUT_ANOTHER:
+        return reader, UNREAD_ANSWERS, event.client
+    return event.client, BY_QUOTA, reader
 
 
 def _slot(at: float) -> int:

@@ -1,14 +1,12 @@
 """The record of `hubex watch`: the events of all messages of the last 24 hours, in SQLite.
 
 Each event is kept once, and numbers have no holes. Rows and bytes are bounded: the oldest events go first, and those
-that go before their time are counted. Nothing bounds what a client sends beyond its budget, so only the first of these
-refusals are kept: a flood would push everybody's events out, and make the watch late.
+that go before their time are counted. `watch.rate_limit` keeps one client's flood from evicting everybody's events.
 """
 
 import re
 import sqlite3
 from bisect import bisect_left
-from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Final
@@ -25,8 +23,6 @@ EVENTS_MAX: Final = 10_000_000
 """The most events that are kept. Most messages have two."""
 BYTES_MAX: Final = 6 * 1024**3
 """An event takes about 0.6 KB."""
-OVER_BUDGET_MAX: Final = 10_000
-"""Of each client and hour. Further refusals are only counted, in the day's figures."""
 SLICE_BITS: Final = 14
 PARTIES: Final = {
     "sender": ("sender", "client"),
@@ -57,7 +53,6 @@ class Index:
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
-        self._hour, self._over_budget = 0, Counter[str]()
 
     def begin(self, now: float) -> None:
         """Begin a new file. Numbers start at the time in microseconds, so they exceed any that a reader still holds."""
@@ -76,28 +71,20 @@ class Index:
 
     # ---- writing -----------------------------------------------------------------------------------
 
-    def add(self, events: Sequence[MessageEvent], now: float) -> list[MessageEvent]:
-        """Store events, and return those that are kept. Raises sqlite3.Error."""
+    def add(self, events: Sequence[MessageEvent], now: float) -> None:
+        """Store at least one event. Raises sqlite3.Error."""
         # A new file reads yesterday's events today.
         number = self.last
         heard_at = max(min(now, events[-1].at.timestamp()), self._heard_at(number))
-        if (hour := int(heard_at // 3600)) != self._hour:
-            self._hour, self._over_budget = hour, Counter()
-        kept, rows, terms = [], [], []
+        rows, terms = [], []
         for event in events:
-            if event.over_budget:
-                self._over_budget[event.client] += 1
-                if self._over_budget[event.client] > OVER_BUDGET_MAX:
-                    continue
             number += 1
-            kept.append(event)
             filters = event.action, event.sender, event.recipient, event.client, event.use_case, bool(event.unreported)
             rows.append((number, heard_at, *filters, msgpack.encode(astuple(event))))
             terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
         self._database.executemany("INSERT INTO event VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", rows)
         self._database.executemany("INSERT INTO term VALUES (?, ?, ?)", terms)
         self._database.execute("UPDATE newest SET number = ?", (number,))
-        return kept
 
     def trim(self, now: float) -> int:
         """Drop the events beyond the limits. Return how many went for room, before their time. Raises sqlite3.Error."""

@@ -34,6 +34,7 @@ from watch.listening import Entry, Listener, announce
 from watch.metrics import Findings
 from watch.notices import publish_requests
 from watch.pages import WatchPages, require_token
+from watch.rate_limit import ClientOf, client_finder
 from watch.readings import Readings
 from watch.store import FILE_ERRORS, Unusable, is_damage, open_store
 from watch.verdict import Judgement, Place, Seen, judge
@@ -77,6 +78,7 @@ class Watch:
         self._login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
         self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
         self._store = open_store(config.watch.file, _say)
+        self._client_of: ClientOf = str
         self._trouble: dict[str, str] = {}
         self._hub_time, self._sends_from, self._trimmed_at = -inf, inf, -inf
         self.findings = Findings()
@@ -102,6 +104,7 @@ class Watch:
 
     def _take_directory(self, version: Version) -> None:
         self.findings.content = version.content
+        self._client_of = client_finder(version.content.clients)
         self._tell("directory", "")
 
     def _tell(self, part: str, why: str) -> None:
@@ -157,7 +160,7 @@ class Watch:
 
     def take(self, entries: list[Entry]) -> None:
         """Store entries of the stream. Raises what `Store` does."""
-        taken = self._store.take(entries)
+        taken = self._store.take(entries, self._client_of)
         self._tell("file", "")
         if taken.has_gap:
             _say("events were lost: a message that waited until now is late only while it lies in its inbox")
@@ -165,10 +168,11 @@ class Watch:
         findings.last_number = index.last
         counts["hubex_watch_events_total"] += len(taken.events)
         counts["hubex_watch_unreadable_total"] += taken.unreadable
+        counts["hubex_watch_forgotten_total"] += taken.untracked
         for wait in taken.waits:
             findings.waits.labels(wait.vhost).observe(wait.seconds)
         if self._spans is not None and self._sends_from < inf:  # no other watch exports them, and none is a replay
-            self._spans.add(taken.events)
+            self._spans.add(taken.kept)
             counts["hubex_watch_spans_lost_total"] = self._spans.lost_spans
         if findings.damage:
             raise Unusable(findings.damage)

@@ -16,10 +16,11 @@ from watch import daily, index, waiting
 from watch.database import connect, transaction
 from watch.hub_time import HubTime, Stamp
 from watch.listening import MARK, Entry
+from watch.rate_limit import ClientOf, RateLimiter
 
 _SCHEMA: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
-VERSION: Final = crc32(f"1{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >> 1
-"""Changes with the tables and with the fields of an event. Raise the 1 when only a meaning changes."""
+VERSION: Final = crc32(f"2{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >> 1
+"""Changes with the tables and with the fields of an event. Raise the 2 when only a meaning changes."""
 ASIDE: Final = ".old"
 ASIDE_SECONDS: Final = 3600.0
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_IOERR_READ", "SQLITE_IOERR_SHORT_READ")
@@ -47,11 +48,14 @@ class Position(Struct):
 
 
 class Taken(Struct):
-    """What some entries brought. `has_gap`: events before them are missing."""
+    """What some entries brought. `kept` are the events within the rate limit, and `untracked` counts the messages
+    beyond it that can get no overdue notice. `has_gap`: events before them are missing."""
 
     events: list[MessageEvent] = []
+    kept: list[MessageEvent] = []
     waits: list[waiting.Wait] = []
     unreadable: int = 0
+    untracked: int = 0
     has_gap: bool = False
 
 
@@ -63,7 +67,7 @@ class Store:
             raise Unusable("it is missing")
         self._file, self.database = file, connect(file)
         self.index, self.daily = index.Index(self.database), daily.Daily(self.database)
-        self.waiting = waiting.WaitingTable(self.database)
+        self.waiting, self._limiter = waiting.WaitingTable(self.database), RateLimiter()
         try:
             if may_create and not self.database.execute("SELECT 1 FROM sqlite_schema").fetchone():
                 self._create()
@@ -89,20 +93,20 @@ class Store:
     def _set_position(self, position: Position) -> None:
         self.database.execute("UPDATE position SET json = ?", (msgspec.json.encode(position),))
 
-    def take(self, entries: Iterable[Entry]) -> Taken:
-        """Store the entries that are new, all or none."""
+    def take(self, entries: Iterable[Entry], client_of: ClientOf = str) -> Taken:
+        """Store the entries that are new, all or none. Without `client_of`, each party counts as a client."""
         with transaction(self.database):
             position, taken = self.position(), Taken()
             for entry in entries:
                 if entry.offset > position.offset:
-                    self._take(entry, position, taken)
+                    self._take(entry, position, taken, client_of)
                     position.offset, position.key = entry.offset, entry.key
-            self.daily.count_events(taken.events)
+            self.daily.count_events(taken.events, client_of)
             self.daily.count_acknowledgements(taken.waits)
             self._set_position(position)
         return taken
 
-    def _take(self, entry: Entry, position: Position, taken: Taken) -> None:
+    def _take(self, entry: Entry, position: Position, taken: Taken, client_of: ClientOf) -> None:
         step, events = 1, []
         try:
             if not entry.key.startswith(MARK):
@@ -115,7 +119,12 @@ class Store:
             self.waiting.set_doubtful()
         if step and events:
             taken.events += events
-            taken.waits += self.waiting.take(self.index.add(events, time.time()), position.time.now)
+            followed = self.waiting.take(events, position.time.now, lambda each: self._limiter.admit(each, client_of))
+            taken.kept += followed.kept
+            taken.waits += followed.waits
+            taken.untracked += followed.untracked
+            if followed.kept:
+                self.index.add(followed.kept, time.time())
 
     def leave_stream(self) -> int:
         """Note that the broker has another stream now, so it has lost its data. Return how many messages waited."""

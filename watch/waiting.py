@@ -2,10 +2,13 @@
 
 A message waits from its first outcome until its recipient answers or the hub gives it up. Events come in the order of
 the stream, in which an answer may be ahead of its message: `ended` remembers it. `stamp` is hub time, `at` an event's.
+
+A message beyond the limits of `watch.rate_limit` does not begin to wait. But every event that ends a wait is followed,
+so a flood never makes a recipient that acknowledges look late.
 """
 
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import starmap
 from typing import Any, Final
 
@@ -15,6 +18,7 @@ from router import names
 from router.conversions.context import own_id
 from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
+from watch.rate_limit import Traffic, traffic_of
 from watch.state import State, ending_after, is_answer
 
 WAITING_SECONDS: Final = 86_400.0
@@ -24,6 +28,9 @@ ENDED_SECONDS: Final = 3_600.0
 OVERTAKEN_SECONDS: Final = 30.0
 """The most by which the event of an answer may be ahead of that of a message which was sent again."""
 ROWS_MAX: Final = 200_000
+CLIENT_ROWS_MAX: Final = 50_000
+"""The most waiting messages of one client, and the most failed ones. Each round of judging reads all waiting messages,
+so more of them would delay the notices of other clients."""
 
 SCHEMA: Final = """
 CREATE TABLE waiting (
@@ -52,10 +59,10 @@ _LEAVES: Final = """
 INSERT OR IGNORE INTO ended SELECT key, recipient, sender, ?, at, ?, id, client, use_case FROM waiting WHERE rowid = ?
 """
 _HAS_FAILED: Final = f"state = '{State.FAILED}' AND id IS NOT NULL"
-_DROP_ENDED: Final = f"""
-DELETE FROM ended WHERE iif({_HAS_FAILED}, stamp < :now - {WAITING_SECONDS},
-    stamp < :now - {ENDED_SECONDS} OR rowid <= (SELECT max(rowid) FROM ended) - :most)
-"""  # noqa: S608
+_DROP_OLD_ENDED: Final = f"DELETE FROM ended WHERE stamp < ? - iif({_HAS_FAILED}, {WAITING_SECONDS}, {ENDED_SECONDS})"  # noqa: S608
+_ENDED_POOLS: Final = ("id IS NULL", f"id IS NOT NULL AND state != '{State.FAILED}'")
+"""Each has its own limit. The answers to a flood are in the first, and must not evict the messages in the second."""
+_POSITIONS_FIRST: Final = "use_case NOT LIKE 'GEO-%', rowid"
 
 
 class Waiting(Struct, frozen=True, gc=False):
@@ -93,32 +100,51 @@ class Wait(Struct, frozen=True, gc=False):
     seconds: float
 
 
+class Followed(Struct):
+    """The result of following events. `kept` are those for the index, and `waits` those that an acknowledgement has
+    ended. `untracked` counts the delivered messages, except positions, that were beyond the rate limit."""
+
+    kept: list[MessageEvent] = []
+    waits: list[Wait] = []
+    untracked: int = 0
+
+
 class WaitingTable:
     """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise sqlite3.Error."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database, self._execute = database, database.execute
 
-    def take(self, events: Iterable[MessageEvent], now: float) -> list[Wait]:
-        """Follow events at this hub time. Return the waits that an acknowledgement has ended."""
-        waits: list[Wait] = []
+    def take(
+        self, events: Iterable[MessageEvent], now: float, admit: Callable[[MessageEvent], bool] = lambda _: True
+    ) -> Followed:
+        """Follow events at this hub time. `admit` is called once for each, and says if it is within the rate limit."""
+        followed = Followed()
         for event in events:
+            is_kept = admit(event)
             if event.kind in ABOUT_ANOTHER:
-                waits += self._answer(event, now) if _is_accepted_answer(event) else ()
+                # The answer to a waiting message is always kept, or the trace would call that message unacknowledged.
+                if _is_accepted_answer(event) and self._answer(event, now, followed.waits):
+                    is_kept = True
             elif event.action != Action.RECEIVED and event.distribution_id:
-                waits += self._step(event, now)
-        places = {(wait.vhost, wait.reader, now) for wait in waits}
+                followed.waits += self._step(event, now, may_wait=is_kept)
+                if not is_kept and event.action == Action.FORWARDED and traffic_of(event) is not Traffic.POSITIONS:
+                    followed.untracked += 1
+            if is_kept:
+                followed.kept.append(event)
+        places = {(wait.vhost, wait.reader, now) for wait in followed.waits}
         self._database.executemany("INSERT OR REPLACE INTO acknowledged VALUES (?, ?, ?)", places)
-        return waits
+        return followed
 
-    def _step(self, event: MessageEvent, now: float) -> list[Wait]:
+    def _step(self, event: MessageEvent, now: float, *, may_wait: bool) -> list[Wait]:
         key = own_id(event.distribution_id), event.recipient, event.sender or event.client
         match event.action:
-            case Action.FORWARDED:
+            case Action.FORWARDED if may_wait:
                 self._execute(f"DELETE FROM waiting WHERE {_KEY}", (key[0], "", event.client))  # noqa: S608
                 return self._arrive(event, key, now)
             case Action.RETRIED | Action.PARKED if not _may_be_report(event):
-                self._arrive(event, key, now)
+                if may_wait:
+                    self._arrive(event, key, now)
             case Action.NOTICED | Action.UNREPORTED:
                 self._execute(f"UPDATE waiting SET is_told = 1 WHERE {_KEY} AND NOT is_lost", key)  # noqa: S608
             case Action.LOST:
@@ -129,7 +155,8 @@ class WaitingTable:
             case _ if event.dead_in or event.action == Action.EXPIRED:  # it was not decoded
                 query = "DELETE FROM waiting WHERE key = ? AND client = ? AND (reader != '') = ?"
                 self._execute(query, (key[0], event.client, bool(event.dead_in)))
-            case _:  # a refused copy ends none that is in an inbox, and anybody may write any id into one
+            case _:
+                # A refused or untracked copy ends none that is in an inbox, and anybody may write any id into one.
                 query = "DELETE FROM waiting WHERE key = ? AND recipient IN (?, '') AND client = ? AND reader = ''"
                 self._execute(query, (*key[:2], event.client))
         return []
@@ -167,8 +194,10 @@ class WaitingTable:
         self._execute(_ENDS, (*key, state, event.at.timestamp(), now, *(about or (None, "", ""))))
         return state or State.UNKNOWN
 
-    def _answer(self, answer: MessageEvent, now: float) -> list[Wait]:
-        """End the messages that an answer is about. A partner hub may stand for either party."""
+    def _answer(self, answer: MessageEvent, now: float, waits: list[Wait]) -> bool:
+        """End the messages that an answer is about, add their waits to `waits`, and return whether there were any.
+
+        A partner hub may stand for either party."""
         key, at = answer.references, answer.at.timestamp()
         if answer.unreported:  # the recipient has done its part, but the sender knows nothing yet
             query = "UPDATE waiting SET inbox_vhost = '' WHERE key = ? AND recipient IN (?, ?) AND sender = ?"
@@ -176,7 +205,6 @@ class WaitingTable:
             rows = []
         else:
             rows = self._execute(_ANSWERED, (key, answer.sender, answer.client, answer.recipient)).fetchall()
-        waits = []
         for recipient, sender, vhost, reader, delivered_at, *about in rows:
             if self._end((key, recipient, sender), answer, now, about) is State.ACKNOWLEDGED and vhost:
                 waits.append(Wait(vhost, reader, at, max(0.0, at - delivered_at)))
@@ -185,7 +213,7 @@ class WaitingTable:
             # A partner hub's own report about a party behind it takes the place of the notice.
             query = "DELETE FROM waiting WHERE key = ? AND reader = ? AND sender = ? AND reader != recipient"
             self._execute(query, (key, answer.client, answer.recipient))
-        return waits
+        return bool(rows)
 
     def all(self) -> Iterator[Waiting]:
         """Yield the waiting messages, the newest first. A list of `ROWS_MAX` would take 200 MB."""
@@ -213,15 +241,29 @@ class WaitingTable:
         return self._execute(query, (now,)).rowcount
 
     def trim(self, now: float) -> int:
-        """Apply the limits. Return how many messages were dropped for room: the oldest of the client with the most."""
-        self._execute(_DROP_ENDED, {"now": now, "most": ROWS_MAX})
+        """Apply the limits. Return how many waiting messages were dropped for room."""
+        self._execute(_DROP_OLD_ENDED, (now,))
+        for pool in _ENDED_POOLS:
+            last_dropped = f"SELECT rowid FROM ended WHERE {pool} ORDER BY rowid DESC LIMIT 1 OFFSET ?"  # noqa: S608
+            self._execute(f"DELETE FROM ended WHERE {pool} AND rowid <= ({last_dropped})", (ROWS_MAX,))  # noqa: S608
+        self._drop_surplus("ended", _HAS_FAILED)
         self._execute("DELETE FROM waiting WHERE stamp < ?", (now - WAITING_SECONDS,))
-        (surplus,) = self._execute("SELECT count(*) - ? FROM waiting", (ROWS_MAX,)).fetchone()
-        if surplus <= 0:
-            return 0
-        largest = "SELECT client FROM waiting GROUP BY client ORDER BY count(*) DESC LIMIT 1"
-        oldest = f"SELECT rowid FROM waiting WHERE client = ({largest}) ORDER BY rowid LIMIT ?"  # noqa: S608
-        return self._execute(f"DELETE FROM waiting WHERE rowid IN ({oldest})", (surplus,)).rowcount  # noqa: S608
+        return self._drop_surplus("waiting", "TRUE")
+
+    def _drop_surplus(self, table: str, condition: str) -> int:
+        """Limit the rows that meet a condition, for each client and in all. Return how many were dropped.
+
+        The client with the most rows loses rows first: its positions, then its oldest messages."""
+        query = f"SELECT client, count(*) FROM {table} WHERE {condition} GROUP BY client ORDER BY 2 DESC"  # noqa: S608
+        counts = self._execute(query).fetchall()
+        oldest = f"SELECT rowid FROM {table} WHERE {condition} AND client = ? ORDER BY {_POSITIONS_FIRST} LIMIT ?"  # noqa: S608
+        delete = f"DELETE FROM {table} WHERE rowid IN ({oldest})"  # noqa: S608
+        total_surplus, dropped = sum(count for _, count in counts) - ROWS_MAX, 0
+        for client, count in counts:
+            surplus = max(count - CLIENT_ROWS_MAX, total_surplus - dropped)
+            if surplus > 0:
+                dropped += self._execute(delete, (client, surplus)).rowcount
+        return dropped
 
     def failed(self) -> Iterable[tuple[str, str, str, str, str, float]]:
         """Yield id, sender, client, recipient, use case and time of what failed at its recipient, the newest first."""
@@ -230,9 +272,11 @@ class WaitingTable:
 
 
 def _is_accepted_answer(event: MessageEvent) -> bool:
-    """Return whether an event says that the hub has an answer, even if that has not reached its inbox yet."""
+    """Return whether an event says that the hub has a valid answer, even if that has not reached its inbox.
+
+    An answer is refused for quota because the message's sender does not read. Its author has done its part."""
     is_on_its_way = event.action in (Action.RETRIED, Action.PARKED) and event.reason != names.REASON_REPORT_REFUSED
-    return is_answer(event) or (bool(event.references) and is_on_its_way)
+    return is_answer(event) or (bool(event.references) and (is_on_its_way or event.over_quota))
 
 
 def _may_be_report(event: MessageEvent) -> bool:

@@ -23,11 +23,10 @@ class Wanted(Struct, frozen=True):
     naming: Naming | None = None
     test: bool = False
     logins: tuple[str, ...] = ()
-    budget_bytes: int = 0
 
 
 def with_client(content: Content, wanted: Wanted) -> Content:
-    """Return the content with this client added, or changed: editor, format, budget, further vhosts and logins.
+    """Return the content with this client added, or changed: editor, format, further vhosts and logins.
 
     Raises NotPossible for a new client without a vhost, for a change of naming, which would replace its queues, and for
     making a real client a test one.
@@ -39,7 +38,6 @@ def with_client(content: Content, wanted: Wanted) -> Content:
             raise NotPossible(f"{wanted.id} is not in the directory, and a new client needs --vhost")
         naming = wanted.naming or Naming.IN_OUT
         new = Client(wanted.id, wanted.editor, naming, wanted.format, wanted.test, logins=wanted.logins)
-        new = replace(new, budget_bytes=wanted.budget_bytes or new.budget_bytes)
         return replace(content, clients=(*clients, _with_vhosts(new, wanted.vhosts, content)))
     if wanted.naming not in (None, known.naming):
         raise NotPossible(
@@ -52,8 +50,7 @@ def with_client(content: Content, wanted: Wanted) -> Content:
             " clients, and the test pages could read its inboxes: choose another id, or change the directory by hand"
         )
     form = known.format if wanted.format in (None, known.wire_format) else wanted.format
-    budget_bytes = wanted.budget_bytes or known.budget_bytes
-    updated = replace(known, editor=wanted.editor or known.editor, format=form, budget_bytes=budget_bytes)
+    updated = replace(known, editor=wanted.editor or known.editor, format=form)
     if further := [login for login in wanted.logins if login not in known.users]:
         updated = replace(updated, logins=(*known.users, *further))
     updated = _with_vhosts(updated, wanted.vhosts, content)

@@ -15,13 +15,13 @@ from msgspec.structs import replace
 from clientlib.messages import printable
 from router.broker.management import Management
 from router.broker.monitor import BY_THE_BROKER, Monitor
-from router.core.clients import BUDGET_BYTES, Client
+from router.core.clients import Client
 from router.core.version import Content
-from router.settings.sections import MIB, host_and_port
+from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
 
 UNKNOWN: Final = "-"
-HEADING: Final = ("CLIENT", "VHOST", "SINCE (UTC)", "FROM", "LIBRARY", "TLS", "WAITING", "CERTIFICATE", "BUDGET")
+HEADING: Final = ("CLIENT", "VHOST", "SINCE (UTC)", "FROM", "LIBRARY", "TLS", "WAITING", "CERTIFICATE")
 _MOST_CHARACTERS: Final = 40
 """The library's name is truncated, because the client chooses it."""
 
@@ -39,7 +39,6 @@ class State(Struct, frozen=True):
     waiting: int | None = None
     days_left: int | None = None
     blocked: bool = False
-    budget_bytes: int = BUDGET_BYTES
 
     def row(self) -> tuple[str, ...]:
         """Return the cells of a row under `HEADING`."""
@@ -48,9 +47,7 @@ class State(Struct, frozen=True):
         days = UNKNOWN if self.days_left is None else f"{self.days_left} days"
         waiting = UNKNOWN if self.waiting is None else str(self.waiting)
         told = (self.address, self.library, self.tls)
-        mebibytes, rest = divmod(self.budget_bytes, MIB)
-        budget = f"{self.budget_bytes} bytes" if rest else f"{mebibytes} MiB"
-        return (self.client_id, self.vhost, since, *(each or UNKNOWN for each in told), waiting, days, budget)
+        return (self.client_id, self.vhost, since, *(each or UNKNOWN for each in told), waiting, days)
 
 
 def read_states(api: Management, content: Content, now: datetime) -> list[State]:
@@ -96,9 +93,7 @@ def states_of(
             own = [each for each in own if each.get("type") != BY_THE_BROKER]
         found += [_state(client, vhost, connection, waiting, now) for connection in own]
         if not own:
-            found.append(
-                State(client.id, vhost, waiting=waiting, blocked=client.blocked, budget_bytes=client.budget_bytes)
-            )
+            found.append(State(client.id, vhost, waiting=waiting, blocked=client.blocked))
     return found
 
 
@@ -118,14 +113,13 @@ def _state(client: Client, vhost: str, told: Mapping[str, Any], waiting: int | N
         str(told.get("ssl_protocol") or "") if told.get("ssl") else "",
         waiting,
         None if end is None else (end - now).days,
-        budget_bytes=client.budget_bytes,
     )
 
 
 def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], waiting: int | None) -> State:
     """Return the state of a partner hub that this hub links to."""
     link = state.link
-    partner = State(client.id, link.vhost, waiting=waiting, budget_bytes=client.budget_bytes)
+    partner = State(client.id, link.vhost, waiting=waiting)
     if state.why:
         return replace(partner, blocked=client.blocked, library="broken link")
     times = (each.get("connected_at") for each in own if each.get("type") == BY_THE_BROKER)

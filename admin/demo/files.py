@@ -8,7 +8,7 @@ from admin.demo.play import SAMU, SDIS
 from admin.demo.script import Role
 from clientlib.messages import sample_case
 from deploy.local import LocalCluster
-from router.core.clients import PARTNER_BUDGET_BYTES, Client, Format
+from router.core.clients import Client, Format
 from router.core.vhosts import FIRE, HEALTH, Vhost
 from router.settings.directory_file import write_directory
 from router.settings.sections import MIB
@@ -44,15 +44,14 @@ _IN_V3: Final = (VHOSTS[0].name, STORY_VHOST.name)
 EDITOR: Final = Client("fr.health.samu094", "hubex demo", test=True, vhosts=_IN_V3)
 """SAMU 94 speaks v3 everywhere, as our acceptance book does."""
 ROBOTS: Final = tuple(
-    Client(each, "hubex demo", format=form, test=True, vhosts=vhosts, notices=False, budget_bytes=PARTNER_BUDGET_BYTES)
+    Client(each, "hubex demo", format=form, test=True, vhosts=vhosts, notices=False)
     for each, form, vhosts in (
         ("fr.health.robot", None, _IN_V3),
         ("fr.fire.robot", Format.JSON, _IN_V3[:1]),
         ("fr.health.robot-v2", None, (VHOSTS[1].name,)),
     )
 )
-"""A SAMU and an SDIS that answer. A client receives in one version of a perimeter, so v2 has a SAMU of its own. With a
-guest's budget, a robot that answers one looping guest would be silent for all the others."""
+"""A SAMU and an SDIS that answer. A client receives in one version of a perimeter, so v2 has a SAMU of its own."""
 
 
 def write_message(folder: Path) -> Path:

@@ -17,7 +17,7 @@ from clientlib.inboxes import Received
 from clientlib.messages import printable, sample_case, summary
 from clientlib.send import fresh_body, publish
 from router import names
-from router.core.clients import PARTNER_BUDGET_BYTES, Client, Format
+from router.core.clients import Client, Format
 from router.settings.config import Config
 from router.settings.packs import pack_of
 
@@ -31,7 +31,7 @@ def _site(name: str, hub_id: str, client_id: str, partner: str, behind: str) -> 
     """Describe a small hub with one worker, since two share the machine."""
     clients = (
         Client(client_id, format=Format.JSON, test=True, real_peers=(partner,)),
-        Client(partner, format=Format.JSON, speaks_for=(behind,), budget_bytes=PARTNER_BUDGET_BYTES),
+        Client(partner, format=Format.JSON, speaks_for=(behind,)),
     )
     return Site(name, hub_id, clients, vhosts=VHOSTS[:1], workers=1)
 

@@ -90,8 +90,7 @@ def _note_disk(config: Config, content: Content, findings: Findings) -> None:
         room = "a larger topology.disk_budget_bytes" if budget else f"{2 * needed / _GIB:.0f} GiB free on each node"
         findings.to_check.add(
             f"The hub's own queues need {needed / _GIB:.1f} GiB, so `hubex topology apply` wants {room}. "
-            f"With less, lower `shards` ({content.shards}) in {config.directory.file.name} before the first apply, "
-            "or change topology.disk_budget_bytes"
+            "With less, set topology.disk_budget_bytes to what the disks can hold"
         )
 
 

@@ -14,7 +14,7 @@ from admin.national.files import PARTNERS_KEY, Told, versions_of
 from admin.national.findings import Findings
 from admin.national.published import ACTIVE_VHOST, NEXSIS, PERIMETERS, national_perimeter
 from admin.national.vhosts import Vhosts
-from router.core.clients import BUDGET_BYTES, Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.core.listing import Listing
 from router.core.routes import share_a_perimeter
 from router.core.version import Content
@@ -178,7 +178,6 @@ class _Clients:
             vhosts=tuple(name for name in vhosts if name not in others),
             receives=(target,),
             speaks_for=client.speaks_for or NEXSIS.speaks_for,
-            budget_bytes=(NEXSIS if client.budget_bytes == BUDGET_BYTES else client).budget_bytes,
             **{key: getattr(NEXSIS, key) for key in ("format", "key", "force", "reports")},
         )
         rules.add(

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
-from router.core.clients import PARTNER_BUDGET_BYTES, Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.core.listing import ListedPerimeter
 from router.core.vhosts import FIRE, HEALTH
 
@@ -52,7 +52,6 @@ NEXSIS: Final = Client(
     key="fr.fire.sga",
     force="fr.fire",
     reports=False,
-    budget_bytes=PARTNER_BUDGET_BYTES,
 )
 
 

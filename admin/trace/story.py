@@ -164,7 +164,7 @@ def _answered(answer: MessageEvent) -> str:
 
 _FROM: Final = {
     names.DEAD_INBOX: "came back from its inbox",
-    names.DEAD_SHARD: "came back from its shard",
+    names.DEAD_SHARD: "came back from its dispatch queue",
     names.DEAD_PARKED: "came to the end of its parking",
     names.UNKNOWN_QUEUE: "received with a key of no client",
 }
@@ -228,8 +228,8 @@ def _how(event: MessageEvent) -> str:
     says = ("says refused" if event.ack_refused else "", f"says {event.ack_step}" if event.ack_step else "")
     marked = ("marked possible duplicate" if event.possible_duplicate else "",)
     recorded = f"report only recorded ({event.unreported})" if event.unreported else ""
-    budget = "beyond its client's budget" if event.over_budget else ""
-    return ", ".join(filter(None, (" ".join(filter(None, said)), verdict, budget, *marks, *says, *marked, recorded)))
+    quota = "over quota: its recipient does not read" if event.over_quota else ""
+    return ", ".join(filter(None, (" ".join(filter(None, said)), verdict, quota, *marks, *says, *marked, recorded)))
 
 
 # ---- as text for people --------------------------------------------------------------------------

@@ -82,7 +82,7 @@ inhibit_rules:
     target_matchers: ['alertname =~ "HubPublishesSilent|HubDeliverySlow|HubConfirmsSlow"']
   - source_matchers: [alertname = HubUnhealthy, kind = "broker node"]
     target_matchers: [alertname = ScrapeDown, 'job =~ "rabbitmq.*"']
-  # Without any worker anywhere no shard is read.
+  # Without any worker anywhere no dispatch queue is read.
   - source_matchers: [alertname = HubDown]
     target_matchers: ['alertname =~ "HubRouterDown|HubWorkerRestarts|HubClientsUnwatched|HubShard.+|HubNoTraffic|HubDeliverySlow"']
   - source_matchers: [alertname = HubDown]

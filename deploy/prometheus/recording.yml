@@ -12,6 +12,15 @@ groups:
           sum by (vhost) (rate(hubex_messages_refused_total{code!="500"}[15m]))
           / (sum by (vhost) (rate(hubex_messages_received_total[15m]))
             - sum by (vhost) (rate(hubex_messages_refused_total{code="500"}[15m])))
+      # The range holds three scrapes, so that a flood shows at once and a single burst is soon forgotten.
+      - record: sender:hubex_bytes:rate45s
+        expr: sum by (vhost, sender) (rate(hubex_sender_bytes_total[45s]))
+      # Without test clients and blocked ones, at either end. `last_over_time` bridges a restart of the workers.
+      - record: quota:hubex_used_unmuted:max1m
+        expr: |
+          max by (vhost, sender, queue) (max_over_time(hubex_quota_used_ratio[1m]))
+          unless on (sender) last_over_time(hubex_muted[5m]) > 0
+          unless on (queue) label_replace(last_over_time(hubex_muted[5m]) > 0, "queue", "$1", "name", "(.+)")
       - record: vhost:hubex_delivery_seconds:p99_5m
         expr: histogram_quantile(0.99, sum by (vhost, le) (rate(hubex_delivery_seconds_bucket[5m])))
       - record: vhost:hubex_confirm_seconds:p99_5m
@@ -26,6 +35,11 @@ groups:
             queue=~"(hub|dispatch)[.].+", queue!~"hub[.](directory|cases|events)"})
       - record: queue:consumers:max
         expr: max by (vhost, queue) (rabbitmq_detailed_queue_consumers{queue=~"(hub|dispatch)[.].+"})
+      # The dispatch queues without a consumer, except those of test clients and blocked ones.
+      - record: dispatch:consumers_unmuted:zero
+        expr: |
+          queue:consumers:max{queue=~"dispatch[.].+"} == 0
+          unless on (queue) label_replace(last_over_time(hubex_muted[5m]) > 0, "queue", "dispatch.$1", "sender", "(.+)")
       - record: inbox:messages:max
         expr: |
           max by (vhost, queue) (rabbitmq_detailed_queue_messages{

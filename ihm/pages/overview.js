@@ -24,14 +24,17 @@ export async function show(main) {
 const isCutOff = (call) => !["not_acknowledging", "unknown"].includes(call.reason);
 // Test clients come and go: one gets a row only when something waits for it. So does a client of which nothing is known.
 const isIdle = (call) => (call.is_test || call.reason === "unknown") && !call.messages && !call.overdue;
+const recipientOf = (call) => (call.recipient ? short(call.recipient) : text("aRecipient"));
 
 function firstScreen(figures, isFresh) {
   const { at, passing, causes, last_forwarded_at: last } = figures;
   const cut = figures.calls?.filter((call) => isCutOff(call) && !isIdle(call)) ?? [];
-  const spent = figures.sender_calls.filter((call) => call.reason === "over_budget");
-  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : causes.length || cut.length || spent.length ? "DEGRADED" : "UP";
+  const overQuota = figures.sender_calls.filter((call) => call.reason === "over_quota");
+  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : causes.length || cut.length || overQuota.length ? "DEGRADED" : "UP";
   const except = (words, all, plural) => (all.length ? text(words) + (all.length > 1 ? counted(all.length, plural) : short(all[0].client)) : "");
-  const but = passing === "all" ? except("exceptTo", cut, "rooms") + except(cut.length ? "andFrom" : "exceptFrom", spent, "senders") : "";
+  const recipients = [...new Set(overQuota.map(recipientOf))];
+  const towards = recipients.length ? text("towards") + (recipients.length > 1 ? counted(recipients.length, "rooms") : recipients[0]) : "";
+  const but = passing === "all" ? except("exceptTo", cut, "rooms") + except(cut.length ? "andFrom" : "exceptFrom", overQuota, "senders") + towards : "";
   const lastOne = last ? `${text("lastDelivery").replace("{}", span(at - last))} · ` : figures.minutes ? `${text("noDelivery")} · ` : "";
   return html`<section id="verdict" class="note ${health}">
       <h1 id="health" aria-live="polite">${isFresh ? text(`passing ${passing}`) + but : text("passing unknown")}</h1>
@@ -66,21 +69,24 @@ function calls({ calls: all, sender_calls: senders, causes, at }) {
 /** Returns "2 dossiers". The text has its singular, "|", and its plural. */
 const counted = (count, name) => `${number(count)}\u00a0${text(name).split("|")[new Intl.PluralRules(locale()).select(count) === "one" ? 0 : 1]}`;
 
-/** Returns the rows of the clients that are beyond their budget or have stopped listening. */
+/** Returns the rows of the clients that are over a quota, or do not read their answers or their error reports. */
 function senderCalls({ sender_calls: all, at }) {
   const row = (call) => html`<li class="late">
     <p>${who(call, "warn")}<br>${text("lastTime")} ${hour(call.last_at)} (${text("ago").replace("{}", span(Math.max(0, at - call.last_at)))})</p>
-    <div><button class="plain" @click=${() => search({ id: call.client, state: call.reason === "over_budget" ? "refused" : "unreported", since: 86400 })}>
+    <div><button class="plain" @click=${() => search({ id: call.client, state: call.reason === "not_listening" ? "unreported" : "refused", since: 86400 })}>
       <b>${counted(call.count, `sent ${call.reason}`)}</b></button><p class="quiet">${text(`advice ${call.reason}`)}</p></div>
-    ${phoneOf(call)}</li>`;
+    ${call.recipient ? bothPhones(call) : phoneOf(call)}</li>`;
   return all.length ? html`<div id="senders">${list(all.map(row))}</div>` : "";
 }
 
 const list = (rows) => html`<ul>${rows.slice(0, CALLS_SHOWN)}</ul>
   ${rows.length > CALLS_SHOWN ? html`<details><summary>${counted(rows.length - CALLS_SHOWN, "moreCalls")}</summary><ul>${rows.slice(CALLS_SHOWN)}</ul></details>` : ""}`;
-const who = (call, colour) => html`<b title=${call.client}>${short(call.client)}</b> <b class=${colour}>${text(`call ${call.reason}`)}</b>
+const who = (call, colour) => html`<b title=${call.client}>${short(call.client)}</b> <b class=${colour}>${text(`call ${call.reason}`).replace("{}", () => recipientOf(call))}</b>
   ${call.is_test ? html`<span class="quiet">(${text("testClient")})</span>` : ""}`;
-const phoneOf = (call) => html`<p class="phone">${call.phone ? telephone(call.phone) : html`<span class="quiet">${text("noPhone")}</span>`}</p>`;
+const phoneOrNone = (phone) => (phone ? telephone(phone) : html`<span class="quiet">${text("noPhone")}</span>`);
+const phoneOf = (call) => html`<p class="phone">${phoneOrNone(call.phone)}</p>`;
+const bothPhones = (call) => html`<p class="phone"><span class="quiet">${short(call.recipient)}</span> ${phoneOrNone(call.recipient_phone)}<br>
+  <span class="quiet">${short(call.client)}</span> ${phoneOrNone(call.phone)}</p>`;
 
 function callRow(call, now) {
   const cases = isCutOff(call) && call.cases ? counted(call.cases, "casesWait") : "";

@@ -4,7 +4,7 @@ Every leaf is one word, so no reason, address or figure is published. What is no
 national hub's: a "dispatcher" is a vhost, the routers are the "converter", and the broker is the "persistence".
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
 from typing import Any, Final
 
@@ -52,6 +52,16 @@ def fire_partners(content: Content) -> list[Client]:
         if client.speaks_for and not client.test
         if FIRE_FORCES & {*map(force_of, (client.force or client.id, *client.speaks_for))}
     ]
+
+
+def queues_to_be_read(content: Content, vhost: str, read: Collection[str]) -> list[str]:
+    """Return the dispatch queues that must have a consumer for a vhost to be UP. `read` are the queues that have one.
+
+    Until the first `hubex topology apply` after an upgrade from 2.0, a vhost has only shared queues. In a vhost without
+    real clients, the queue for unknown keys shows whether a worker is there."""
+    shared = [queue for queue in read if names.is_shared_dispatch_queue(queue)]
+    own = [client.dispatch_queue for client in content.clients if client.is_on(vhost) and not client.test]
+    return shared or own or [names.UNKNOWN_QUEUE]
 
 
 def national_health(reading: Reading) -> dict[str, Any]:
@@ -122,7 +132,8 @@ class _Judge:
         content, report = self._reading.content, self._reading.report
         if self.broker is Status.DOWN or self._reading.broker.error:
             return Status.DOWN if self._passing is Passing.NONE else Status.UNKNOWN
-        read = _joined(self._seen((name, names.shard_queue(shard)) in self._read) for shard in range(content.shards))
+        consumed = {queue for vhost, queue in self._read if vhost == name}
+        read = _joined(self._seen(queue in consumed) for queue in queues_to_be_read(content, name, consumed))
         is_held_up = any(cause.kind == PartKind.QUEUES and name in cause.names for cause in self._causes)
         # A router that hangs is still a consumer, and only a router's report tells of a queue that stands still.
         is_unsure = any(part.kind is PartKind.HUB and part.health is Health.DOWN for part in report.parts)

@@ -22,9 +22,8 @@ from admin.health import fetch_health
 from ihm.causes import BrokerView
 from ihm.parties import Parties
 from ihm.public.annuaire import CLIENTS_PATH, INVALID_PERIMETER, OPENAPI, PERIMETERS, Entry, entries_of
-from ihm.public.health import Reading, Status, fire_partners, national_health
+from ihm.public.health import Reading, Status, fire_partners, national_health, queues_to_be_read
 from ihm.requests import ApiError, answer, plain_page
-from router import names
 from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth, monitor_of
 from router.core.version import Content
@@ -126,8 +125,8 @@ def ask_broker(monitor: Monitor | None, content: Content) -> tuple[BrokerView, f
     needs_connections = not content.vhosts or partners - {link.client for link in links}
     try:
         for vhost in (each.name for each in content.vhosts):
-            counts = Counter(dict.fromkeys(map(names.shard_queue, range(content.shards)), 0))
-            counts.update(consumer.queue.name for consumer in monitor.consumers(vhost))
+            counts = Counter(consumer.queue.name for consumer in monitor.consumers(vhost))
+            counts.update(dict.fromkeys(queues_to_be_read(content, vhost, counts), 0))
             queues += (QueueDepth(name, vhost, consumers=count) for name, count in counts.items())
         connected = frozenset((each.vhost, each.user) for each in (monitor.connections() if needs_connections else ()))
         linked = {link.vhost for link in links}

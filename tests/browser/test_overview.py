@@ -32,16 +32,19 @@ CLIENTS = (
     Client(B, vhosts=(HERE,)),
     Client(S, format=Format.JSON, notices=False, vhosts=(HERE,)),
 )
-LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", test=True, budget_bytes=40_000, vhosts=(HERE,))
+LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", test=True, notices=False, vhosts=(HERE,))
+NOT_READING = Client("fr.health.samu072", phone="02 43 00 00 72", test=True, vhosts=(HERE,))
+INBOX_MAX_BYTES = 4 * 1024 * 1024
+"""Small, so that some 150 unread messages fill a quota."""
 ON_BOTH = Client("fr.health.samu140", phone="02 31 00 00 15", vhosts=(HERE, THERE))
 REASONS = {
     "monitor.password_file is not set": "monitor.password_file n'est pas renseigné",
     "memory alarm: publishers are blocked; apart from rabbit@b": (
         "alarme de mémoire : plus rien ne peut être publié ; séparé de rabbit@b"
     ),
-    "dispatch.00 stands still: 1 waiting, none settled for 31 s, held by a foreign consumer (user u, connection c, "
+    "dispatch.fr.a stands still: 1 waiting, none settled for 31 s, held by a foreign consumer (user u, connection c, "
     "node n)": (
-        "dispatch.00 n'avance plus : 1 en attente, aucun traité depuis 31 s, tenue par un consommateur étranger "
+        "dispatch.fr.a n'avance plus : 1 en attente, aucun traité depuis 31 s, tenue par un consommateur étranger "
         "(utilisateur u, nœud n)"
     ),
     "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
@@ -61,7 +64,8 @@ REASONS = {
 def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     folder, deadlines = tmp_path_factory.mktemp("hub"), [Deadline("*", 2)]
     fire = {"name": THERE, "pack": "v3", "perimeter": "15-18"}
-    hub = Hub(cluster, folder, CLIENTS, vhost=HERE, other_vhosts=[fire], deadlines=deadlines)
+    limits = {"inbox_max_bytes": INBOX_MAX_BYTES}
+    hub = Hub(cluster, folder, CLIENTS, vhost=HERE, other_vhosts=[fire], deadlines=deadlines, topology=limits)
     with hub, removed_afterwards(hub):
         hub.apply()
         hub.start()
@@ -232,7 +236,7 @@ def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_qu
 
 def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(production: Site, browser: Browser) -> None:
     hub = production.hub
-    hub.write_clients((*hub.clients, LOOPING))
+    hub.write_clients((*hub.clients, LOOPING, NOT_READING))
     hub.apply()
     looping = hub.party(LOOPING.id)
     with Policies(hub) as policies, window(browser, bypass_csp=True) as context:
@@ -242,25 +246,30 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(produ
         tab.get_by_role("button", name="Entrer").click()
 
         def is_named_twice() -> bool:
-            looping.send(looping.message("fr.health.nobody"))
+            for _ in range(10):
+                looping.send(looping.message(NOT_READING.id))
             return tab.locator("#senders li").count() == 2
 
-        wait_until("the page names it for its budget and for its inbox", is_named_twice)
-        for words in ("SAMU 610 a dépassé son budget", "SAMU 610 ne lit plus ses rapports", LOOPING.phone):
+        wait_until("the page names it for its quota and for its inbox", is_named_twice)
+        over_quota = "SAMU 610 a dépassé son quota vers SAMU 72, qui ne lit pas"
+        for words in (over_quota, "SAMU 610 ne lit plus ses rapports", LOOPING.phone, NOT_READING.phone):
             expect(tab.locator("#senders")).to_contain_text(words)
-        expect(tab.locator("#health")).to_contain_text("ceux de SAMU 610")
-        expect(tab.locator("#clients tr", has_text="610")).to_contain_text("× budget dépassé")
+        expect(tab.locator("#health")).to_contain_text("ceux de SAMU 610 vers SAMU 72")
+        expect(tab.locator("#clients tr", has_text="610")).to_contain_text("× quota, destinataire qui ne lit pas")
         tab.locator("#senders").scroll_into_view_if_needed()
         look(tab, "overview-client-floods", "light")
         tab.locator("#senders button", has_text="non remis").click()
         tab.locator("#search tr", has_text="rapport non remis").first.get_by_role("button").click()
-        for words in (f"{LOOPING.id} n'a pas été prévenu (501) : sa boîte info était pleine", "a épuisé son budget"):
+        for words in (
+            f"{LOOPING.id} n'a pas été prévenu (501) : sa boîte info était pleine",
+            "atteint votre quota",
+        ):
             expect(tab.locator("#search")).to_contain_text(words)
         look(tab, "overview-recorded-report", "light")
         go_to(tab, "État")
         tab.get_by_text("Menu").click()
         tab.get_by_role("button", name="English").click()
-        expect(tab.locator("#senders")).to_contain_text("SAMU 610 is beyond its budget")
+        expect(tab.locator("#senders")).to_contain_text("SAMU 610 is over its quota to SAMU 72, which does not read")
 
 
 @pytest.mark.covers("ihm", "router/status")

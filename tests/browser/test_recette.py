@@ -45,7 +45,7 @@ RUN_SECONDS = 600
 def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     others = [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}, {"name": SMUR, "pack": "v3", "perimeter": "15-SMUR"}]
     folder = tmp_path_factory.mktemp("hub")
-    with running_site(cluster, folder, HEALTH, CLIENTS, other_vhosts=others, shards=2) as made:
+    with running_site(cluster, folder, HEALTH, CLIENTS, other_vhosts=others) as made:
         yield made
 
 

@@ -60,18 +60,44 @@ groups:
         annotations:
           summary: 'Messages of {{ $labels.sender }} failed on {{ $labels.vhost }}, and it was not told'
           runbook_url: '{{ $externalLabels.runbooks }}#hubreportsundeliverable'
-      - alert: HubClientOverBudget
-        # The counter is new, or has changed. `increase` would miss a new one, and needs more samples than 45 s have.
-        expr: |
-          sum by (vhost, sender) (
-            hubex_sender_messages_total{outcome="over_budget"} > 0
-            unless hubex_sender_messages_total{outcome="over_budget"}
-              == last_over_time(hubex_sender_messages_total{outcome="over_budget"}[1h] offset 45s))
-          unless on (sender) last_over_time(hubex_muted[5m]) > 0
-        labels: {severity: critical, team: hub}
+      # A quota fills only while a recipient does not read, so both rules name the queue as well as the sender.
+      - alert: HubClientOverQuota
+        expr: quota:hubex_used_unmuted:max1m{queue!~".+[.](ack|info)"} >= 1
+        labels: {severity: critical, team: partners}
         annotations:
-          summary: '{{ $labels.sender }} is beyond its budget on {{ $labels.vhost }}: its messages are refused'
-          runbook_url: '{{ $externalLabels.runbooks }}#hubclientoverbudget'
+          summary: >-
+            Messages of {{ $labels.sender }} on {{ $labels.vhost }} are refused: its quota is full of messages that
+            their recipient has not taken, in {{ $labels.queue }}
+          runbook_url: '{{ $externalLabels.runbooks }}#hubclientoverquota'
+      # The sender of unread answers has only answered what it was sent. No case is refused for them.
+      - alert: HubClientOverQuota
+        expr: |
+          quota:hubex_used_unmuted:max1m{queue!~".+[.](ack|info)"} >= 0.5 < 1
+          or quota:hubex_used_unmuted:max1m{queue=~".+[.](ack|info)"} >= 0.5
+        labels: {severity: warning, team: partners}
+        annotations:
+          summary: >-
+            {{ if match "[.](ack|info)$" $labels.queue -}}
+            {{ reReplaceAll "([.]in)?[.](ack|info)$" "" $labels.queue }} does not read {{ $labels.queue }} on
+            {{ $labels.vhost }}: the answers of {{ $labels.sender }} fill {{ $value | humanizePercentage }} of their quota
+            {{- else -}}
+            Messages of {{ $labels.sender }} on {{ $labels.vhost }} that their recipient has not taken fill
+            {{ $value | humanizePercentage }} of its quota in {{ $labels.queue }}
+            {{- end }}
+          runbook_url: '{{ $externalLabels.runbooks }}#hubclientoverquota'
+      # A flood of bytes, of invalid messages, or of answers. Valid answers do not count as bytes, and many of them are a
+      # flood only if nobody has sent a flood to be answered. A large SAMU sends 40 KB a second.
+      - alert: HubClientFloods
+        expr: |
+          sender:hubex_bytes:rate45s > 256 * 1024
+          or sum by (vhost, sender) (rate(hubex_sender_messages_total{outcome="refused"}[45s])) > 50
+          or sum by (vhost, sender) (rate(hubex_sender_messages_total[45s])) > 500
+            unless on () max_over_time(sender:hubex_bytes:rate45s[15m]) > 256 * 1024
+        for: 45s
+        labels: {severity: warning, team: hub}
+        annotations:
+          summary: '{{ $labels.sender }} floods {{ $labels.vhost }}: it sends far more than a control room does'
+          runbook_url: '{{ $externalLabels.runbooks }}#hubclientfloods'
       - alert: HubRefusals
         expr: |
           vhost:hubex_refused:ratio15m > 0.2
@@ -81,12 +107,13 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the messages on {{ $labels.vhost }} are refused'
           runbook_url: '{{ $externalLabels.runbooks }}#hubrefusals'
+      # A refusal for quota says nothing against what is sent, and has its own alert.
       - alert: HubSenderRefused
         expr: |
-          sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome=~"refused|over_budget"}[15m]))
+          sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome="refused"}[15m]))
             / sum by (vhost, sender, editor) (increase(hubex_sender_messages_total{outcome!="dead_letter"}[15m])) > 0.5
           and sum by (vhost, sender, editor)
-            (increase(hubex_sender_messages_total{outcome=~"refused|over_budget"}[15m])) >= 5
+            (increase(hubex_sender_messages_total{outcome="refused"}[15m])) >= 5
         for: 5m
         labels: {severity: warning, team: partners}
         annotations:

@@ -2,18 +2,22 @@
 groups:
   - name: hub-queues
     rules:
+      # One alert for a vhost, not one for each of its clients.
       - alert: HubShardWithoutConsumer
-        expr: queue:consumers:max{queue=~"dispatch[.].+"} == 0
+        expr: count by (vhost) (dispatch:consumers_unmuted:zero)
         for: 1m
         labels: {severity: critical, team: hub}
         annotations:
-          summary: 'No worker reads {{ $labels.queue }} of {{ $labels.vhost }}: its clients'' messages wait'
+          summary: >-
+            No worker reads {{ $value }} of the dispatch queues of {{ $labels.vhost }}
+            {{- with printf "dispatch:consumers_unmuted:zero{vhost=%q}" $labels.vhost | query }}, such as
+            {{ . | sortByLabel "queue" | first | label "queue" }}{{ end }}: the messages of these clients wait
           runbook_url: '{{ $externalLabels.runbooks }}#hubshardwithoutconsumer'
       - alert: HubShardBacklog
         expr: min_over_time(queue:messages_ready:max{queue=~"dispatch[.].+"}[5m]) > 1000
         labels: {severity: warning, team: hub}
         annotations:
-          summary: 'At least {{ $value }} messages wait in {{ $labels.queue }} of {{ $labels.vhost }}, for five minutes'
+          summary: 'At least {{ $value }} messages of one client have waited in {{ $labels.queue }} of {{ $labels.vhost }} for five minutes'
           runbook_url: '{{ $externalLabels.runbooks }}#hubshardbacklog'
       # What is held is tried again each second, and for a moment it is not held then.
       - alert: HubShardStalled
@@ -21,7 +25,7 @@ groups:
         for: 2m
         labels: {severity: critical, team: hub}
         annotations:
-          summary: '{{ $value }} shards of {{ $labels.vhost }} stand still: nothing takes the messages at their heads'
+          summary: '{{ $value }} dispatch queues of {{ $labels.vhost }} stand still: nothing takes the messages at their heads'
           runbook_url: '{{ $externalLabels.runbooks }}#hubshardstalled'
       - alert: HubSuspectInboxes
         expr: sum by (vhost) (hubex_suspect_inboxes) > 0

@@ -8,7 +8,7 @@ groups:
         for: 1m
         labels: {severity: critical, team: hub}
         annotations:
-          summary: 'No worker of any router is ready: nothing passes the hub, messages wait in their shards'
+          summary: 'No worker of any router is ready: nothing passes the hub, messages wait in their dispatch queues'
           runbook_url: '{{ $externalLabels.runbooks }}#hubdown'
       # All routers see the same broker, and make one alert of each part. A part that is bad now and then counts as bad
       # throughout. One minute of it wakes nobody: a restart takes less, and so does a message held in strict order.

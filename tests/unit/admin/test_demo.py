@@ -20,7 +20,7 @@ def found(log: LogTail, identifier: str, seconds: float = 0.2) -> str:
     return asyncio.run(look())
 
 
-def line(identifier: str, event: str = "received", queue: str = "dispatch.01") -> str:
+def line(identifier: str, event: str = "received", queue: str = "dispatch.a") -> str:
     line = {
         "@timestamp": "2026-01-01T00:00:00Z", "event.action": event, "hubex.distribution_id": identifier,
         "hubex.queue": queue, "other": 1,
@@ -50,7 +50,7 @@ def test_the_demo_log_reader_handles_a_missing_file_and_partial_lines(tmp_path: 
         found(log, "a")
     with path.open("a") as file:
         file.write(whole[20:])
-    assert found(log, "a") == "dispatch.01"
+    assert found(log, "a") == "dispatch.a"
 
 
 @pytest.mark.parametrize("locale", ("fr_FR.UTF-8", "C"))

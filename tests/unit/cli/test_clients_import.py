@@ -9,7 +9,7 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from router.core.clients import PARTNER_BUDGET_BYTES, Client, Format, Naming
+from router.core.clients import Client, Format, Naming
 from router.core.listing import Listing
 from router.core.version import Content, Version, completed
 from router.core.vhosts import FIRE, HEALTH, Vhost
@@ -217,15 +217,6 @@ def test_clients_import_makes_nexsis_the_partner_hub_of_the_fire_services(
     version = applied(shell, None)
     assert {route(version, on, party) for on in vhosts for party in ("fr.fire.sdis1", "fr.cisu.x")} == {vhosts[-1]}
     assert imports(shell, text).endswith("nothing changed")
-
-
-def test_clients_import_gives_nexsis_the_partner_budget_unless_one_is_already_set(shell: Shell) -> None:
-    text = file_of(entry(NEXSIS, ACTIVE))
-    imports(shell, text)
-    assert client(shell, NEXSIS).budget_bytes == PARTNER_BUDGET_BYTES
-    write_directory(shell.directory, [replace(client(shell, NEXSIS), budget_bytes=1 << 30)])
-    imports(shell, text)
-    assert client(shell, NEXSIS).budget_bytes == 1 << 30
 
 
 def test_clients_import_turns_the_entry_for_the_nexsis_routing_key_into_a_nexsis_login(shell: Shell) -> None:

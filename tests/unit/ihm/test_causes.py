@@ -16,7 +16,7 @@ from router.status.health import Health, Part, PartKind, report
 from router.status.members import member_parts
 from router.status.nodes import Nodes
 from watch.api import ClientDay
-from watch.daily import BY_BUDGET, BY_POLICY
+from watch.daily import BY_POLICY, BY_QUOTA, UNREAD_ANSWERS
 
 PAGES = Path(causes.__file__).parent / "pages"
 AWAY = BrokerView(error="cannot be reached", is_unreachable=True)
@@ -52,9 +52,9 @@ def test_the_overview_does_not_report_the_broker_down_on_a_single_failed_check()
 
 
 def test_the_overview_says_messages_flow_if_another_router_replica_is_consuming() -> None:
-    read = BrokerView(queues=(QueueDepth("dispatch.00", "v", consumers=1),))
+    read = BrokerView(queues=(QueueDepth("dispatch.fr.health.a", "v", consumers=1),))
     assert rows(NO_ROUTER, broker=read) == ["all", "hub"]
-    assert rows(NO_ROUTER, broker=BrokerView(queues=(QueueDepth("dispatch.00", "v"),))) == ["none", "hub"]
+    assert rows(NO_ROUTER, broker=BrokerView(queues=(QueueDepth("dispatch.fr.health.a", "v"),))) == ["none", "hub"]
 
 
 def test_the_overview_shows_a_broker_alarm_as_the_single_cause_of_stalled_queues() -> None:
@@ -97,10 +97,12 @@ def test_each_kind_of_health_component_has_a_french_and_an_english_text(kind: st
 def test_each_client_problem_and_refusal_code_has_a_text_in_the_web_ui() -> None:
     names = [
         *(f"call {reason}" for reason in Reason if reason is not Reason.LOST),
-        *(f"refusal {cause}" for cause in (*Code, BY_POLICY, BY_BUDGET)),
+        *(f"refusal {cause}" for cause in (*Code, BY_POLICY, BY_QUOTA, UNREAD_ANSWERS)),
     ]
     names += [
-        f"{text} {why}" for text in ("call", "sent", "advice") for why in (causes.OVER_BUDGET, causes.NOT_LISTENING)
+        f"{text} {why}"
+        for text in ("call", "sent", "advice")
+        for why in (causes.OVER_QUOTA, UNREAD_ANSWERS, causes.NOT_LISTENING)
     ]
     assert [name for name in names if f'"{name}": [' not in (PAGES / "texts.js").read_text()] == []
 
@@ -111,8 +113,8 @@ A = Client("fr.health.a", vhosts=("v",), phone="15")
 @pytest.mark.parametrize(
     ("seconds", "reports", "found"),
     [
-        (59, 9, [("over_budget", 7), ("not_listening", 3)]),
-        (59, 0, [("over_budget", 7)]),
+        (59, 9, [("over_quota", 7), ("not_listening", 3)]),
+        (59, 0, [("over_quota", 7)]),
         (60, 9, [("not_listening", 3)]),
         (900, 9, []),
     ],
@@ -120,7 +122,17 @@ A = Client("fr.health.a", vhosts=("v",), phone="15")
 def test_the_overview_lists_a_flooding_sender_until_it_stops_and_reads_its_reports(
     seconds: int, reports: int, found: list[tuple[str, int]]
 ) -> None:
-    day = ClientDay(A.id, 0, 0, 0, 0, {BY_BUDGET: 7, "300": 1}, 0, None, None, 3, 100.0, 100.0)
+    day = ClientDay(A.id, 0, 0, 0, 0, {BY_QUOTA: 7, "300": 1}, 0, None, None, 3, 100.0, 100.0)
     broker = BrokerView(queues=(QueueDepth(A.inbox("info"), "v", reports), QueueDepth(A.inbox("info"), "w", 0)))
     made = find_sender_calls(Content((A,)), broker, {A.id: day}, 100.0 + seconds)
     assert [(call.reason, call.count) for call in made] == found
+
+
+def test_a_call_about_a_quota_names_the_recipient_and_one_about_answers_only_their_reader() -> None:
+    other = Client("fr.health.b", vhosts=("v",), phone="16")
+    refused = {BY_QUOTA: 7, UNREAD_ANSWERS: 5}
+    day = ClientDay(A.id, 0, 0, 0, 0, refused, 0, None, None, 0, 100.0, None, other.id, 99.0)
+    assert find_sender_calls(Content((A, other)), BrokerView(), {A.id: day}, 110.0) == [
+        causes.SenderCall(A.id, "15", False, "over_quota", 7, 100.0, other.id, "16"),
+        causes.SenderCall(A.id, "15", False, "unread_answers", 5, 99.0),
+    ]

@@ -11,6 +11,7 @@ from watch.api import ClientDay
 from watch.daily import DAY_SECONDS, SLOT_SECONDS
 from watch.index import is_named
 from watch.metrics import OF_A_DAY, Registry, day_samples
+from watch.rate_limit import client_finder
 from watch.store import Store
 
 
@@ -65,12 +66,14 @@ def test_daily_statistics_count_messages_in_ascending_latency_buckets(store: Sto
     assert store.daily.latency() == [("0.0005", 1), ("0.005", 2), ("+Inf", 1)]
 
 
-def test_daily_statistics_count_budget_refusals_that_the_event_index_drops(
-    store: Store, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("watch.index.OVER_BUDGET_MAX", 2)
-    take(store, *(event(str(number), NOW, "refused", over_budget=True) for number in range(5)))
-    assert (len(store.index.following(0, 10).events), days(store)[1].refused) == (2, {"budget": 5})
+def test_a_refusal_for_quota_names_both_clients_and_a_refused_answer_counts_for_its_reader(store: Store) -> None:
+    over_quota = {"action": "refused", "status_code": 501, "over_quota": True}
+    events = [event("1", NOW - 9, **over_quota), answer("2", NOW - 5, **over_quota)]
+    store.daily.count_events(events, client_finder((SAMU, HUB)))
+    samu, hub = days(store)
+    assert (samu.refused, samu.over_quota_at, samu.unread_answers_at) == ({}, None, None)
+    assert hub.refused == {"quota": 1, "unread_answers": 1}
+    assert (hub.over_quota_at, hub.over_quota_recipient, hub.unread_answers_at) == (NOW - 9, SAMU.id, NOW - 5)
 
 
 def test_a_client_is_found_by_its_display_name() -> None:
@@ -79,17 +82,17 @@ def test_a_client_is_found_by_its_display_name() -> None:
     assert not any(is_named(name, SDIS) for name in ("SDIS 5", "SDIS 500", "SAMU 50", HUB.id, "%", "sdis.50"))
 
 
-def test_daily_statistics_count_undelivered_reports_and_budget_refusals_per_client(store: Store) -> None:
+def test_daily_statistics_count_undelivered_reports_and_quota_refusals_per_client(store: Store) -> None:
     full = {"unreported": "inbox_full", "unreported_to": HUB.id}
     store.daily.count_events(
         [
-            event("1", NOW - 9, "refused", status_code=501, over_budget=True, **full),
+            event("1", NOW - 9, "refused", status_code=501, over_quota=True, **full),
             event("2", NOW - 5, "discarded", client=SAMU.id, **full),
             event("3", NOW - 2, "parked", unreported="reads_no_reports", unreported_to=SAMU.id),
         ]
     )
     store.daily.count_events([event("4", NOW - 20, "unreported", **full)])  # of a worker that was heard later
-    found = [(day.refused, day.unreported, day.over_budget_at, day.not_listening_at) for day in days(store)]
-    assert found == [({}, 1, None, None), ({"budget": 1}, 3, NOW - 9, NOW - 5)]
+    found = [(day.refused, day.unreported, day.over_quota_at, day.not_listening_at) for day in days(store)]
+    assert found == [({}, 1, None, None), ({"quota": 1}, 3, NOW - 9, NOW - 5)]
     store.trim(NOW + DAY_SECONDS + SLOT_SECONDS)
-    assert {(day.unreported, day.over_budget_at, day.not_listening_at) for day in days(store)} == {(0, None, None)}
+    assert {(day.unreported, day.over_quota_at, day.not_listening_at) for day in days(store)} == {(0, None, None)}

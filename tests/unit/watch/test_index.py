@@ -3,12 +3,11 @@
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
 
 import msgspec
 import pytest
-from msgspec.structs import replace
 
 from router.observe.events import MessageEvent
 from router.settings.sections import WatchConfig
@@ -56,21 +55,6 @@ def test_the_event_index_returns_events_unchanged_with_consecutive_numbers(index
     assert numbered(found.events) == [*range(found.oldest, found.last + 1)]
     assert index.following(found.oldest, 1).events == found.events[1:2]
     assert index.following(found.last, 10) == Events(found.oldest, found.last, [])
-
-
-def test_the_event_index_caps_budget_refusals_per_client_and_hour(
-    index: Index, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(index_module, "OVER_BUDGET_MAX", 2)
-    flood = [event(number, "refused", client=A, status_code=501, over_budget=True) for number in range(5)]
-    others = [event(5, client=A), replace(flood[0], client=B)]
-    assert index.add(batch(*flood[:4], *others), T0) == [*flood[:2], *others]
-    assert index.add(batch(flood[4]), T0 + 3599) == []
-    flood[4].at += timedelta(hours=1)
-    assert index.add(batch(flood[4]), T0 + 3600) == [flood[4]]
-    found = index.following(0, 10)
-    assert [heard.event for heard in found.events] == [*flood[:2], *others, flood[4]]
-    assert numbered(found.events) == [*range(found.oldest, index.last + 1)]
 
 
 def test_the_event_index_finds_a_message_and_its_replies_by_any_id(

@@ -28,6 +28,13 @@ def test_a_gap_in_the_event_stream_marks_earlier_pending_messages_as_uncertain(s
     assert [(message.id, message.is_doubtful) for message in store.waiting.all()] == [("2", False), ("1", True)]
 
 
+def test_the_watch_reads_a_budget_refusal_of_hubex_2_0_as_an_ordinary_refusal(store: Store) -> None:
+    refusal = event("1", action="refused", status_code=501)
+    batch = entry(0, refusal)
+    body = batch.body.replace(b"}\n", b',"hubex.over_budget":true}\n')
+    assert body != batch.body and store.take([Entry(0, batch.key, body)]).events == [refusal]
+
+
 def test_a_stream_offset_skipped_by_the_broker_is_not_treated_as_lost_events(store: Store) -> None:
     take(store, event("1"))
     assert not store.take([entry(2, event("2"), number=2)]).has_gap

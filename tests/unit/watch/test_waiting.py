@@ -217,6 +217,29 @@ def test_pending_messages_are_evicted_from_the_heaviest_client_first_and_expire_
     assert store.database.execute("SELECT * FROM ended").fetchall() == []
 
 
+def test_a_client_with_too_many_pending_messages_loses_its_positions_before_its_cases(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(waiting, "CLIENT_ROWS_MAX", 2)
+    take(store, event("own", **TO_PARTNER), event("case"), *(event(f"at-{n}", use_case="GEO-POS") for n in range(3)))
+    assert store.waiting.trim(1.0) == 2 and waiting_ids(store) == ["at-2", "case", "own"]
+
+
+def test_a_flood_of_answers_does_not_make_the_watch_forget_an_acknowledged_message(
+    store: Store, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(waiting, "ROWS_MAX", 3)
+    take(store, event("1"), answer("1"), *(answer(f"nothing-{number}") for number in range(9)))
+    store.waiting.trim(1.0)
+    take(store, event("1", NOW + 60))
+    assert waiting_ids(store) == []
+
+
+def test_an_acknowledgement_that_is_refused_for_quota_still_ends_the_wait(store: Store) -> None:
+    take(store, event("1"), event("2"), answer("1", action="refused", over_quota=True), answer("2", action="refused"))
+    assert waiting_ids(store) == ["2"]
+
+
 def test_the_watch_lists_messages_that_their_recipient_answered_with_a_refusal_or_error(store: Store) -> None:
     take(store, event("1"), answer("1", ack_refused=True), answer("2", kind="Error"), event("2"))
     take(store, event("3"), answer("3"), answer("made up", kind="Error"))

@@ -37,15 +37,9 @@ def test_adding_an_existing_client_again_changes_nothing(told: Wanted) -> None:
     assert added((A, B, C), told) == (A, B, C)
 
 
-def test_clients_add_sets_a_budget_without_a_vhost_and_later_calls_keep_it() -> None:
-    raised = added((A, B), Wanted(B.id, (), budget_bytes=1 << 30))
-    assert raised == (A, replace(B, budget_bytes=1 << 30)) == added(raised, Wanted(B.id, ("v",)))
-    assert added((), Wanted(B.id, ("v",), budget_bytes=5))[0].budget_bytes == 5
-
-
 def test_adding_an_unknown_client_without_a_vhost_is_refused() -> None:
     with pytest.raises(NotPossible, match="a new client needs --vhost"):
-        added((A,), Wanted(B.id, (), budget_bytes=1 << 30))
+        added((A,), Wanted(B.id, (), "editor"))
 
 
 def test_adding_vhosts_to_a_client_keeps_its_existing_ones() -> None:

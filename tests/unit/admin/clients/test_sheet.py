@@ -34,7 +34,7 @@ def test_the_sample_message_on_the_connection_sheet_is_accepted_by_the_router(
     pack = load_pack(pack_folder(name, tmp_path))
     sample = sample_for(client, SAMU.id, pack, "1", AT)
     assert sample is not None
-    by = rules(pack, vhost="v", directory=Directory(CLIENTS, "v"), shards=1)
+    by = rules(pack, vhost="v", directory=Directory(CLIENTS, "v"))
     key = client.id if client.naming is Naming.FLAT else f"{client.id}.out.{sample.kind}"
     decision = decide(delivery(sample.body, key, content_type=f"application/{client.wire_format}"), by, NOW)
     assert isinstance(decision, Forward), decision

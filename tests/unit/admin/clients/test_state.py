@@ -34,14 +34,14 @@ def test_the_client_list_shows_connection_tls_queue_depth_and_certificate_expiry
         29,
     )
     assert state.row() == (
-        "fr.health.a", "v", "2026-11-18 11:06:40", "10.0.0.7:4711", "lib 1.2", "tlsv1.3", "3", "29 days", "256 MiB",
+        "fr.health.a", "v", "2026-11-18 11:06:40", "10.0.0.7:4711", "lib 1.2", "tlsv1.3", "3", "29 days",
     )  # fmt: skip
 
 
 def test_the_client_list_shows_a_disconnected_client_and_leaves_an_unknown_depth_blank() -> None:
     a, b = states_of("v", [A, B], [], QUEUES, NOW)
     assert (a.connected_at, a.waiting) == (None, 3) and b.waiting is None
-    assert b.row() == ("fr.health.b", "v", "not connected", "-", "-", "-", "-", "-", "256 MiB")
+    assert b.row() == ("fr.health.b", "v", "not connected", "-", "-", "-", "-", "-")
     assert [state.client_id for state in states_of("w", [A, B], [], [], NOW)] == ["fr.health.a"]
 
 
@@ -49,17 +49,8 @@ def test_the_client_list_shows_who_is_connected_even_without_broker_statistics()
     """All that the broker lists then, of a connection and of a queue."""
     connection = {"name": "10.0.0.7:4711 -> 10.0.0.1:5671", "vhost": "v", "user": "fr.health.a", "node": "n"}
     a, b = states_of("v", [A, B], [connection], [{"name": queue["name"]} for queue in QUEUES], NOW)
-    assert a.row() == ("fr.health.a", "v", "connected", "10.0.0.7:4711", "-", "-", "-", "-", "256 MiB")
+    assert a.row() == ("fr.health.a", "v", "connected", "10.0.0.7:4711", "-", "-", "-", "-")
     assert b.row()[2] == "not connected"
-
-
-@pytest.mark.parametrize(("budget_bytes", "shown"), [(16 << 30, "16384 MiB"), (5000, "5000 bytes")])
-@pytest.mark.parametrize("connections", [[], [OVER_TLS]], ids=["away", "connected"])
-def test_the_client_list_shows_the_budget_in_its_last_column(
-    budget_bytes: int, shown: str, connections: list[Any]
-) -> None:
-    (state,) = states_of("v", [Client(A.id, budget_bytes=budget_bytes)], connections, QUEUES, NOW)
-    assert state.row()[-1] == shown
 
 
 def test_a_shared_login_is_shown_for_each_of_its_clients_that_is_not_blocked() -> None:

@@ -41,7 +41,7 @@ def passed(identifier: str, seconds: float = 0.0, **more: Any) -> list[MessageEv
     facts = common(identifier, **more)
     inbox = f"{facts['recipient']}.in.{'ack' if facts['kind'] == 'Ack' else 'message'}"
     return [
-        message_event("received", at=at(seconds), queue="dispatch.01", body_sha256="0" * 64, body_bytes=3300, **facts),
+        message_event("received", at=at(seconds), queue="dispatch.a", body_sha256="0" * 64, body_bytes=3300, **facts),
         message_event("forwarded", at=at(seconds), queue=inbox, body_bytes=3300, duration_ns=2_500_000, **facts),
     ]
 

@@ -40,7 +40,7 @@ def test_trace_does_not_call_an_unacknowledged_message_delivered() -> None:
     assert message.state == "put into its inbox; no acknowledgement"
     assert (message.sender, message.recipient, message.use_case, message.case_id) == (SDIS, SAMU, "createCase", "c_1")
     taken, confirmed = message.stages
-    assert (taken.what, taken.queue, taken.replica) == ("received and checked", "dispatch.01", "hub-1/worker-0")
+    assert (taken.what, taken.queue, taken.replica) == ("received and checked", "dispatch.a", "hub-1/worker-0")
     assert (confirmed.what, confirmed.queue, confirmed.duration_ms) == ("forwarded and confirmed", INBOX, 2.5)
     assert (confirmed.at - BEGAN).total_seconds() == 0.0025, "the delivery's time and how long it took"
 
@@ -144,11 +144,11 @@ def test_trace_shows_a_dead_lettered_message_as_not_delivered() -> None:
 def test_trace_shows_the_retry_parking_and_replay_stages_of_a_message() -> None:
     facts = common("a_1")
     up = [message_event("retried", at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
-          message_event("received", at=at(1), queue="dispatch.01", **facts | {"attempt": 1})]  # fmt: skip
+          message_event("received", at=at(1), queue="dispatch.a", **facts | {"attempt": 1})]  # fmt: skip
     park = message_event(
         "parked", at=at(1), queue="hub.parked", reason="publish_nacked", status_code=500, **facts | {"attempt": 1}
     )
-    again = message_event("received", at=at(90), queue="dispatch.01", replayed=True, **facts)
+    again = message_event("received", at=at(90), queue="dispatch.a", replayed=True, **facts)
     first, done = passed("a_1")
     assert only(first, up[0]).state == "waits for another try (publish_nacked)"
     assert only(first, *up).state == "in the router's hands"
@@ -308,12 +308,12 @@ def test_each_reason_for_an_undelivered_report_has_an_english_and_a_french_text(
 
 
 def test_the_trace_list_shows_the_refusal_cause_when_sender_and_recipient_are_unknown() -> None:
-    event = recorded("refused", 0, status_code=501, over_budget=True)
-    event.sender, event.recipient, event.cause = "", "", "budget épuisé / budget spent"
+    event = recorded("refused", 0, status_code=102)
+    event.sender, event.recipient, event.cause = "", "", "illisible / unreadable"
     line = list_text(only(event)).splitlines()[1]
-    assert line.startswith("  refused 501") and line.endswith(": budget spent")
+    assert line.startswith("  refused 102") and line.endswith(": unreadable")
 
 
-def test_trace_shows_only_the_refusal_stage_for_a_message_over_budget() -> None:
-    (refused,) = only(recorded("refused", 0, status_code=501, over_budget=True)).stages
-    assert "beyond its client's budget" in refused.detail
+def test_trace_says_that_the_recipient_of_a_message_over_quota_does_not_read() -> None:
+    (refused,) = only(recorded("refused", 0, status_code=501, over_quota=True)).stages
+    assert "over quota: its recipient does not read" in refused.detail

@@ -19,13 +19,15 @@ HUB: Final = 'job="hubex",instance="hub-1:9419"'
 OTHER_HUB: Final = HUB.replace("hub-1", "hub-2")
 VHOST: Final = f'{HUB},vhost="15-18"'
 INBOX: Final = 'instance="node-1:15692",vhost="15-18",queue="fr.health.essai.in.message"'
-SHARD: Final = 'instance="node-1:15692",vhost="15-18",queue="dispatch.03"'
+SHARD: Final = 'instance="node-1:15692",vhost="15-18",queue="dispatch.fr.health.essai"'
 PARKED: Final = 'instance="node-1:15692",vhost="15-18",queue="hub.parked"'
 READY: Final = "rabbitmq_detailed_queue_messages_ready"
 MESSAGES_IN: Final = "rabbitmq_detailed_queue_messages"
 INBOX_ONLY: Final = 'queue="fr.health.essai.in.message"'
 CONSUMERS: Final = "rabbitmq_detailed_queue_consumers"
 SENT: Final = "hubex_sender_messages_total"
+BYTES: Final = "hubex_sender_bytes_total"
+QUOTA: Final = "hubex_quota_used_ratio"
 WATCH: Final = 'job="hubex-watch",instance="hub-1:9439"'
 NODE: Final = 'job="rabbitmq",instance="node-1:15692"'
 GIB: Final = 1 << 30
@@ -95,20 +97,8 @@ MESSAGES: Final = (
     once("HubReportsUndeliverable", f'hubex_unreported_total{{{VHOST},sender="fr.health.fire"}}'),
     # A series that begins with its first event.
     Case("HubReportsUndeliverable", {f'hubex_unreported_total{{{VHOST},sender="a"}}': "_x10 1x40"}, 9, 10, 25),
-    # One refusal; a flood of three minutes; one after a restart of the router. Each ends within the next minute.
-    # Beside it a client that is refused for other reasons, and one whose old count is back after a gap in the scrapes.
-    *(
-        Case(
-            "HubClientOverBudget",
-            {
-                f'{SENT}{{{VHOST},sender="a",editor="x",outcome="over_budget"}}': values,
-                f'{SENT}{{{VHOST},sender="b",editor="x",outcome="refused"}}': "0+100x20",
-                f'{SENT}{{{VHOST},sender="c",editor="x",outcome="over_budget"}}': "7x4 stale _x3 7x10",
-            },
-            9, last, last + 1,
-        )
-        for values, last in (("_x10 1x10", 10), ("0x9 9000+9000x2 27000x10", 12), ("500x9 3x10", 10))
-    ),
+    # The warning, and the page in its place. HubClientFloods needs four samples a minute: see test_floods.py.
+    *(level("HubClientOverQuota", f'{QUOTA}{{{VHOST},sender="a",{INBOX_ONLY}}}', 0.49, used) for used in (0.5, 1)),
     Case(
         "HubRefusals",
         {

@@ -13,7 +13,7 @@ RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
 ENTRIES = dict(re.findall(r"^## (\w+)\n\n(.*?)(?=^##|\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
 KINDS = dict(re.findall(r"^### ([\w ]+)\n\n(.*?)(?=^##|\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
 PARTS = ("Means", "Look", "Fix", "Tell")
-ALERTS = {alert["alert"]: alert for alert in alerts()}
+ALERTS = {alert["alert"] for alert in alerts()}
 ROUTES = {
     ("critical", "hub"): "pager,hub",
     ("critical", "broker"): "pager,broker",
@@ -36,6 +36,7 @@ ASKED = {
     "events dropped": "HubWatchForgets",
     "a client that was connected all week is gone": "HubClientNotListening",
     "error ratio of one sender": "HubSenderRefused",
+    "a client that floods, or whose recipient does not read": "HubClientFloods HubClientOverQuota",
     "p99": "HubDeliverySlow",
     "publish confirms slow": "HubConfirmsSlow",
     "disk": "BrokerDiskLow BrokerDiskFills",
@@ -50,12 +51,12 @@ ASKED = {
 
 def test_every_required_alert_is_defined() -> None:
     asked = {name for names in ASKED.values() for name in names.split()}
-    assert asked <= ALERTS.keys(), asked - ALERTS.keys()
+    assert asked <= ALERTS, asked - ALERTS
 
 
-@pytest.mark.parametrize("name", ALERTS)
-def test_every_alert_has_a_severity_a_team_a_summary_and_a_runbook(name: str) -> None:
-    labels, annotations = ALERTS[name]["labels"], ALERTS[name]["annotations"]
+@pytest.mark.parametrize("rule", alerts(), ids=lambda rule: rule["alert"])
+def test_every_alert_has_a_severity_a_team_a_summary_and_a_runbook(rule: dict[str, Any]) -> None:
+    name, labels, annotations = rule["alert"], rule["labels"], rule["annotations"]
     assert labels.keys() == {"severity", "team"}
     assert (labels["severity"], labels["team"]) in ROUTES
     assert annotations.keys() == {"summary", "runbook_url"}
@@ -67,8 +68,9 @@ def test_every_alert_has_a_severity_a_team_a_summary_and_a_runbook(name: str) ->
 
 
 def test_runbook_entries_and_alerts_match_one_to_one() -> None:
-    assert list(ENTRIES) and set(ENTRIES) == set(ALERTS)
-    assert len(ALERTS) == len(alerts()), "two alerts of one name"
+    assert list(ENTRIES) and set(ENTRIES) == ALERTS
+    distinct = {(rule["alert"], rule["labels"]["severity"]) for rule in alerts()}
+    assert len(distinct) == len(alerts()), "two alerts of one name and severity"
 
 
 def test_each_kind_of_health_component_has_a_runbook_entry() -> None:

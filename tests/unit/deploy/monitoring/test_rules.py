@@ -35,7 +35,7 @@ def test_every_alert_has_a_promtool_test_case() -> None:
     assert files.keys() == CASES.keys()
     for stem, file in files.items():
         named = {rule["alert"] for group in load(file)["groups"] for rule in group["rules"]}
-        assert {case.alert for case in CASES[stem]} == named
+        assert {case.alert for case in CASES[stem]} == named - {"HubClientFloods"}, "test_floods.py has that one"
     endless = {case.alert for cases in CASES.values() for case in cases if None in (case.quiet, case.resolved)}
     assert endless == {"Watchdog"}
 

@@ -26,7 +26,7 @@ LINES: dict[str, events.Event] = {
         "refused", **COMMON, status_code=Code.DEAD_LETTER_QUEUED, reason="expired", dead_in=QUEUE
     ),
     "HubReportsUndeliverable": events.message_event("parked", **COMMON, unreported="no_inbox", unreported_to=SENDER),
-    "HubClientOverBudget": events.message_event("refused", **COMMON, over_budget=True),
+    "HubClientOverQuota": events.message_event("refused", **COMMON, over_quota=True),
     "HubRefusals": events.message_event(
         "refused", **COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name
     ),

@@ -7,7 +7,7 @@ from typing import Any, Final
 import pytest
 
 from router.core.overdue import Reason
-from tests.unit.deploy.monitoring.cases import BEHIND, HUB, PARKED, READY, SENT, VHOST, verdict
+from tests.unit.deploy.monitoring.cases import BEHIND, CONSUMERS, HUB, PARKED, QUOTA, READY, SENT, SHARD, VHOST, verdict
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, PROMETHEUS, RULE_FILES, load, needs_monitoring, tool
 
 pytestmark = needs_monitoring
@@ -121,7 +121,10 @@ def test_harmless_client_states_do_not_trigger_the_pager(story: str, tmp_path: P
 BY_ITS_SENDER: Final = f'{VHOST},sender="{CLIENT}"'
 ITS_DOING: Final[list[tuple[str, Series]]] = [
     ("HubReportsUndeliverable", {f"hubex_unreported_total{{{BY_ITS_SENDER}}}": "0+1x200"}),
-    ("HubClientOverBudget", {f'{SENT}{{{BY_ITS_SENDER},outcome="over_budget"}}': "0+1x200"}),
+    ("HubClientOverQuota", {f'{QUOTA}{{{BY_ITS_SENDER},queue="fr.health.other.in.message"}}': "1x200"}),
+    ("HubClientOverQuota", {f'{QUOTA}{{{BY_ITS_SENDER},queue="hub.parked"}}': "1x200"}),
+    ("HubClientOverQuota", {f'{QUOTA}{{{VHOST},sender="fr.health.other",queue="{CLIENT}.in.message"}}': "1x200"}),
+    ("HubShardWithoutConsumer", {f"{CONSUMERS}{{{SHARD}}}": "0x200"}),
     ("HubParkedGrows", {f'{SENT}{{{BY_ITS_SENDER},outcome="parked"}}': "1+1x200", f"{READY}{{{PARKED}}}": "1+1x200"}),
     ("HubCertificateDay", {f'hubex_certificate_expires_seconds{{{HUB},use="client",name="its-login"}}': "9000x200"}),
     ("HubUnhealthy", {f'hubex_health{{{HUB},kind="pinned log",name="{CLIENT}.in.message"}}': "1x200"}),

@@ -19,9 +19,11 @@ NEXSIS = Client(
     "fr.health.fire", naming=Naming.FLAT, force="fr.fire", speaks_for=("fr.cisu",), vhosts=("fire",), logins=("cn",)
 )
 VHOSTS = (Vhost("v1", "v1", "15-15"), Vhost("v3", "v3", "15-15"), Vhost("fire", "v3", "15-18"), Vhost("s", "v3", "x"))
-CONTENT = Content((NEXSIS,), vhosts=VHOSTS, shards=2)
+SAMU = Client("fr.health.samu050", vhosts=("v1", "v3", "fire"))
+CONTENT = Content((NEXSIS, SAMU, Client("fr.health.trial", test=True)), vhosts=VHOSTS)
 LINK = PartnerLink(NEXSIS.id, "far", "fire", "/ca", "/own", way="fetch", far_queues=("cases", "acks"))
-READ = {(vhost.name, f"dispatch.0{shard}") for vhost in VHOSTS for shard in (0, 1)}
+READ = {(vhost, client.dispatch_queue) for client in (NEXSIS, SAMU) for vhost in client.vhosts}
+READ |= {(vhost.name, "dispatch.unknown") for vhost in VHOSTS}
 INBOXES = {("fire", "fr.health.fire.message"), ("fire", "fr.health.fire.ack")}
 AWAY = BrokerView(error="secret", is_unreachable=True)
 NO_ROUTER = Part(PartKind.HUB, "hubex", Health.DOWN, "secret")
@@ -78,7 +80,7 @@ def test_public_health_has_the_same_json_keys_as_the_national_hub() -> None:
 ALARM = Nodes().parts([Node("secret", running=True, disk_free_alarm=True)], 0.0)
 CASES: dict[str, tuple[list[Part], BrokerView, str]] = {
     "one version of 15-15 is not read": ([], view(of("v1")), "DEGRADED DEGRADED DEGRADED UP DEGRADED"),
-    "one dispatch queue is not read": ([], view({("fire", "dispatch.01")}), "DEGRADED UP DEGRADED UP DEGRADED"),
+    "one dispatch queue is not read": ([], view({("fire", SAMU.dispatch_queue)}), "DEGRADED UP DEGRADED UP DEGRADED"),
     "15-15 is not read": ([], view(of("v1", "v3")), "DEGRADED DOWN DEGRADED UP DEGRADED"),
     "15-18 is not read": ([], view(of("fire")), "DEGRADED UP DOWN UP DEGRADED"),
     "both are not read": ([], view(of("v1", "v3", "fire")), "DOWN DOWN DOWN UP DEGRADED"),
@@ -105,10 +107,15 @@ def test_public_health_maps_each_fault_to_the_status_that_the_national_hub_would
 
 
 def test_public_health_shows_a_perimeter_without_a_vhost_as_unknown_without_hiding_an_outage() -> None:
-    content = Content(vhosts=VHOSTS[:2], shards=2)
+    content = Content(vhosts=VHOSTS[:2])
     assert words(health(content=content)) == "DEGRADED UP UNKNOWN UP UP"
     assert words(health(NO_ROUTER, broker=view(READ), content=content)) == "DOWN DOWN UNKNOWN UP DOWN"
     assert words(health(NO_ROUTER, broker=BrokerView(), content=Content())) == "DOWN UNKNOWN UNKNOWN UP DOWN"
+
+
+def test_public_health_is_up_after_an_upgrade_while_the_broker_has_only_the_shared_queues() -> None:
+    shared = tuple(QueueDepth("dispatch.00", vhost.name, consumers=1) for vhost in VHOSTS)
+    assert words(health(broker=BrokerView(queues=shared))) == "UP UP UP UP UP"
 
 
 def test_a_disconnected_fire_partner_changes_only_the_fire_entries_of_public_health() -> None:

@@ -1,0 +1,104 @@
+"""A flood costs the watch a bounded share of its index, and costs other clients neither traces nor notices."""
+
+from collections.abc import Iterable
+
+import pytest
+
+from router.core.clients import Client
+from router.observe.events import MessageEvent
+from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
+from watch.index import EVENTS_MAX
+from watch.rate_limit import EVENTS_PER_HOUR, PRUNE_SECONDS, RateLimiter, Traffic, client_finder
+from watch.store import Store
+
+FROM_SAMU = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("message")}
+
+
+@pytest.fixture
+def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Allow 20 events an hour for each client, and so 10 for each pair."""
+    for traffic in Traffic:
+        monkeypatch.setitem(EVENTS_PER_HOUR, traffic, 20)
+
+
+def admitted(limiter: RateLimiter, events: Iterable[MessageEvent]) -> int:
+    client_of = client_finder((SAMU, HUB))
+    return sum(limiter.admit(each, client_of) for each in events)
+
+
+def test_one_client_and_the_answers_to_it_fill_less_than_half_of_the_index_in_a_day() -> None:
+    assert 24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[Traffic.ANSWERS]) < EVENTS_MAX / 2
+
+
+def test_a_large_samu_and_a_national_partner_hub_keep_every_event_of_their_cases() -> None:
+    """The SAMU sends 20 positions and a case's message each second, and the partner hub 5 cases and 5 statuses."""
+    limiter = RateLimiter()
+    for second in range(3600):
+        for action in ("received", "forwarded"):
+            at = NOW + second
+            admitted(limiter, [event("position", at, action, use_case="GEO-POS", **FROM_SAMU)] * 20)
+            cases = [event("case", at, action, **FROM_SAMU), answer("case", at, action=action)]
+            for number in range(5):
+                case = event("case", at, action, sender=f"fr.fire.sdis{number}")
+                cases += [case, event("status", at, action, sender=case.sender, use_case="RS-SR")]
+            assert admitted(limiter, cases) == len(cases)
+    busy = [bucket for key, bucket in limiter._buckets.items() if key[0] is not Traffic.POSITIONS]
+    assert all(bucket.tokens > 0.99 * bucket.size for bucket in busy), "they could go on for ever"
+
+
+@pytest.mark.usefixtures("small_limits")
+def test_a_flood_between_two_parties_leaves_tokens_for_others_and_is_forgiven_at_once() -> None:
+    limiter = RateLimiter()
+    assert admitted(limiter, [event("flood")] * 100) == 10
+    others = event("1", sender="fr.fire.other"), event("2", recipient="fr.health.other"), event("3", use_case="RS-SR")
+    assert admitted(limiter, others) == 3
+    assert admitted(limiter, [event("flood", NOW + 360)] * 100) == 1
+
+
+@pytest.mark.usefixtures("small_limits")
+def test_invented_recipients_escape_no_limit_and_leave_no_buckets_behind() -> None:
+    limiter = RateLimiter()
+    assert admitted(limiter, (event("1", action="refused", recipient=f"r{number}") for number in range(100))) == 20
+    assert len(limiter._buckets) == 21
+    admitted(limiter, [event("later", NOW + 3600 + PRUNE_SECONDS)])
+    assert len(limiter._buckets) == 2
+
+
+@pytest.mark.usefixtures("small_limits")
+def test_the_answers_of_many_clients_to_a_flood_count_against_the_flooder() -> None:
+    limiter = RateLimiter()
+    answers = (answer("1", client=f"fr.health.s{number}", recipient=f"fr.fire.{number}") for number in range(100))
+    assert admitted(limiter, answers) == 20
+    assert admitted(limiter, [answer("2", client="fr.health.s0", recipient=SAMU.id)]) == 1
+
+
+@pytest.mark.usefixtures("small_limits")
+def test_a_kept_received_event_is_never_left_without_its_outcome(store: Store) -> None:
+    taken = take(store, *(event(str(n), action=action) for n in range(50) for action in ("received", "forwarded")))
+    received, forwarded = (
+        {each.distribution_id for each in taken.kept if each.action == action} for action in ("received", "forwarded")
+    )
+    assert received and received <= forwarded
+
+
+@pytest.mark.usefixtures("small_limits")
+def test_a_flood_is_counted_in_full_but_indexed_and_tracked_only_up_to_the_limit(store: Store) -> None:
+    taken = take(store, *(event(f"flood-{number}") for number in range(100)), event("honest", **FROM_SAMU))
+    assert len(store.index.following(0, 1000).events) == len(waiting_ids(store)) == 11
+    assert "honest" in waiting_ids(store) and taken.untracked == 90
+    assert store.daily.clients([HUB.id])[0].sent == 100
+
+
+@pytest.mark.usefixtures("small_limits")
+def test_a_recipient_that_acknowledges_a_flood_never_looks_late(store: Store) -> None:
+    take(store, *(answer(f"nothing-{number}") for number in range(100)))
+    take(store, answer("early"), event("early"), event("in order"), answer("in order"))
+    assert waiting_ids(store) == []
+    assert len(store.index.find({"in order"}).events) == 2
+
+
+def test_a_party_belongs_to_its_own_client_or_to_the_partner_hub_with_the_longest_prefix() -> None:
+    nearer, own = Client("fr.fire.near", speaks_for=("fr.fire.west",)), Client("fr.fire.own")
+    client_of = client_finder((HUB, nearer, own))
+    parties = SDIS, "fr.fire.west.1", own.id, "fr.firefly", ""
+    assert [*map(client_of, parties)] == [HUB.id, nearer.id, own.id, "", ""]

@@ -1,0 +1,142 @@
+"""Limits the rate at which the watch keeps the events of one client. Pure.
+
+The hub delivers a flood for as long as its recipient reads. If the watch kept all its events, they would evict those of
+other clients from the index, and the watch would fall behind. So each event takes a token from a few token buckets, and
+an event that finds one of them empty is only counted. The log has all events.
+
+One client can cause at most 4.9 million kept events a day, answers included. That is less than half of the index.
+"""
+
+from collections.abc import Callable, Iterable
+from enum import Enum, auto
+from functools import lru_cache
+from typing import Final
+
+from msgspec import Struct
+
+from router.core.clients import Client
+from router.core.message_ids import ABOUT_ANOTHER
+from router.core.quota import TRAFFIC_OF_USE_CASE
+from router.core.quota import Traffic as QuotaTraffic
+from router.observe.events import Action, MessageEvent
+
+ClientOf = Callable[[str], str]
+"""Returns the id of the client that receives for a party: the party itself, or a partner hub. "" if there is none."""
+
+
+class Traffic(Enum):
+    """Each kind of traffic has its own buckets, so positions and statuses never displace cases."""
+
+    POSITIONS = auto()
+    STATUSES = auto()
+    ANSWERS = auto()
+    CASES = auto()
+    """Everything else, also requests and unreadable messages."""
+
+
+EVENTS_PER_HOUR: Final = {
+    Traffic.POSITIONS: 12_000,
+    Traffic.STATUSES: 48_000,
+    Traffic.ANSWERS: 48_000,
+    Traffic.CASES: 48_000,
+}
+"""The rate of a client's bucket, and also its size. Most messages have two events."""
+PAIR_SHARE: Final = 0.5
+"""One sender's messages to one recipient get this share of the client's rate. So a loop between two parties leaves
+tokens for the client's other recipients, and for the other senders behind a partner hub."""
+OUTCOME_RESERVE: Final = 0.1
+"""This last share of a bucket is not spent on `received` events. An outcome tells all that matters without its
+`received` event, whereas that event alone would show a message that never left the router."""
+PRUNE_SECONDS: Final = 60.0
+"""So often the full buckets are removed. A client can invent recipients, but only a kept event creates a bucket."""
+
+_HOUR_SECONDS: Final = 3600.0
+_OF_QUOTA: Final = {
+    QuotaTraffic.CASE: Traffic.CASES,
+    QuotaTraffic.STATUS: Traffic.STATUSES,
+    QuotaTraffic.POSITION: Traffic.POSITIONS,
+}
+
+
+def traffic_of(event: MessageEvent) -> Traffic:
+    if event.kind in ABOUT_ANOTHER:
+        return Traffic.ANSWERS
+    return _OF_QUOTA[TRAFFIC_OF_USE_CASE.get(event.use_case, QuotaTraffic.CASE)]
+
+
+def client_finder(clients: Iterable[Client]) -> ClientOf:
+    """Return the `ClientOf` of a directory. A client's id wins over a prefix, and a long prefix over a short one."""
+    clients = tuple(clients)
+    ids = {client.id for client in clients}
+    partners = {prefix: client.id for client in clients for prefix in client.speaks_for}
+
+    @lru_cache(maxsize=4096)
+    def client_of(party: str) -> str:
+        if party in ids:
+            return party
+        while party and party not in partners:
+            party = party.rpartition(".")[0]
+        return partners.get(party, "")
+
+    return client_of
+
+
+class _Bucket(Struct, gc=False):
+    """A token bucket that fills within an hour. `filled_at` is the time of an event, in epoch seconds."""
+
+    size: float
+    tokens: float
+    filled_at: float
+
+    def refill(self, now: float) -> None:
+        # The clocks of two workers may differ. A step backwards adds nothing, and a large one is not waited out.
+        seconds = now - self.filled_at
+        if seconds > 0:
+            self.tokens = min(self.size, self.tokens + self.size * seconds / _HOUR_SECONDS)
+        if seconds > 0 or seconds < -_HOUR_SECONDS:
+            self.filled_at = now
+
+
+class RateLimiter:
+    """Decides by the times in the events, so a watch that rebuilds its file keeps about the same events again."""
+
+    def __init__(self) -> None:
+        self._buckets: dict[tuple[object, ...], _Bucket] = {}
+        self._pruned_at = 0.0
+
+    def admit(self, event: MessageEvent, client_of: ClientOf) -> bool:
+        """Return whether an event is within the limits, and take its tokens if it is."""
+        now, traffic = event.at.timestamp(), traffic_of(event)
+        if abs(now - self._pruned_at) > PRUNE_SECONDS:
+            self._prune(now)
+        reserve = OUTCOME_RESERVE if event.action == Action.RECEIVED else 0.0
+        buckets = {}
+        for key, share in _bucket_shares(event, traffic, client_of):
+            size = share * EVENTS_PER_HOUR[traffic]
+            bucket = buckets[key] = self._buckets.get(key) or _Bucket(size, size, now)
+            bucket.refill(now)
+            if bucket.tokens < 1 + reserve * size:
+                return False
+        for bucket in buckets.values():
+            bucket.tokens -= 1
+        self._buckets.update(buckets)
+        return True
+
+    def _prune(self, now: float) -> None:
+        for bucket in self._buckets.values():
+            bucket.refill(now)
+        self._buckets = {key: bucket for key, bucket in self._buckets.items() if bucket.tokens < bucket.size}
+        self._pruned_at = now
+
+
+def _bucket_shares(
+    event: MessageEvent, traffic: Traffic, client_of: ClientOf
+) -> tuple[tuple[tuple[object, ...], float], ...]:
+    """Return the key of each bucket that an event takes a token from, and that bucket's share of a client's rate."""
+    from_client = (traffic, "from", event.client), 1.0
+    if traffic is not Traffic.ANSWERS:
+        return ((traffic, "pair", event.client, event.sender, event.recipient), PAIR_SHARE), from_client
+    # A flood to a hundred recipients comes back as their answers, so answers also count against the client that gets
+    # them. Their pair is one of clients: a partner hub cannot exhaust a SAMU's bucket by inventing parties.
+    reader = client_of(event.recipient)
+    return ((traffic, "pair", event.client, reader), PAIR_SHARE), from_client, ((traffic, "to", reader), 1.0)
