@@ -55,7 +55,7 @@ class Backpressure:
         if not is_ahead:
             self._slow_pauses.pop(account, None)
         if now < self._ends_at:
-            mean_bytes = account.batch_bytes // account.batch_messages
+            mean_bytes = account.batch_bytes // max(1, account.batch_messages)
             return is_ahead or _is_backlog(returned_messages, returned_messages * mean_bytes)
         if is_ahead and read_messages < account.batch_messages:
             self._note_slow_reader(account, now)

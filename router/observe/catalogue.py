@@ -130,7 +130,10 @@ METRICS: Final = (
         "hubex_held_messages", _G, ("vhost",),
         "Messages that wait in their queues: in strict order, of unknown clients, or taken by none other",
     ),
-    Metric("hubex_stalled_queues", _G, ("vhost",), "Queues that stand still: all messages up to the prefetch are held"),
+    Metric(
+        "hubex_stalled_queues", _G, ("vhost",),
+        "Queues in which all messages up to the prefetch are held, except those of test clients and blocked ones",
+    ),
     Metric("hubex_suspect_inboxes", _G, ("vhost",), "Inboxes whose confirms failed to come"),
     Metric("hubex_queues_owned", _G, ("vhost",), "Queues that a worker owns, stand-bys not counted"),
     Metric("hubex_hand_overs_total", _C, ("vhost",), "Queues handed over, drained, to their owner"),
@@ -215,7 +218,10 @@ METRICS: Final = (
     Metric("hubex_watch_events_kept", _G, (), "Events that the watch keeps, of 24 hours at most", _WATCH),
     Metric("hubex_watch_events_early_total", _C, (), "Events that went for room before their 24 hours", _WATCH),
     Metric("hubex_watch_unreadable_total", _C, (), "Batches that were no events", _WATCH),
-    Metric("hubex_watch_forgotten_total", _C, (), "Waiting messages that it gave up for room", _WATCH),
+    Metric(
+        "hubex_watch_forgotten_total", _C, (),
+        "Waiting messages that it gave up for room, or did not track because their client floods", _WATCH,
+    ),
     Metric("hubex_watch_acknowledgement_seconds", _H, ("vhost",), "From the inbox to the acknowledgement", _WATCH),
     Metric("hubex_watch_day_connected_seconds", _G, ("client",), "Time connected in the last day", _WATCH),
     Metric("hubex_watch_day_observed_seconds", _G, ("client",), "Time of it in which the watch could tell", _WATCH),
@@ -225,7 +231,8 @@ METRICS: Final = (
     ),
     Metric(
         "hubex_watch_day_refusals", _G, ("client", "cause"),
-        "Its messages refused in the last day, by error code, `policy` for the sharing policy, or `quota`",
+        "Its messages refused in the last day, by error code, `policy` for the sharing policy, or `quota`;"
+        " `unread_answers` counts the answers to it that were refused for quota",
         _WATCH,
     ),
     Metric(

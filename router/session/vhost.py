@@ -26,6 +26,7 @@ from router.session.connections import Connections, Settings
 from router.session.flow import Flow
 from router.session.measuring import Measuring
 from router.session.other_vhosts import OtherVhosts
+from router.session.pipeline import Pipeline
 from router.session.queues import Queues
 from router.session.scope import ConnectionScope
 from router.session.shared import Observer, Shared, State
@@ -99,10 +100,17 @@ class VhostSession:
             "unconfirmed_outputs": sum(len(each.outputs) for each in pipelines),
             "undecided_bytes": flow.shared.sizes.pending_bytes if flow is not None else 0,
             "held_messages": sum(each.inputs.held for each in pipelines),
-            "stalled_queues": sum(each.inputs.held >= each.prefetch for each in pipelines),
+            "stalled_queues": sum(map(self._is_stalled, pipelines)),
             "suspect_inboxes": len(self._breaker.open),
             "queues_owned": self._queues.assignment.owned(),
         }
+
+    def _is_stalled(self, pipeline: Pipeline) -> bool:
+        """Return whether a queue stands still, and an operator should be paged for it (docs/alerts.md#who-is-paged)."""
+        if pipeline.inputs.held < pipeline.prefetch:
+            return False
+        client = self.rules.directory.by_id.get(pipeline.source.client_id or "")
+        return client is None or not (client.test or client.blocked)
 
     def subscriptions(self) -> dict[str, int]:
         """Return 1 for each subscribed queue, 0 for former ones."""
