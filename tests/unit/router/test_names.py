@@ -54,7 +54,29 @@ def test_routing_keys_inboxes_and_dispatch_queues_get_their_protocol_names() -> 
     assert names.in_out_key("fr.x", names.ACK) == "fr.x.out.ack"
     assert names.in_out_inbox("fr.x", names.ACK) == "fr.x.in.ack"
     assert names.flat_inbox("fr.x", names.INFO) == "fr.x.info"
-    assert [names.shard_queue(n) for n in (0, 7, 42)] == ["dispatch.00", "dispatch.07", "dispatch.42"]
+    assert names.dispatch_queue("fr.x") == "dispatch.fr.x"
+
+
+@pytest.mark.parametrize(
+    ("queue", "client_id", "is_shared", "is_inbox"),
+    [
+        ("dispatch.fr.x", "fr.x", False, False),
+        ("dispatch.fr.x.info", "fr.x.info", False, False),
+        ("dispatch.fr.attack", "fr.attack", False, False),
+        ("dispatch.15.samu", "15.samu", False, False),
+        ("dispatch.07", None, True, False),
+        ("dispatch.unknown", None, False, False),
+        ("hub.parked", None, False, False),
+        ("07", None, False, False),
+        ("fr.x.info", None, False, True),
+    ],
+)
+def test_the_name_of_a_queue_tells_its_kind_even_if_a_client_id_ends_like_an_inbox(
+    queue: str, client_id: str | None, is_shared: bool, is_inbox: bool
+) -> None:
+    assert names.client_of_dispatch_queue(queue) == client_id
+    assert names.is_shared_dispatch_queue(queue) is is_shared
+    assert names.is_inbox(queue) is is_inbox
 
 
 def test_retry_queues_are_named_after_their_delay() -> None:

@@ -7,7 +7,7 @@ from router.broker.objects import Policy
 from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY, hub_policies
 from router.settings.config import Config
 
-OURS = tuple(hub_policies(Config(), 1, 8))
+OURS = tuple(hub_policies(Config(), 1))
 
 
 def theirs(priority: int, limit: int = 5, pattern: str = ".*", apply_to: str = "all") -> Policy:

@@ -8,15 +8,12 @@ from pamqp.header import ContentHeader
 from admin.parked.message import as_delivery, describe, parked_id, replay_of
 from router import names
 from router.amqp.properties import pack_number
-from router.core.assignment import shard_of
 from router.core.clients import Client, Naming
 from router.core.delivery import Delivery
 from router.core.directory import Directory
 from router.core.outputs import Output
-from router.names import shard_queue
 
 DIRECTORY = Directory([Client("fr.health.a"), Client("fr.health.b", naming=Naming.FLAT)], "v")
-SHARDS = 8
 HUB = {
     "x-hub-client": "fr.health.a",
     "x-hub-published": "message",
@@ -46,7 +43,7 @@ def properties_of(output: Output) -> Basic.Properties:
 
 
 def replayed(delivery: Delivery) -> Output:
-    output = replay_of(delivery, DIRECTORY, SHARDS)
+    output = replay_of(delivery, DIRECTORY)
     assert isinstance(output, Output)
     return output
 
@@ -74,7 +71,7 @@ def test_a_parked_message_with_unreadable_properties_is_listed_but_not_replayed(
     delivery = as_delivery(1, False, b"\xff", b"body")
     parked = describe(delivery, "v")
     assert parked.reason == "?" and parked.body_bytes == 4
-    assert replay_of(delivery, DIRECTORY, SHARDS) == "its properties cannot be read"
+    assert replay_of(delivery, DIRECTORY) == "its properties cannot be read"
 
 
 @pytest.mark.parametrize(
@@ -85,12 +82,12 @@ def test_a_parked_message_with_unreadable_properties_is_listed_but_not_replayed(
     ],
     ids=("in-out", "flat"),
 )
-def test_a_replay_goes_to_the_shard_of_its_client_with_the_original_publish_details(
+def test_a_replay_goes_to_the_dispatch_queue_of_its_client_with_the_original_publish_details(
     headers: dict[str, str], client: str, published: str | None
 ) -> None:
     others = {name: value for name, value in HUB.items() if name not in ("x-hub-client", "x-hub-published")}
     output = replayed(held(others | headers))
-    queue = shard_queue(shard_of(client, SHARDS))
+    queue = f"dispatch.{client}"
     assert (output.exchange, output.queue, output.body) == (names.SHARD_EXCHANGE, queue, b"{}")
     told = properties_of(output).headers or {}
     assert (told["x-hub-client"], told.get("x-hub-published")) == (client, published)
@@ -128,7 +125,7 @@ def test_a_replay_remembers_that_the_original_had_a_cc_header() -> None:
 
 
 def test_a_parked_message_of_an_unknown_client_is_not_replayed() -> None:
-    why = replay_of(held(HUB | {"x-hub-client": "fr.health.z"}), DIRECTORY, SHARDS)
+    why = replay_of(held(HUB | {"x-hub-client": "fr.health.z"}), DIRECTORY)
     assert isinstance(why, str) and why.startswith("fr.health.z is no client")
 
 
@@ -142,4 +139,4 @@ def test_a_parked_dead_letter_is_replayed_to_the_dead_letter_queue() -> None:
 
 def test_a_parked_message_of_a_removed_client_can_be_replayed() -> None:
     removed = Directory([], "v", [Client("fr.health.a")])
-    assert isinstance(replay_of(held(HUB), removed, SHARDS), Output)
+    assert isinstance(replay_of(held(HUB), removed), Output)

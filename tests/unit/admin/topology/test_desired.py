@@ -6,11 +6,10 @@ import pytest
 
 from admin.topology.desired import DesiredVhost, desired_vhost, desired_vhosts
 from router import names
+from router.broker.foreign_policies import find_strongest
 from router.broker.objects import Binding, Policy, Queue
-from router.core.assignment import shard_of
-from router.core.clients import Client, Naming
-from router.names import shard_queue
-from tests.unit.admin.topology.support import VHOST, A, B, config_in, version
+from router.core.clients import Client, Naming, faults_of
+from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, B, config_in, version
 
 ODD = Client("Fr_ÉTÉ.x+y", naming=Naming.FLAT)
 ELSEWHERE = Client("fr.health.elsewhere", vhosts=("w",))
@@ -84,7 +83,7 @@ def test_every_queue_with_a_dead_letter_exchange_uses_the_at_least_once_strategy
         assert definition.get("dead-letter-strategy") == ("at-least-once" if target else None)
         assert "dead-letter-routing-key" not in definition
         targets[queue.name] = target
-    assert targets["dispatch.00"] == targets[names.UNKNOWN_QUEUE] == names.DEAD_SHARD
+    assert targets[A.dispatch_queue] == targets[names.UNKNOWN_QUEUE] == names.DEAD_SHARD
     assert {targets[inbox] for client in (A, B, ODD) for inbox in client.inboxes} == {names.DEAD_INBOX}
     assert {targets[delay.name] for delay in names.RETRY_QUEUES} == {names.SHARD_EXCHANGE}
     assert targets[names.PARKED] == names.DEAD_PARKED
@@ -100,7 +99,7 @@ def test_every_dead_letter_exchange_has_a_bound_queue(desired: DesiredVhost) -> 
     bound = {binding.source for binding in desired.bindings}
     assert fanouts <= bound
     consumed = [q.name for q in desired.queues if q.name.startswith("dispatch.") or q.name in names.DEAD_QUEUES]
-    assert len(consumed) == 12
+    assert len(consumed) == 7
     for queue in consumed:
         assert Binding(names.SHARD_EXCHANGE, queue, queue) in desired.bindings
 
@@ -129,7 +128,7 @@ def test_the_entry_exchange_has_an_alternate_exchange_for_unknown_routing_keys(d
 
 def test_quorum_queues_have_only_queue_type_and_single_active_consumer_as_arguments(desired: DesiredVhost) -> None:
     single = {queue.name for queue in desired.queues if queue.single_active}
-    assert single == {f"dispatch.{n:02d}" for n in range(8)} | {*names.DEAD_QUEUES, names.OVERDUE}
+    assert single == {client.dispatch_queue for client in (A, B, ODD)} | {*names.DEAD_QUEUES, names.OVERDUE}
     for queue in queues_of(desired):
         assert set(queue.arguments) <= {"x-queue-type", "x-single-active-consumer"}
         assert queue.arguments["x-queue-type"] == "quorum"
@@ -137,11 +136,10 @@ def test_quorum_queues_have_only_queue_type_and_single_active_consumer_as_argume
 
 def test_the_routing_keys_of_each_client_are_bound_to_its_dispatch_queue(desired: DesiredVhost) -> None:
     entrance = {binding for binding in desired.bindings if binding.source == names.ENTRANCE}
-    a_shard, b_shard, odd_shard = (shard_queue(shard_of(client.id, 8)) for client in (A, B, ODD))
     assert entrance == {
-        *(Binding(names.ENTRANCE, a_shard, f"{A.id}.out.{kind}") for kind in names.KINDS),
-        Binding(names.ENTRANCE, b_shard, B.id),
-        Binding(names.ENTRANCE, odd_shard, ODD.id),
+        *(Binding(names.ENTRANCE, f"dispatch.{A.id}", f"{A.id}.out.{kind}") for kind in names.KINDS),
+        Binding(names.ENTRANCE, f"dispatch.{B.id}", B.id),
+        Binding(names.ENTRANCE, f"dispatch.{ODD.id}", ODD.id),
     }
 
 
@@ -190,8 +188,8 @@ def test_client_permissions_allow_only_writing_to_the_entry_exchange_and_reading
 def test_router_permissions_cover_only_the_internal_queues_and_exchanges(desired: DesiredVhost) -> None:
     (rights,) = (rights for rights in desired.rights if rights.user == "hubex-router")
     readable = {queue.name for queue in desired.queues if re.search(rights.read, queue.name)}
-    shards = {f"dispatch.{n:02d}" for n in range(8)}
-    assert readable == {*shards, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE, names.PARKED, names.CASES}
+    own = {names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE, names.PARKED, names.CASES, names.PROBE}
+    assert readable == own | {client.dispatch_queue for client in (A, B, ODD)}
     writable = {exchange.name for exchange in desired.exchanges if re.search(rights.write, exchange.name)}
     assert writable == {exchange.name for exchange in desired.exchanges} - {names.ENTRANCE}
     assert rights.configure == "^$"
@@ -214,3 +212,32 @@ def test_the_internal_vhost_has_the_directory_and_event_streams_with_minimal_per
     stream = own.queues[1].arguments
     assert (stream["x-queue-type"], stream["x-max-length-bytes"], stream["x-max-age"]) == ("stream", 256 << 20, "1D")
     assert own.policies == ()
+
+
+LONGEST_ID = "fr.health." + "x" * (names.NAME_MAX_BYTES - len("fr.health." + ".out.message"))
+
+
+@pytest.mark.parametrize("client_id", ["fr.x.info", "fr.x.ack", "fr.attack", "fr.x.message", "unknown.x", LONGEST_ID])
+def test_a_dispatch_queue_has_its_own_policy_and_no_other_reader_whatever_its_clients_id(client_id: str) -> None:
+    client = Client(client_id)
+    assert not list(faults_of([client]))
+    _, vhost = desired_vhosts(config_in(), version(client))
+    (policy,) = find_strongest(vhost.policies, client.dispatch_queue)
+    assert policy.definition["dead-letter-exchange"] == names.DEAD_SHARD
+    assert "message-ttl" not in policy.definition
+    assert len(client.dispatch_queue.encode()) <= names.NAME_MAX_BYTES
+    readers = {rights.user for rights in vhost.rights if re.search(rights.read, client.dispatch_queue)}
+    assert readers == {"hubex-admin", "hubex-router"}
+
+
+def test_a_partner_hub_gets_a_larger_dispatch_queue_that_also_rejects_publishes_when_full() -> None:
+    _, vhost = desired_vhosts(config_in(), version(A, FIRE, links=(LINK,)))
+    (usual,), (partners,) = (find_strongest(vhost.policies, client.dispatch_queue) for client in (A, FIRE))
+    assert (usual.definition["max-length-bytes"], usual.definition["overflow"]) == (256 << 20, "reject-publish")
+    assert partners.definition == {**usual.definition, "max-length-bytes": 1024 << 20}
+
+
+def test_the_router_may_measure_every_inbox_and_read_none(desired: DesiredVhost) -> None:
+    (rights,) = (rights for rights in desired.rights if rights.user == "hubex-router")
+    for inbox in (inbox for client in (A, B, ODD) for inbox in client.inboxes):
+        assert re.search(rights.write, inbox) and not re.search(rights.read, inbox)

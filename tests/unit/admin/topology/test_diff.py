@@ -29,10 +29,8 @@ from admin.topology.operations import (
 from admin.topology.rights import login_rights
 from router import names
 from router.broker.objects import Binding, Policy, Queue, Rights, UserLimits
-from router.core.assignment import shard_of
 from router.core.clients import Client, Naming
 from router.core.version import Version
-from router.names import shard_queue
 from router.settings.config import Config
 from tests.support.applied import GIB, applied
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, B, config_in, version
@@ -97,7 +95,7 @@ def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_
 
 def test_the_topology_plan_for_a_new_client_touches_only_that_client(config: Config) -> None:
     result = planned(config, version(A), A, C)
-    assert [type(each) for each in result.make] == [CreateQueue] * 3 + [Bind] * 3
+    assert [type(each) for each in result.make] == [CreateQueue] * 4 + [Bind] * 4
     assert [type(each) for each in result.let_in] == [Bind] * 3 + [CreateUser, SetTopicRights, SetRights]
     assert all(C.id in text for text in texts(result.operations)) and not result.take_away
 
@@ -161,7 +159,7 @@ def test_the_topology_plan_repairs_excess_permissions_and_missing_bindings(confi
 
 def test_the_topology_plan_removes_stray_bindings_but_keeps_those_of_foreign_queues(config: Config) -> None:
     actual = applied(config, version(A))
-    stray = Binding(names.ENTRANCE, "dispatch.00", "#")
+    stray = Binding(names.ENTRANCE, A.dispatch_queue, "#")
     wrong = Binding(names.INBOX_EXCHANGE, A.inboxes[0], "other")
     tap = Binding(names.ENTRANCE, "tap", "#")
     more = changed(
@@ -212,41 +210,16 @@ def test_no_user_limits_are_planned_on_a_broker_that_does_not_support_them(confi
     assert not any(isinstance(each, SetUserLimits) for each in planned(config, version(A), A, C).operations)
 
 
-# ---- shards ---------------------------------------------------------------------------------------
-
-
-def test_resharding_rebinds_every_routing_key_and_deletes_surplus_dispatch_queues(config: Config) -> None:
-    now, after = version(A, B), version(A, B, shards=5)
-    result = plan(config, after, now, applied(config, now), resharding=True)
-    assert {each.binding for each in result.let_in if isinstance(each, Bind)} == {
-        Binding(names.ENTRANCE, shard_queue(shard_of(client.id, 5)), key)
-        for client in (A, B)
-        for key in client.publish_keys
-    }
-    gone = [each.name for each in result.take_away if isinstance(each, DeleteQueue)]
-    assert gone == ["dispatch.05", "dispatch.06", "dispatch.07"]
+# ---- dispatch queues------------------------------------------------------------------------------
 
 
 def test_a_surplus_dispatch_queue_is_deleted_only_once_it_is_empty(config: Config) -> None:
     actual = applied(config, version(A))
-    for messages, operations in ((0, (DeleteQueue(VHOST, "dispatch.08"),)), (1, ()), (None, ())):
-        left = ActualQueue("dispatch.08", messages=messages)
+    for messages, operations in ((0, (DeleteQueue(VHOST, C.dispatch_queue),)), (1, ()), (None, ())):
+        left = ActualQueue(C.dispatch_queue, messages=messages)
         result = repaired(config, changed(actual, queues=(*actual.vhosts[VHOST].queues, left)), A)
         assert not result.faults and result.operations == operations
         assert bool(result.left_alone) is not bool(operations)
-
-
-@pytest.mark.parametrize("shards", (5, 9))
-@pytest.mark.parametrize("before", (None, version(vhosts=["w"])), ids=("no directory", "a new vhost"))
-def test_changing_the_shard_count_is_refused_outside_topology_reshard(
-    config: Config, shards: int, before: Version | None
-) -> None:
-    """But for resharding, which wants it at rest."""
-    actual, after = applied(config, version(A, vhosts=TWO)), version(A, vhosts=TWO, shards=shards)
-    refusal = refusals(plan(config, after, before, actual))[0]
-    assert refusal.startswith(f"shards: is {shards}, but [v] has 8") and "hubex topology reshard" in refusal
-    assert not plan(config, after, before, actual, resharding=True).faults
-    assert not plan(config, version(A, vhosts=TWO), before, actual).faults
 
 
 # ---- vhosts ---------------------------------------------------------------------------------------
@@ -270,7 +243,7 @@ def test_a_vhost_with_clients_cannot_be_removed_from_the_directory(config: Confi
 
 @pytest.mark.parametrize(
     ("queue", "is_refused"),
-    [(names.PARKED, True), ("dispatch.03", True), (names.CASES, False)],
+    [(names.PARKED, True), ("dispatch.03", True), (A.dispatch_queue, True), (names.CASES, False)],
 )
 def test_a_vhost_can_be_removed_from_the_directory_only_when_no_message_waits_in_it(
     config: Config, queue: str, is_refused: bool
@@ -296,7 +269,7 @@ def test_a_removed_client_is_locked_out_and_keeps_its_queues_and_its_reports_for
     message, ack, info = B.inboxes
     assert result.take_away == (
         *(Unbind(VHOST, Binding(names.INBOX_EXCHANGE, inbox, inbox)) for inbox in (ack, message)),
-        Unbind(VHOST, Binding(names.ENTRANCE, shard_queue(shard_of(B.id, 8)), B.id)),
+        Unbind(VHOST, Binding(names.ENTRANCE, B.dispatch_queue, B.id)),
         DeleteUser(B.id),
     )
     assert repaired_by(config, without, applied(config, without)) == Plan()
@@ -306,6 +279,8 @@ def test_a_removed_client_is_locked_out_and_keeps_its_queues_and_its_reports_for
     assert result == Plan(
         take_away=(
             Unbind(VHOST, Binding(names.INBOX_EXCHANGE, info, info)),
+            Unbind(VHOST, Binding(names.SHARD_EXCHANGE, B.dispatch_queue, B.dispatch_queue)),
+            DeleteQueue(VHOST, B.dispatch_queue),
             *(DeleteQueue(VHOST, inbox) for inbox in B.inboxes),
         )
     )
@@ -518,8 +493,8 @@ def test_the_disk_budget_is_checked_only_when_hub_queues_or_limits_change(config
     now = version(A)
     poor = replace(applied(config, now), disk_free_bytes=0)
     assert not plan(config, version(A, C, after=now), now, poor).faults
-    lost = tuple(queue for queue in poor.vhosts[VHOST].queues if queue.name != "dispatch.00")
+    lost = tuple(queue for queue in poor.vhosts[VHOST].queues if queue.name != names.PARKED)
     result = repaired(config, changed(poor, queues=lost), A)
-    assert result.operations == (CreateQueue(VHOST, Queue("dispatch.00", True)),) and result.faults
+    assert result.operations == (CreateQueue(VHOST, Queue(names.PARKED)),) and result.faults
     raised = repaired(config_in(inbox_max_bytes=2 * GIB), poor, A)
     assert [type(o) for o in raised.operations] == [PutPolicy] and raised.faults

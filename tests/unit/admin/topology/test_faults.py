@@ -5,24 +5,26 @@ import pytest
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
 from admin.topology.desired import desired_vhosts
 from admin.topology.faults import budget_faults, needed_bytes
+from router import names
 from router.broker.foreign_policies import find_strongest
+from router.core.clients import Client
 from router.settings.config import Config
 from tests.unit.admin.topology.support import config_in, content, version
 
 MIB = 1 << 20
-ONE_VHOST = (4 * 256 + 3 * 128 + 4 * 64 + 256 + 64 + 16 + 1 + 16) * MIB
+ONE_VHOST = (8 * 256 + 3 * 128 + 4 * 64 + 256 + 64 + 16 + 1 + 16) * MIB
 OWN_VHOST = (16 + 256) * MIB
 WHOLE = ONE_VHOST + OWN_VHOST
 
 
 def refusals(config: Config, free: int | None, *queues: ActualQueue) -> list[str]:
     actual = Actual({"v": ActualVhost("v", queues=queues)}, {}, disk_free_bytes=free)
-    return [fault.path for fault in budget_faults(config, content(shards=4), actual)]
+    return [fault.path for fault in budget_faults(config, content(), actual)]
 
 
 def test_the_disk_budget_counts_the_internal_queues_of_all_vhosts() -> None:
-    assert needed_bytes(config_in(), content(shards=4)) == WHOLE
-    assert needed_bytes(config_in(), content(shards=4, vhosts="vw")) == 2 * ONE_VHOST + OWN_VHOST
+    assert needed_bytes(config_in(), content()) == WHOLE
+    assert needed_bytes(config_in(), content(vhosts="vw")) == 2 * ONE_VHOST + OWN_VHOST
 
 
 def test_queue_limits_above_half_of_the_free_disk_are_refused() -> None:
@@ -33,7 +35,7 @@ def test_queue_limits_above_half_of_the_free_disk_are_refused() -> None:
 
 def test_bytes_already_stored_in_hub_queues_count_as_available_disk() -> None:
     config = config_in()
-    stored = ActualQueue("dispatch.00", message_bytes=90 * MIB), ActualQueue("hub.parked", message_bytes=10 * MIB)
+    stored = ActualQueue("dispatch.fr.x", message_bytes=90 * MIB), ActualQueue("hub.parked", message_bytes=10 * MIB)
     inbox = ActualQueue("fr.x.message", message_bytes=1000 * MIB)
     assert refusals(config, 2 * WHOLE - 100 * MIB, *stored) == []
     assert refusals(config, 2 * WHOLE - 100 * MIB, inbox, ActualQueue("hub.probe")) == ["topology"]
@@ -46,18 +48,18 @@ def test_the_disk_budget_must_have_room_for_one_full_inbox() -> None:
 
 
 def test_a_budget_is_refused_if_a_dispatch_queue_could_not_hold_the_largest_message() -> None:
-    least = int(7.75 * MIB) + 33 * MIB + OWN_VHOST
+    least = int(11.75 * MIB) + 33 * MIB + OWN_VHOST
     assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least), None) == []
     assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least - 1), 1 << 50) == ["topology"]
 
 
-@pytest.mark.parametrize(
-    ("budget", "vhosts", "shards"), [(400 * MIB, "v", 1), (10**9 + 7, "vw", 8), (10**12, "uvw", 99)]
-)
-def test_the_limits_of_the_hubs_own_queues_add_up_to_the_budget(budget: int, vhosts: str, shards: int) -> None:
+@pytest.mark.parametrize(("budget", "vhosts"), [(400 * MIB, "v"), (10**9 + 7, "vw"), (10**12, "uvw")])
+def test_the_limits_of_the_hubs_own_queues_add_up_to_the_budget(budget: int, vhosts: str) -> None:
+    """Eight dispatch queues are reserved in each vhost."""
+    clients = [Client(f"fr.health.samu{number}") for number in range(8)]
     total = 0
-    for vhost in desired_vhosts(config_in(disk_budget_bytes=budget), version(shards=shards, vhosts=vhosts)):
-        for queue in vhost.queues:
+    for vhost in desired_vhosts(config_in(disk_budget_bytes=budget), version(*clients, vhosts=vhosts)):
+        for queue in (queue for queue in vhost.queues if not names.is_inbox(queue.name)):
             policies = find_strongest(vhost.policies, queue.name)
             total += queue.stream_max_bytes or int(policies[0].definition["max-length-bytes"])
     assert budget - 1024 < total <= budget

@@ -15,7 +15,6 @@ from router.core.version import Version
 from router.core.vhosts import Perimeter
 from router.settings.config import Config
 from router.settings.directory_file import DirectoryFile, DirectoryFileError, read_directory_file, write_directory_file
-from router.settings.strict import SettingsError
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, config_in, content, version
 
 A, B, C, NEW = (Client(f"fr.health.{name}", vhosts=(VHOST,)) for name in ("a", "b", "c", "new"))
@@ -129,14 +128,6 @@ def test_an_outdated_directory_file_does_not_revert_a_client_move(config: Config
     now = version(replace(both, receives=("w",)), after=stream[1], vhosts=both.vhosts)
     with pytest.raises(Outdated, match=f"{A.id} was changed since"):
         applied(config, file_of(1, both, vhosts=both.vhosts), now, Others.REFUSE)
-
-
-def test_only_reshard_changes_the_number_of_shards(config: Config) -> None:
-    resharded = version(A, B, after=FIRST, shards=5)
-    for file, others in ((file_of(2, A, B), Others.REFUSE), (file_of(1, A, B), Others.REPLACE)):
-        with pytest.raises(SettingsError, match="shards: is 8, and the hub has 5.*hubex topology reshard"):
-            edit_of(config, file, others)(resharded)
-    assert edit_of(config, file_of(1, A, B), Others.TAKE)(resharded).shards == 5
 
 
 def test_the_take_option_recreates_a_missing_directory_file_from_the_broker(config: Config) -> None:

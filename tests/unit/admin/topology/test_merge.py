@@ -22,9 +22,9 @@ def places(merged: Merged) -> list[tuple[str, str]]:
 
 
 def test_a_directory_merge_keeps_edits_to_different_fields_of_one_client() -> None:
-    theirs = version(replace(A, editor="Y", budget_bytes=1 << 34), C, after=BASE)
+    theirs = version(replace(A, editor="Y", reports=False), C, after=BASE)
     merged = merge(BASE, content(replace(A, blocked=True), B), theirs)
-    assert merged == Merged(content(replace(A, editor="Y", budget_bytes=1 << 34, blocked=True), C), ())
+    assert merged == Merged(content(replace(A, editor="Y", reports=False, blocked=True), C), ())
 
 
 def test_a_directory_merge_conflict_shows_the_field_both_values_the_author_and_the_time() -> None:
@@ -61,7 +61,7 @@ def test_a_directory_merge_without_a_base_version_treats_each_difference_as_a_co
 
 
 def test_merging_a_never_applied_clients_file_keeps_existing_clients_and_restores_no_removed_one() -> None:
-    theirs = version(A, after=BASE, shards=4, sharing=policy("a"))
+    theirs = version(A, after=BASE, sharing=policy("a"))
     assert merge_new(Content(), theirs) == Merged(theirs.content, ())
     assert merge_new(content(C), theirs).content.clients == (C, A)
     merged = merge_new(content(B, sharing=policy("b")), theirs)

@@ -98,13 +98,14 @@ def test_a_long_management_api_outage_is_reported_once_and_so_is_its_recovery() 
     told: list[str] = []
     now = 100.0
     away = Unreachable("no answer in time")
-    consumers = Consumers(Monitor(Api([], away, [], away, away, away, [])), "v", ROUTER, told.append, lambda: now)
+    consumers = Consumers(Monitor(Api([], away, [], away, away, away, away, [])), "v", ROUTER, told.append, lambda: now)
     for at, tells, said in (
         (100.0, True, []),
         (101.0, False, []),
         (109.9, True, []),
         (110.9, False, []),
-        (109.9 + AWAY_SECONDS, False, ["no answer in time"]),
+        (120.0, False, []),
+        (111.0 + AWAY_SECONDS, False, ["no answer in time"]),
         (150.0, False, ["no answer in time"]),
         (151.0, True, ["no answer in time", ""]),
     ):

@@ -20,9 +20,9 @@ from router.core.assignment import (
     worker_of,
 )
 
-QUEUES = tuple(f"dispatch.{shard:02d}" for shard in range(8))
+QUEUES = tuple(f"dispatch.{number:02d}" for number in range(8))
 workers_strategy = st.sets(st.integers(0, 10_000).map(lambda number: f"w{number}"), min_size=1, max_size=12)
-queues_strategy = st.integers(1, 24).map(lambda count: [f"dispatch.{shard:02d}" for shard in range(count)])
+queues_strategy = st.integers(1, 24).map(lambda count: [f"dispatch.{number:02d}" for number in range(count)])
 
 
 # ---- who ranks where ------------------------------------------------------------------------------

@@ -3,20 +3,20 @@ for a second reading, and when it is settled."""
 
 from router.core.assignment import AWAY_SECONDS, YOUNG_SECONDS, Assignment, Move, QueueConsumers, Readers, readers
 
-SHARDS = [f"dispatch.{shard:02d}" for shard in range(8)]
+DISPATCH_QUEUES = [f"dispatch.{number:02d}" for number in range(8)]
 OTHERS = ["dispatch.unknown", "hub.dead.inbox"]
-EVERYTHING = {*SHARDS, *OTHERS}
+EVERYTHING = {*DISPATCH_QUEUES, *OTHERS}
 PAIR = frozenset(("a-0", "a-1"))
 
 
 def share(me: str = "a-0", siblings: frozenset[str] = PAIR) -> Assignment:
-    made = Assignment(me, siblings, (SHARDS, OTHERS), "v")
+    made = Assignment(me, siblings, (DISPATCH_QUEUES, OTHERS), "v")
     made.begin(100.0)
     return made
 
 
 def wanted(*workers: str) -> dict[str, Readers]:
-    return readers(SHARDS, workers, "v") | readers(OTHERS, workers, "v")
+    return readers(DISPATCH_QUEUES, workers, "v") | readers(OTHERS, workers, "v")
 
 
 def owned_by(worker: str, *workers: str) -> set[str]:
@@ -30,7 +30,7 @@ def all_of(worker: str) -> dict[str, QueueConsumers]:
 def test_workers_that_start_together_first_subscribe_only_to_their_own_queues() -> None:
     mine = share().moves({}, set(), 100.0)
     assert mine == dict.fromkeys(owned_by("a-0", *PAIR), Move.OWN)
-    assert len(mine.keys() & set(SHARDS)) == 4 and len(mine.keys() & set(OTHERS)) == 1
+    assert len(mine.keys() & set(DISPATCH_QUEUES)) == 4 and len(mine.keys() & set(OTHERS)) == 1
     made = share()
     made.moves({}, set(), 100.0)
     assert made.owned() == 5
@@ -107,6 +107,7 @@ def test_a_worker_subscribes_to_all_queues_when_the_consumer_list_stays_unavaila
     held = EVERYTHING - {"dispatch.03"}
     there = all_of("a-0") | {"dispatch.03": QueueConsumers(frozenset(("b-0", "c-0")), "b-0")}
     made.moves(there, held, 200.0)
+    made.moves(None, held, 201.0)
     kept = made.moves(None, held, 200.0 + AWAY_SECONDS - 0.1)
     assert kept == {} or set(kept) == {"dispatch.03"} and kept["dispatch.03"] is Move.OWN
     assert made.moves(None, held, 200.0 + AWAY_SECONDS) == {"dispatch.03": Move.STAND_IN}

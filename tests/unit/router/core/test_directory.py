@@ -80,9 +80,14 @@ def test_the_directory_rejects_duplicate_client_ids_and_colliding_inbox_names() 
     ]
 
 
-@pytest.mark.parametrize("client_id", ["fr.health.samu-57.a", "a", "9", "a-b.c-d"])
+@pytest.mark.parametrize("client_id", ["fr.health.samu-57.a", "a", "9a", "9.9", "a-b.c-d"])
 def test_the_directory_accepts_well_formed_client_ids(client_id: str) -> None:
     assert rules(Client(client_id)) == []
+
+
+@pytest.mark.parametrize("client_id", ["9", "00", "unknown"])
+def test_the_directory_rejects_an_id_whose_dispatch_queue_would_be_one_of_the_hubs_own(client_id: str) -> None:
+    assert rules(Client(client_id)) == [Rule.RESERVED]
 
 
 def test_the_directory_accepts_capitals_in_ids_and_any_common_name_as_a_login() -> None:

@@ -33,6 +33,7 @@ from tests.unit.router.core.making import (
     rules,
     when,
 )
+from tests.unit.validators.support import case_of, own_message
 from validators import load_pack
 
 RULES = rules()
@@ -178,7 +179,9 @@ def test_a_message_that_conversion_grows_beyond_the_size_limit_is_refused_with_6
 ) -> None:
     """The broker would close the channel for it, and with it everybody's messages."""
     recipient = XML if written_in is Format.JSON else SAMU
-    text = body(XML, recipient, content=[reference(distributionID=sign * (MAX_MESSAGE_BYTES * 3 // 4))])
+    case = own_message()
+    case_of(case)["location"]["name"] = sign * (MAX_MESSAGE_BYTES * 3 // 4)
+    text = body(XML, recipient, content=case["content"])
     payload = text if written_in is Format.JSON else xml(text)
     refused = decided(payload, XML, f"application/{written_in}")
     assert len(payload) < MAX_MESSAGE_BYTES

@@ -49,7 +49,7 @@ FORGED: dict[str, Any] = {
     "x-hub-reference": "forged",
 }
 QUEUES = {
-    Role.DISPATCH: names.shard_queue(2),
+    Role.DISPATCH: SAMU.dispatch_queue,
     Role.UNKNOWN: names.UNKNOWN_QUEUE,
     Role.DEAD_INBOX: names.DEAD_INBOX,
     Role.DEAD_SHARD: names.DEAD_SHARD,

@@ -337,7 +337,7 @@ def test_a_body_above_the_size_limit_of_its_recipient_is_refused_with_501(recipi
 
 
 def test_a_body_above_the_size_limit_of_the_hub_is_refused_with_300() -> None:
-    at_most = body(distributionID=REFERENCE + "x" * (MAX_MESSAGE_BYTES - len(body())))
+    at_most = body().ljust(MAX_MESSAGE_BYTES)
     assert len(at_most) == MAX_MESSAGE_BYTES and forwarded(at_most)
     decision = refused(at_most + b" ")
     assert (decision.code, decision.cause) == (300, cause("too_large", limit=MAX_MESSAGE_BYTES))
@@ -350,10 +350,12 @@ def test_a_message_with_unreadable_properties_is_refused_with_300() -> None:
 
 
 def test_overlong_ids_are_truncated_to_256_characters_in_logs_and_reports() -> None:
-    long = f"{SAMU.id}_" + "e" * 1000
+    long = f"{SAMU.id}_" + "e" * 400
     facts = forwarded(body(distributionID=long)).facts
     assert facts.distribution_id == long[:256]
     assert len(refused(body(distributionID=long, dateTimeExpires=when(-1))).reference) == 256
+    too_long = refused(body(distributionID=long * 100))
+    assert too_long.reference == too_long.facts.distribution_id == long[:256]
 
 
 def test_a_free_text_id_is_redacted_in_logs_but_kept_in_the_report_to_its_sender() -> None:

@@ -133,8 +133,8 @@ def test_the_directory_diff_names_every_kind_of_change() -> None:
     ):  # fmt: skip
         assert changes(before, after) == told
     assert content_of(None) == Content()
-    grown = content(vhosts="vw", links=(LINK,), shards=4)
-    assert changes(content(), grown) == ("+ vhost w", "+ link fr.fire.hub (v)", "~ shards")
+    grown = content(vhosts="vw", links=(LINK,))
+    assert changes(content(), grown) == ("+ vhost w", "+ link fr.fire.hub (v)")
     assert changes(content(), Content(vhosts=(replace(grown.vhosts[0], pack="v2"),))) == ("~ vhost v (pack)",)
 
 

@@ -34,7 +34,6 @@ contents = st.builds(
         st.just(Vhost("v", "v3", HEALTH)), st.sampled_from([Vhost("w", pack, "15-GPS") for pack in ("v2", "v3")])
     ),
     links=st.sampled_from(((), (LINK,))),
-    shards=st.sampled_from((4, 8)),
 )
 histories = st.lists(contents, min_size=1, max_size=6)
 

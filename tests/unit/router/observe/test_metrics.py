@@ -121,6 +121,8 @@ def test_metric_names_are_unique_and_carry_their_unit() -> None:
         assert metric.name.endswith("_total") == (metric.kind is MetricType.COUNTER)
         assert metric.kind is not MetricType.HISTOGRAM or metric.name.endswith("_seconds")
         assert not set(metric.labels) & {"recipient", "distribution_id", "inbox"}
-        assert not {"sender", "queue"} <= set(metric.labels), "pairs are no labels"
+        # Pairs are no labels. The exception has a series only for a pair with much unread.
+        assert ({"sender", "queue"} <= set(metric.labels)) is (metric.name == "hubex_quota_used_ratio")
         of_clients = "sender" in metric.labels or ("queue" in metric.labels and metric.kind is MetricType.COUNTER)
+        of_clients |= metric.name == "hubex_queue_subscribers"  # each client has a dispatch queue
         assert (metric.most_series > 512) is of_clients

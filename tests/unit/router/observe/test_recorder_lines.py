@@ -126,17 +126,17 @@ def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipi
     assert counts.cell("hubex_unreported_total", "v", SDIS.id).n == 1
 
 
-def test_a_refusal_for_an_exhausted_budget_is_flagged_in_the_log_and_counted_per_client(tmp_path: Path) -> None:
+def test_a_refusal_for_an_exhausted_quota_is_flagged_in_the_log_and_counted_per_client(tmp_path: Path) -> None:
     def tell(recorder: Recorder) -> None:
         recorder.know((SAMU,))
         taken = delivery(body())
-        taken.decision = replace(REPORT, code=Code.UNROUTABLE_MESSAGE, is_over_budget=True)
+        taken.decision = replace(REPORT, code=Code.UNROUTABLE_MESSAGE, is_over_quota=True)
         recorder.received(taken, 1.0)
         recorder.settled(taken, 0.001)
 
-    (line,), counts = routes_of(tmp_path, tell)
-    assert line["hubex.over_budget"] is True
-    assert counts.cell("hubex_sender_messages_total", "v", SAMU.id, SAMU.editor or "other", "over_budget").n == 1
+    (_, line), counts = routes_of(tmp_path, tell)
+    assert line["hubex.over_quota"] is True
+    assert counts.cell("hubex_sender_messages_total", "v", SAMU.id, SAMU.editor or "other", "over_quota").n == 1
 
 
 def test_undelivered_reports_force_one_log_write_per_batch_and_other_messages_none(

@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from router.core.clients import Client
+from router.core.quota import QueueLimits
 from router.core.sharing import Policy, Refused, SharingRule
 from router.process.rules import rules_of
 from router.settings.config import Config
@@ -16,9 +17,9 @@ NO = Policy(rule=(SharingRule("no", False, senders=("group:g",)),))
 
 def test_group_sharing_rules_still_apply_to_queued_messages_of_a_removed_client() -> None:
     other = replace(SENDER, id="fr.health.other")
-    now = version(other, A, after=version(SENDER, other, A), sharing=NO, shards=4)
+    now = version(other, A, after=version(SENDER, other, A), sharing=NO)
     made = rules_of(Config(), now, {"v": pack()})["v"]
-    assert (made.shards, made.directory.removed) == (4, {SENDER.id})
+    assert made.directory.removed == {SENDER.id}
     for sender in (SENDER.id, other.id):
         assert made.sharing.refused(sender, sender, A.id, A.id, ("RC-EDA",), False) == Refused("no", "RC-EDA")
 
@@ -40,3 +41,14 @@ def test_a_vhost_with_a_missing_schema_pack_gets_no_rules_but_its_clients_keep_t
     assert made["v"].other_vhosts["w"].pack is made["w"].pack is pack("v3")
     route = made["v"].directory.route(A.id)
     assert route is not None and route.vhost == "x", "else its messages would be refused, not retried"
+
+
+def test_the_rules_of_each_vhost_name_its_own_undrained_shared_queues() -> None:
+    now = replace(version(A, vhosts="vw"), has_client_queues=False, shared_queues={"v": ("dispatch.00",)})
+    made = rules_of(Config(), now, {"v": pack(), "w": pack()})
+    assert (made["v"].shared_queues, made["w"].shared_queues) == (("dispatch.00",), ())
+    assert not made["v"].has_client_queues
+
+
+def test_the_default_limits_of_the_quotas_are_those_of_the_default_configuration() -> None:
+    assert rules_of(Config(), version(A), {"v": pack()})["v"].limits == QueueLimits()

@@ -132,7 +132,8 @@ def test_the_first_directory_version_starts_the_vhosts_and_later_ones_replace_th
         assert stage.clients() == dict.fromkeys(VHOSTS, [A.id, "fr.health.c"]), "at once"
         assert stage.worker._sessions["one"] is session and session.rules.directory.removed == {B.id}
         await stage.comes(second)  # again, as after a lost connection
-        assert stage.told[2] == Layout(2, stage.applied(second).content.vhosts, (), 8, needs_watch=True)
+        vhosts, dispatch_queues = stage.applied(second).content.vhosts, (("one", 3), ("two", 2))  # with removed B
+        assert stage.told[2] == Layout(2, vhosts, (), needs_watch=True, dispatch_queues=dispatch_queues)
 
     stage.play(play)
     told = f"~ client {A.id} (editor), - client {B.id}, + client fr.health.c"
@@ -168,15 +169,14 @@ def test_a_new_vhost_gets_a_session_and_the_worker_stays_ready_meanwhile(stage: 
     stage.play(play)
 
 
-@pytest.mark.parametrize("other", [version(A, B, shards=5), version(A, B, vhosts=["one"])], ids=["shards", "dropped"])
-def test_a_directory_version_that_changes_the_dispatch_queues_stops_the_worker(stage: Stage, other: Version) -> None:
+def test_a_directory_version_that_removes_a_vhost_stops_the_worker(stage: Stage) -> None:
     """Its supervisor starts it again. Until then the old rules hold."""
 
     async def play() -> None:
         await stage.comes(version(A))
         assert not stage.worker._stop.is_set()
-        stage.follower.take(stage.applied(other))
-        assert stage.worker._stop.is_set() and stage.worker._sessions["two"].rules.shards == 8
+        stage.follower.take(stage.applied(version(A, B, vhosts=["one"])))
+        assert stage.worker._stop.is_set()
         assert stage.clients() == dict.fromkeys(VHOSTS, [A.id])
 
     stage.play(play)

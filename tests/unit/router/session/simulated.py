@@ -8,7 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from router.core.quota import Depth
-from router.session import measuring
+from router.session import connections, measuring
 
 Task = Coroutine[Any, Any, Any]
 
@@ -34,7 +34,7 @@ def _finish_at_once(task: Task) -> SimpleNamespace:
 
 
 class Tasks:
-    """Runs coroutines by a simulated clock. While one runs, the module `measuring` uses that clock too."""
+    """Runs coroutines by a simulated clock. While one runs, `measuring` and `connections` use it too."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -47,15 +47,17 @@ class Tasks:
 
     def run(self, task: Task) -> None:
         """Run a coroutine until it sleeps or ends."""
-        namespace = vars(measuring)
-        before = {name: namespace[name] for name in self._modules}
-        namespace.update(self._modules)
+        namespaces = (vars(measuring), vars(connections))
+        before = {name: namespaces[0][name] for name in self._modules}
+        for namespace in namespaces:
+            namespace.update(self._modules)
         try:
             seconds = task.send(None)
         except StopIteration:
             return
         finally:
-            namespace.update(before)
+            for namespace in namespaces:
+                namespace.update(before)
         heappush(self._sleeping, (self._clock() + seconds, next(self._order), task))
 
     @property

@@ -47,7 +47,7 @@ from tests.unit.router.core.making import (
     raw_properties,
     rules,
 )
-from tests.unit.router.session.simulated import Broker, Inbox, Sleep, Tasks
+from tests.unit.router.session.simulated import Broker, Inbox, Tasks
 
 KEY = SAMU.publish_keys[0]
 QUEUE = SAMU.dispatch_queue
@@ -73,7 +73,7 @@ class Publish:
         self.channel, self.exchange, self.key = channel, method.exchange, method.routing_key
         self.mandatory = method.mandatory
         self.properties, self.body = properties, payload
-        self.headers: dict[str, Any] = dict(properties.headers)
+        self.headers: dict[str, Any] = dict(properties.headers or {})
         self.number: int = self.headers["x-hub-publish"]
         self.raw = ContentHeader(0, 0, properties).marshal()[12:]
 
@@ -149,6 +149,7 @@ class Unplugged(Connections):
     def __init__(self, stage: "Stage") -> None:
         self.flow, self.scope, self._loop, self._resumes = stage.flow, stage, stage, False  # type: ignore[assignment]
         self._publishing, self._consuming = Wire(stage.write_publishes), Wire(stage.write_acks)  # type: ignore[assignment]
+        self._measuring = stage.measuring
         self._carry_out = stage.carry_out  # type: ignore[method-assign]
 
 
@@ -197,6 +198,8 @@ class Stage:
         self.held_up: list[tuple[Delivery, str]] = []
         self.warnings: list[tuple[str, str, float]] = []
         """Sender, queue and used ratio of each warning about a quota."""
+        self.awaits_confirms = False
+        """Whether a measurement first waits for the confirms of its inbox, as it does in a real session."""
         self.measures: list[Measure] = []
         self.rests: list[Rest] = []
         self.shared = Shared(
@@ -265,10 +268,11 @@ class Stage:
                 self.behind.append(self.flow.pipelines[queue])
             case Measure():
                 self.measures.append(request)
-                self.tasks.run(self._measure(request))
+                measure = self.connections._measure if self.awaits_confirms else self._measure_at_once
+                self.tasks.run(measure(request))
             case Rest():
                 self.rests.append(request)
-                self.tasks.run(self._rest(request))
+                self.tasks.run(self.connections._rest(request))
             case Resubscribe(queue):
                 pipeline = self.flow.pipelines[queue]
                 (self.isolated if pipeline.prefetch == 1 else self.past).append(pipeline)
@@ -279,13 +283,8 @@ class Stage:
             case ReadInputs(reading):
                 self.pauses.append(not reading)
 
-    async def _measure(self, request: Measure) -> None:
+    async def _measure_at_once(self, request: Measure) -> None:
         await self.measuring.after_batch(request.account, request.backpressure)
-        self.flow.resume(request.queue)
-        self.proceed()
-
-    async def _rest(self, request: Rest) -> None:
-        await Sleep(request.seconds)
         self.flow.resume(request.queue)
         self.proceed()
 

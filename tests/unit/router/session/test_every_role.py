@@ -1,6 +1,6 @@
 """Nothing is stuck, settled without proof or tried without a pause, on any path and in any interleaving.
 
-`test_settlement` reads the wire of one vhost. This machine reads the outputs, so it can have relays, cases, a budget,
+`test_settlement` reads the wire of one vhost. This machine reads the outputs, so it can have relays, cases, quotas,
 dead letters, overdue requests and hand-overs.
 """
 
@@ -15,13 +15,13 @@ from msgspec.structs import replace
 
 from router import names
 from router.amqp.reader import Confirm, Content
-from router.core.budget import LEAST_BYTES
-from router.core.clients import BUDGET_BYTES, Ordering
+from router.core.clients import Ordering
 from router.core.decisions import Convert
 from router.core.delivery import Delivery, Place, Role, Untold
 from router.core.outcomes import Outcome, OutputKind
 from router.core.outputs import Output
 from router.core.overdue import Overdue, Reason
+from router.core.quota import QueueLimits
 from router.session.pipeline import Pipeline
 from tests.unit.router.core.making import FIRE, SAMU, SAMU2, published_by
 from tests.unit.router.session.stage import KEY, Stage
@@ -52,6 +52,8 @@ OTHER_QUEUES = {
     names.DEAD_PARKED: (Role.DEAD_PARKED, names.PARKED, a_case()),
     names.OVERDUE: (Role.OVERDUE, "", REQUEST),
 }
+SMALL_LIMITS = QueueLimits(inbox_bytes=40_000, retry_bytes=40_000, parked_bytes=40_000)
+"""A few messages use up each quota."""
 ANSWERS = (Outcome.CONFIRMED, Outcome.CONFIRMED, Outcome.NACKED, Outcome.NACKED, Outcome.FAILED, Outcome.RETURNED)
 
 
@@ -80,7 +82,7 @@ class EveryRole(RuleBasedStateMachine):
         self.stage = stage = Witness()
         stage.pipeline(prefetch=PREFETCH)
         for queue, (role, _, _) in OTHER_QUEUES.items():
-            stage.pipeline(-1, role, queue, PREFETCH)
+            stage.pipeline(queue, role, PREFETCH)
         self.unacknowledged: dict[tuple[int, int], Content] = {}
 
     # ---- what comes ------------------------------------------------------------------------------
@@ -99,22 +101,28 @@ class EveryRole(RuleBasedStateMachine):
         self.unacknowledged |= {(content.channel, content.tag): content for content in contents}
         self.stage.consumed(list(contents))
 
-    @initialize(ordering=st.sampled_from(Ordering))
-    def the_client_has_an_ordering(self, ordering: Ordering) -> None:
-        self.ordering = ordering
-        self.the_directory_changes(BUDGET_BYTES, reports=True)
+    @initialize(ordering=st.sampled_from(Ordering), limits=st.sampled_from((QueueLimits(), SMALL_LIMITS)))
+    def the_client_has_an_ordering(self, ordering: Ordering, limits: QueueLimits) -> None:
+        self.ordering, self.limits = ordering, limits
+        self.the_directory_changes(reports=True)
 
-    @rule(
-        budget_bytes=st.sampled_from((BUDGET_BYTES, BUDGET_BYTES, 5 * LEAST_BYTES)),
-        reports=st.sampled_from((True, True, False)),
-    )
-    def the_directory_changes(self, budget_bytes: int, reports: bool) -> None:
-        client = replace(SAMU, ordering=self.ordering, budget_bytes=budget_bytes, reports=reports)
-        self.stage.replace_rules(rules_between(HERE, THERE, client, SAMU2))
+    @rule(reports=st.sampled_from((True, True, False)))
+    def the_directory_changes(self, reports: bool) -> None:
+        client = replace(SAMU, ordering=self.ordering, reports=reports)
+        self.stage.replace_rules(replace(rules_between(HERE, THERE, client, SAMU2), limits=self.limits))
+
+    @rule(is_read=st.booleans(), answer_seconds=st.sampled_from((0.0, 0.5, 2.0)))
+    def the_recipients_inbox_changes(self, is_read: bool, answer_seconds: float) -> None:
+        inbox = self.stage.inbox(FIRE.inboxes[0], "there")
+        if is_read:
+            inbox.regain_reader()
+        else:
+            inbox.lose_reader()
+        self.stage.broker.answer_seconds = answer_seconds
 
     @rule(seconds=st.sampled_from((1.0, 11.0, 61.0, 601.0)))
     def time_passes(self, seconds: float) -> None:
-        self.stage.now += seconds
+        self.stage.advance(seconds)
         self.stage.try_held()
 
     @rule(is_running=st.booleans(), is_suspect=st.booleans())
@@ -230,6 +238,7 @@ class EveryRole(RuleBasedStateMachine):
     def teardown(self) -> None:
         """When the broker stores again, everything is acknowledged."""
         self.the_info_inbox_changes(is_running=True, is_suspect=False)
+        self.the_recipients_inbox_changes(is_read=True, answer_seconds=0.0)
         for _ in range(3):
             self.the_broker_answers_everything_while_the_clock_stands(set())
             self.time_passes(1.0)

@@ -13,7 +13,7 @@ from router.core.error_codes import cause
 from router.core.ledger import UnconfirmedOutputs
 from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.outputs import Output
-from tests.unit.router.core.making import SAMU, SDIS, SHARDS, XML, EasyPack, body, error, rules, when
+from tests.unit.router.core.making import SAMU, SDIS, XML, EasyPack, body, error, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 from validators import Fault
 
@@ -50,7 +50,7 @@ def test_a_batch_of_deliveries_takes_one_socket_write_to_publish_and_one_to_ack(
 
 
 def test_publishes_keep_delivery_order_and_are_numbered_consecutively_per_channel(stage: Stage) -> None:
-    other = stage.pipeline(SHARDS[SDIS.id])
+    other = stage.pipeline(SDIS.dispatch_queue)
     for at in range(5):
         stage.deliver(stage.pipelines[0], message(f"a{at}"), message(f"b{at}", dateTimeExpires=when(-1)))
         stage.deliver(other, body(SDIS, SAMU, distributionID=f"x_{at}"), key=SDIS.publish_keys[0])
@@ -63,7 +63,7 @@ def test_publishes_keep_delivery_order_and_are_numbered_consecutively_per_channe
 
 def test_a_body_larger_than_frame_max_is_published_intact(stage: Stage) -> None:
     stage.shared.max_frame_bytes = 4096
-    payload = message("a" + "x" * 20_000)
+    payload = message("a").ljust(20_000)
     stage.deliver(stage.pipelines[0], payload)
     assert stage.last.body == payload
 
@@ -85,7 +85,7 @@ def test_a_multiple_ack_covers_only_the_contiguous_run_of_confirmed_deliveries(s
 
 
 def test_deliveries_of_each_queue_are_acknowledged_on_their_own_channel(stage: Stage) -> None:
-    other = stage.pipeline(SHARDS[SDIS.id])
+    other = stage.pipeline(SDIS.dispatch_queue)
     stage.deliver(stage.pipelines[0], message("a"))
     stage.deliver(other, body(SDIS, SAMU), key=SDIS.publish_keys[0])
     stage.answered([Confirm(2, 1, False, True), Confirm(1, 1, False, True)])
@@ -389,7 +389,7 @@ def test_an_exception_while_building_a_publish_does_not_skip_a_sequence_number(
 
 
 def test_a_dead_letter_whose_report_fails_is_retried_through_the_dead_letter_queue(stage: Stage) -> None:
-    pipeline = stage.pipeline(-1, Role.DEAD_INBOX, names.DEAD_INBOX)
+    pipeline = stage.pipeline(names.DEAD_INBOX, Role.DEAD_INBOX)
     headers = {"x-hub-client": SAMU.id, "x-death": [{"reason": "expired", "queue": INBOX}]}
     stage.deliver(pipeline, message("a"), key=INBOX, exchange=names.DEAD_INBOX, headers=headers)
     assert (stage.last.kind, stage.last.key, stage.last.code) == ("report", INFO, 500)
@@ -402,7 +402,7 @@ def test_a_dead_letter_whose_report_fails_is_retried_through_the_dead_letter_que
 
 def test_the_expiry_report_of_a_parked_message_is_retried_until_the_inbox_accepts_it(stage: Stage) -> None:
     stage.not_running.add(INFO)
-    pipeline = stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
+    pipeline = stage.pipeline(names.DEAD_PARKED, Role.DEAD_PARKED)
     stage.deliver(
         pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers={"x-hub-client": SAMU.id}
     )
@@ -421,7 +421,7 @@ def test_an_expired_parked_message_is_acked_when_building_its_report_raises(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(outputs, "report", lambda *_: 1 / 0)
-    pipeline = stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
+    pipeline = stage.pipeline(names.DEAD_PARKED, Role.DEAD_PARKED)
     stage.deliver(
         pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers={"x-hub-client": SAMU.id}
     )
@@ -429,7 +429,7 @@ def test_an_expired_parked_message_is_acked_when_building_its_report_raises(
 
 
 def test_a_message_with_an_unknown_routing_key_is_parked(stage: Stage) -> None:
-    pipeline = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE)
+    pipeline = stage.pipeline(names.UNKNOWN_QUEUE, Role.UNKNOWN)
     stage.deliver(pipeline, message("a"), key="who.knows")
     assert stage.kinds == ["park"] and stage.last.headers["x-hub-reason"] == "unknown_key"
 

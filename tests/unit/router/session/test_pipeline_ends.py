@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from router.amqp.reader import Blocked, Closed, Confirm
 from router.core.duplicates import DuplicateWindow
 from router.core.outcomes import Outcome
-from tests.unit.router.core.making import NOW, SAMU, SAMU2, SDIS, SHARDS, body, when
+from tests.unit.router.core.making import NOW, SAMU, SAMU2, SDIS, body, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 
 # ---- pipelines that go -------------------------------------------------------------------------------
@@ -66,7 +66,7 @@ def test_confirms_and_blocked_events_on_the_consuming_connection_are_ignored(sta
 
 
 def test_unrouted_deliveries_are_dropped_from_memory_when_their_channel_is_abandoned(stage: Stage) -> None:
-    pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+    pipeline, other = stage.pipelines[0], stage.pipeline(SDIS.dispatch_queue)
     stage.block()
     stage.deliver(pipeline, message("a"))
     stage.deliver(other, body(SDIS, SAMU, distributionID="x_b"), key=SDIS.publish_keys[0])
@@ -79,7 +79,7 @@ def test_unrouted_deliveries_are_dropped_from_memory_when_their_channel_is_aband
 
 
 def test_abandoning_the_channels_of_one_queue_does_not_affect_another_queue(stage: Stage) -> None:
-    pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+    pipeline, other = stage.pipelines[0], stage.pipeline(SDIS.dispatch_queue)
     stage.deliver(pipeline, message("a"))
     stage.deliver(other, body(SDIS, SAMU, distributionID="x_b"), key=SDIS.publish_keys[0])
     stage.abandon(pipeline)
@@ -93,7 +93,7 @@ def test_abandoning_the_channels_of_one_queue_does_not_affect_another_queue(stag
 @pytest.mark.parametrize("side", ("consuming", "publishing"))
 def test_no_frame_is_written_on_a_channel_that_the_broker_closed(stage: Stage, side: str) -> None:
     """Not even before aiormq has told: a frame on a closed channel costs the connection."""
-    pipeline, other = stage.pipelines[0], stage.pipeline(SHARDS[SAMU2.id])
+    pipeline, other = stage.pipelines[0], stage.pipeline(SAMU2.dispatch_queue)
     stage.deliver(pipeline, message("a"), message("b"))
     assert stage.kinds == ["forward", "forward"]
     if side == "consuming":

@@ -10,16 +10,15 @@ from router.core.crash_marks import MARKS_BYTES, CrashMarks, seed_of
 from router.core.delivery import Role
 from router.session.pipeline import Pipeline
 from router.session.shared import State
-from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body, error, published_by
-from tests.unit.router.session.stage import SHARD, Stage, identifiers, message
+from tests.unit.router.core.making import SAMU, SDIS, body, error, published_by
+from tests.unit.router.session.stage import QUEUE, Stage, identifiers, message
 
 
 def after_crashes(crashes: int, payload: bytes) -> Stage:
     """Return a worker whose predecessors died while they decided on `payload`."""
     stage, memory = Stage(), memoryview(bytearray(MARKS_BYTES))
-    queue = names.shard_queue(SHARD)
     for _ in range(crashes):
-        CrashMarks(memory).mark(seed_of(stage.shared.rules.vhost, queue), payload)
+        CrashMarks(memory).mark(seed_of(stage.shared.rules.vhost, QUEUE), payload)
     stage.shared.marks = CrashMarks(memory)
     stage.pipeline()
     return stage
@@ -81,8 +80,8 @@ def test_a_message_redelivered_twice_is_not_suspected_of_being_poison(stage: Sta
     assert stage.isolated == [] and stage.last.possible_duplicate
 
 
-def test_a_suspected_poison_message_does_not_delay_another_shard(stage: Stage) -> None:
-    poison, calm = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+def test_a_suspected_poison_message_does_not_delay_another_queue(stage: Stage) -> None:
+    poison, calm = stage.pipelines[0], stage.pipeline(SDIS.dispatch_queue)
     stage.block()
     stage.deliver(poison, message("poison"), redelivered=True, headers={"x-delivery-count": 3})
     stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])

@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from router import names
 from router.amqp.properties import parse
 from router.conversions.convert import Side
-from router.core.assignment import shard_of
 from router.core.clients import Client, Ordering
 from router.core.decisions import Relay
 from router.core.delivery import Role
@@ -318,15 +317,16 @@ def test_a_new_vehicle_status_under_a_reused_distribution_id_is_still_relayed(st
 def test_a_vehicle_list_whose_record_would_exceed_the_max_message_size_is_refused() -> None:
     stage = Stage(replace(rules_between(HERE, THERE), max_message_bytes=8192))
     for number, case in enumerate((b".C1", b".C2", b".C2")):
-        sent(stage, listed(f"{number}", vehicle(f"{number}" * 5000, "DEPART")).replace(b".C1", case))
+        vehicles = [vehicle(f"{number}{letter}" * 450, "DEPART") for letter in "abcd"]
+        sent(stage, listed(f"{number}", *vehicles).replace(b".C1", case))
         stage.confirm_all()
     assert [len(each.body) < 8192 for each in stage.published if each.exchange == names.CASES] == [True, True]
     assert "too many vehicles" in stage.last.error["errorCause"]
 
 
 def test_vehicle_messages_from_the_unknown_key_queue_are_relayed_one_at_a_time(stage: Stage) -> None:
-    """They wait there during a resharding."""
-    pipeline, first = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE), vehicle("a", "DEPART")
+    """They wait there while their client's dispatch queue is missing."""
+    pipeline, first = stage.pipeline(names.UNKNOWN_QUEUE, Role.UNKNOWN), vehicle("a", "DEPART")
     stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
     stage.catch_up()
     for number in (1, 2):
@@ -398,7 +398,7 @@ def test_a_partner_hub_cannot_send_as_a_client_of_another_vhost() -> None:
     between = rules_between(HERE, HERE, partner, SAMU)
     stage = Stage(between)
     body = whole(SAMPLES["RC-EDA"], FIRE.id, SAMU.id, f"{FIRE.id}_1")
-    stage.deliver(stage.pipeline(shard_of(partner.id, between.shards)), body, key=partner.publish_keys[0])
+    stage.deliver(stage.pipeline(partner.dispatch_queue), body, key=partner.publish_keys[0])
     assert stage.last.code == 200 and FIRE.id in stage.last.error["errorCause"]
 
 

@@ -169,7 +169,7 @@ def test_a_report_whose_probe_is_nacked_by_a_full_inbox_is_logged_as_undeliverab
 
 
 def test_an_unknown_key_message_that_can_be_neither_parked_nor_reported_is_logged_and_acked(stage: Stage) -> None:
-    pipeline = stage.pipeline(-1, Role.UNKNOWN, names.UNKNOWN_QUEUE)
+    pipeline = stage.pipeline(names.UNKNOWN_QUEUE, Role.UNKNOWN)
     stage.deliver(pipeline, message("a"), key="who.knows")
     stage.confirm(1, pipeline=pipeline, stored=False)
     stage.give_back(stage.last)

@@ -24,7 +24,7 @@ from router.session.flow import TURN_SECONDS
 from router.session.pipeline import Pipeline
 from router.session.shared import State
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, body, published_by, rules, when
-from tests.unit.router.session.stage import KEY, NOWHERE, SHARD, Publish, Stage, message
+from tests.unit.router.session.stage import KEY, NOWHERE, SHARED_QUEUE, Publish, Stage, message
 
 NEW = Client("fr.health.new")
 """Known by some versions of the directory."""
@@ -34,7 +34,7 @@ KINDS = ("good", "good", "good", "nowhere", "expired", "rubbish", "poison", "unk
 
 
 class Input:
-    """A message in a shard's queue, and what the books say of it in its present channel."""
+    """A message in a dispatch queue, and what the books say of it in its present channel."""
 
     def __init__(self, name: str, kind: str, pipeline: Pipeline) -> None:
         self.name, self.kind, self.pipeline = name, kind, pipeline
@@ -84,9 +84,9 @@ class Books(RuleBasedStateMachine):
 
     @initialize()
     def open_pairs(self) -> None:
-        self.stage.pipeline(SHARD)
-        self.stage.pipeline(0)
-        self.stage.pipeline(-1, Role.DEAD_PARKED, names.DEAD_PARKED)
+        self.stage.pipeline()
+        self.stage.pipeline(SHARED_QUEUE)
+        self.stage.pipeline(names.DEAD_PARKED, Role.DEAD_PARKED)
 
     # ---- what the broker does --------------------------------------------------------------------
 
@@ -110,7 +110,7 @@ class Books(RuleBasedStateMachine):
         if found.kind == "late in a retry queue":
             return self.stage.from_hub(found.pipeline, payload, headers={"x-hub-attempt": 3}, redelivered=again)
         if found.pipeline is self.stage.pipelines[1]:
-            # The other shard's clients are others: given back by the hub, they may be anybody's.
+            # In a shared queue, what the hub gave back may be anybody's.
             values["headers"] = {**values.get("headers", {}), **published_by(key)}
             queue = found.pipeline.source.queue
             return self.stage.content(found.pipeline, payload, queue, exchange=names.SHARD_EXCHANGE, **values)

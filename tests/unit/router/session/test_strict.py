@@ -10,26 +10,26 @@ from router.core.decisions import Rules
 from router.core.outcomes import Outcome
 from router.core.waiting import AGAIN_SECONDS, HELD_MAX_SECONDS
 from tests.unit.router.core.making import FLAT, SAMU, SAMU2, SDIS, EasyPack, body, rules, when
-from tests.unit.router.session.stage import Stage, identifiers, message
+from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, identifiers, message
 
 STRICT = structs.replace(SAMU, ordering=Ordering.STRICT)
 FLAT_STRICT = structs.replace(FLAT, ordering=Ordering.STRICT)
 
 
 def strict_rules(clients: tuple[Client, ...] = (STRICT, SAMU2, SDIS, FLAT_STRICT)) -> Rules:
-    """All of them have one shard."""
-    return rules(EasyPack(), clients=clients, shards=1)
+    return rules(EasyPack(), clients=clients)
 
 
-@pytest.fixture
-def stage() -> Stage:
+@pytest.fixture(params=(QUEUE, SHARED_QUEUE))
+def stage(request: pytest.FixtureRequest) -> Stage:
+    """The same rules hold in a client's own queue, and in a shared one of release 2.0 while it is drained."""
     made = Stage(strict_rules())
-    made.pipeline(0, prefetch=16)
+    made.pipeline(request.param, prefetch=16)
     return made
 
 
 def others(stage: Stage, *names_of: str) -> None:
-    """Messages of a client in relaxed order, through the same shard."""
+    """Messages of a client in relaxed order, through the same queue."""
     payloads = (body(SAMU2, SDIS, distributionID=f"{SAMU2.id}_{name}") for name in names_of)
     stage.deliver(stage.pipelines[0], *payloads, key=SAMU2.publish_keys[0])
 
@@ -136,7 +136,16 @@ def test_a_broker_alarm_does_not_count_towards_the_hold_time_of_a_strict_order_m
     assert stage.kinds == ["forward", "forward"]
 
 
-def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_prefetch(stage: Stage) -> None:
+def test_held_strict_order_messages_may_fill_the_prefetch_of_their_clients_own_queue() -> None:
+    stage = Stage(strict_rules())
+    stage.deliver(stage.pipeline(prefetch=16), *(message(str(at)) for at in range(16)))
+    nack(stage)
+    assert stage.kinds == ["forward"] and stage.pipelines[0].inputs.held == 16
+
+
+def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_prefetch_of_a_shared_queue() -> None:
+    stage = Stage(strict_rules())
+    stage.pipeline(SHARED_QUEUE, prefetch=16)
     stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(8)))
     nack(stage)
     assert stage.kinds == ["forward"]
@@ -225,7 +234,7 @@ def test_strict_order_restarts_from_the_redeliveries_after_a_channel_is_reopened
 def test_a_handover_acks_confirmed_messages_behind_an_unpublished_strict_order_message(
     stage: Stage,
 ) -> None:
-    """Nothing is under way that could end the wait for it: hand-over and shard stood still for good."""
+    """Nothing is under way that could end the wait for it: hand-over and queue stood still for good."""
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, message("a"), message("b"))
     others(stage, "x")
@@ -347,7 +356,7 @@ def test_strict_order_messages_are_not_parked_when_parking_the_first_one_failed(
 
 def test_the_backlog_of_another_client_does_not_cause_a_held_message_to_be_parked() -> None:
     stage = Stage(strict_rules(), pending_max_bytes=10 * len(message("a")))
-    stage.deliver(stage.pipeline(0), message("a"))
+    stage.deliver(stage.pipeline(), message("a"))
     stage.flow.writable = False
     others(stage, *"stuvwxyz")
     nack(stage)
@@ -358,7 +367,7 @@ def test_the_backlog_of_another_client_does_not_cause_a_held_message_to_be_parke
 
 def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_memory_limit() -> None:
     stage = Stage(strict_rules(), pending_max_bytes=10 * len(message("a")))
-    stage.deliver(stage.pipeline(0), *map(message, "abcde"))
+    stage.deliver(stage.pipeline(), *map(message, "abcde"))
     nack(stage)
     assert stage.kinds == ["forward"]
     stage.deliver(stage.pipelines[0], message("f"))
@@ -377,7 +386,7 @@ def test_the_hold_timeout_restarts_for_each_message_of_a_strict_order_client(sta
 def test_a_strict_order_message_that_every_queue_nacks_is_not_retried_immediately() -> None:
     stage = Stage(strict_rules())
     stage.not_running.add(SAMU.inbox("info"))
-    stage.deliver(stage.pipeline(0, prefetch=1), message("a"))
+    stage.deliver(stage.pipeline(SHARED_QUEUE, prefetch=1), message("a"))
     for _ in range(3):
         nack(stage)
     assert stage.kinds == ["forward", "park", "report"]

@@ -2,13 +2,15 @@
 
 import pytest
 
-from router.session.flow import SLICE_DELIVERIES
-from tests.unit.router.core.making import SAMU, SDIS, SHARDS, body
-from tests.unit.router.session.stage import Stage, identifiers, message
+from router import names
+from router.core.delivery import Delivery, Role
+from router.session.flow import REST_FROM_SECONDS, SLICE_DELIVERIES
+from tests.unit.router.core.making import SAMU, SDIS, body
+from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, identifiers, message
 
 
-def test_a_flooded_shard_delays_another_shard_by_at_most_one_batch(stage: Stage) -> None:
-    flood, calm = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+def test_a_flooded_queue_delays_another_queue_by_at_most_one_batch(stage: Stage) -> None:
+    flood, calm = stage.pipelines[0], stage.pipeline(SDIS.dispatch_queue)
     stage.block()
     stage.deliver(flood, *(message(str(at)) for at in range(200)))
     stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])
@@ -18,8 +20,8 @@ def test_a_flooded_shard_delays_another_shard_by_at_most_one_batch(stage: Stage)
     assert [name for name in order if name != "calm"] == [str(at) for at in range(200)]
 
 
-def test_busy_shards_are_served_round_robin_in_batches_of_16(stage: Stage) -> None:
-    flood, other = stage.pipelines[0], stage.pipeline(SHARDS[SDIS.id])
+def test_busy_queues_are_served_round_robin_in_batches_of_16(stage: Stage) -> None:
+    flood, other = stage.pipelines[0], stage.pipeline(SDIS.dispatch_queue)
     stage.block()
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
     payloads = [body(SDIS, SAMU, distributionID=f"x_b{at}") for at in range(40)]
@@ -29,9 +31,9 @@ def test_busy_shards_are_served_round_robin_in_batches_of_16(stage: Stage) -> No
     assert runs == ("a" * 16 + "b" * 16) * 2 + "a" * 8 + "b" * 8
 
 
-def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_the_next_shard() -> None:
-    stage = Stage(decision_seconds=0.02)
-    flood, calm = stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
+def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_the_next_queue() -> None:
+    stage = Stage(decision_seconds=0.015)
+    flood, calm = stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.block()
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
     stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])
@@ -45,8 +47,8 @@ def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_
 
 def test_deliveries_read_between_two_time_slices_are_routed_only_when_routing_resumes() -> None:
     """However many reads there are: a flood's bytes do not keep the others' in the socket, a turn for each read."""
-    stage = Stage(decision_seconds=0.02)
-    flood, calm = stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
+    stage = Stage(decision_seconds=0.015)
+    flood, calm = stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.block()
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
     stage.block(False)
@@ -62,9 +64,9 @@ def test_deliveries_read_between_two_time_slices_are_routed_only_when_routing_re
     assert "calm" in identifiers(stage.published)
 
 
-def test_a_slow_message_ends_the_time_slice_and_quiet_shards_go_before_busy_ones() -> None:
-    stage = Stage(decision_seconds=0.0025)
-    flood, other, calm = stage.pipeline(), stage.pipeline(), stage.pipeline(SHARDS[SDIS.id])
+def test_a_slow_message_ends_the_time_slice_and_quiet_queues_go_before_busy_ones() -> None:
+    stage = Stage(decision_seconds=21 / 8192)  # exact as a float, so that equal times are equal
+    flood, other, calm = stage.pipeline(), stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
     assert (len(stage.published), stage.again) == (1, 1)
     stage.deliver(other, *(message(f"b{at}") for at in range(40)))
@@ -95,7 +97,7 @@ def costly() -> Stage:
     return stage
 
 
-def test_publishes_of_a_flooded_shard_are_written_to_the_socket_once_per_time_slice(costly: Stage) -> None:
+def test_publishes_of_a_flooded_queue_are_written_to_the_socket_once_per_time_slice(costly: Stage) -> None:
     costly.confirm(1)
     assert costly.acked_tags() == [1]  # acknowledgements wait for nothing
     written = len(costly.writes)
@@ -138,15 +140,15 @@ def test_publishes_of_a_large_backlog_are_flushed_every_50_ms_and_more_often_nea
     assert identifiers(backlog.published) == [f"a{at}" for at in range(250)]
 
 
-def test_a_quiet_shard_is_not_delayed_by_the_write_batching_of_a_backlog(backlog: Stage) -> None:
-    calm = backlog.pipeline(SHARDS[SDIS.id])
+def test_a_quiet_queue_is_not_delayed_by_the_write_batching_of_a_backlog(backlog: Stage) -> None:
+    calm = backlog.pipeline(SDIS.dispatch_queue)
     for name in ("first", "second"):  # the second comes while its pipeline still counts as busy
         backlog.deliver(calm, body(SDIS, SAMU, distributionID=f"x_{name}"), key=SDIS.publish_keys[0])
         backlog.resume()
         assert name in identifiers(backlog.published)
 
 
-def test_a_shard_with_steady_light_traffic_does_not_starve_a_shard_with_a_backlog() -> None:
+def test_a_queue_with_steady_light_traffic_does_not_starve_a_queue_with_a_backlog() -> None:
     stage = Stage(decision_seconds=0.0025)
     flood, steady = stage.pipeline(), stage.pipeline()
     stage.deliver(flood, *(message(f"a{at}") for at in range(40)))
@@ -154,3 +156,85 @@ def test_a_shard_with_steady_light_traffic_does_not_starve_a_shard_with_a_backlo
         stage.deliver(steady, message(f"b{at}"))
         stage.resume()
     assert [name[0] for name in identifiers(stage.published)].count("a") >= 5
+
+
+class Priced(Stage):
+    """A stage on which a decision takes a time that depends on its queue."""
+
+    def __init__(self, seconds_by_queue: dict[str, float]) -> None:
+        super().__init__()
+        self._seconds_by_queue = seconds_by_queue
+
+    def received(self, delivery: Delivery, wall: float) -> None:
+        super().received(delivery, wall)
+        self.now += self._seconds_by_queue[delivery.queue]
+
+    def decided(self, queue: str) -> int:
+        return sum(delivery.queue == queue for delivery in self.received_from)
+
+
+def test_a_queue_of_costly_messages_gets_no_more_time_than_a_queue_of_cheap_ones() -> None:
+    stage = Priced({QUEUE: 0.008, SDIS.dispatch_queue: 0.0001})
+    stage.block()
+    stage.deliver(stage.pipeline(), *[message("costly")] * 100)
+    stage.deliver(stage.pipeline(SDIS.dispatch_queue), *[body(SDIS, SAMU)] * 240, key=SDIS.publish_keys[0])
+    stage.block(False)
+    while stage.decided(SDIS.dispatch_queue) < 240:
+        stage.resume()
+    assert stage.decided(QUEUE) in (3, 4)  # the cheap ones took 24 ms in all
+
+
+def test_a_queue_cannot_save_up_time_while_it_is_idle() -> None:
+    stage = Priced({QUEUE: 0.002, SDIS.dispatch_queue: 0.002})
+    late = stage.pipeline(SDIS.dispatch_queue)
+    stage.deliver(stage.pipeline(), *[message("a")] * 200)
+    while stage.decided(QUEUE) < 100:
+        stage.resume()
+    stage.deliver(late, *[body(SDIS, SAMU)] * 100, key=SDIS.publish_keys[0])
+    for _ in range(20):
+        stage.resume()
+    assert 9 <= stage.decided(SDIS.dispatch_queue) <= 11
+
+
+def test_after_a_very_costly_decision_its_queue_rests_as_long_while_others_are_served() -> None:
+    stage = Priced({QUEUE: 0.5, SDIS.dispatch_queue: 0.0})
+    stage.deliver(stage.pipeline(), message("a"), message("b"))
+    stage.resume()
+    stage.deliver(
+        stage.pipeline(SDIS.dispatch_queue), body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0]
+    )
+    stage.advance(0.49)
+    assert identifiers(stage.published) == ["a", "calm"]
+    stage.advance(0.02)
+    stage.resume()
+    assert identifiers(stage.published) == ["a", "calm", "b"]
+
+
+def test_a_resting_queue_still_acknowledges_what_is_confirmed_and_can_be_drained() -> None:
+    stage = Priced({QUEUE: 0.5})
+    stage.deliver(stage.pipeline(), message("a"), message("b"))
+    stage.resume()
+    stage.stop()
+    stage.confirm(1)
+    assert stage.acked_tags() == [1] and len(stage.pipelines[0].inputs) == 0
+    stage.advance(1.0)
+    assert identifiers(stage.published) == ["a"]
+
+
+@pytest.mark.parametrize(
+    ("queue", "role", "seconds", "without_processor"),
+    [
+        (QUEUE, Role.DISPATCH, 0.9 * REST_FROM_SECONDS, False),
+        (QUEUE, Role.DISPATCH, 0.5, True),
+        (SHARED_QUEUE, Role.DISPATCH, 0.5, False),
+        (names.UNKNOWN_QUEUE, Role.UNKNOWN, 0.5, False),
+    ],
+    ids=("not so costly", "waiting for a processor", "shared queue", "unknown keys"),
+)
+def test_a_queue_does_not_rest_unless_its_own_client_has_used_much_processor_time(
+    queue: str, role: Role, seconds: float, without_processor: bool
+) -> None:
+    stage = Stage(decision_seconds=seconds, without_processor=without_processor)
+    stage.deliver(stage.pipeline(queue, role), message("a"), message("b"))
+    stage.resume()
+    assert (len(stage.received_from), stage.rests) == (2, [])

@@ -12,7 +12,7 @@ from router.core.delivery import Role
 from router.core.waiting import AGAIN_SECONDS, HELD_MAX_SECONDS
 from router.session.flow import TURN_SECONDS
 from tests.unit.router.core.making import CLIENTS, SDIS, EasyPack, body, rules
-from tests.unit.router.session.stage import Stage, identifiers, message
+from tests.unit.router.session.stage import SHARED_QUEUE, Stage, identifiers, message
 
 IN_OUT, FLAT = Client("fr.health.new"), Client("fr.health.new", naming=Naming.FLAT)
 NEW = IN_OUT.id
@@ -20,8 +20,7 @@ NAMINGS = pytest.mark.parametrize("client", (IN_OUT, FLAT), ids=("in-out", "flat
 
 
 def known(*clients: Client) -> Rules:
-    """All clients have one shard."""
-    return rules(EasyPack(), clients=(*CLIENTS, *clients), shards=1)
+    return rules(EasyPack(), clients=(*CLIENTS, *clients))
 
 
 def sent(*names_of: str, **changes: Any) -> list[bytes]:
@@ -31,7 +30,7 @@ def sent(*names_of: str, **changes: Any) -> list[bytes]:
 @pytest.fixture
 def stage() -> Stage:
     made = Stage(known())
-    made.pipeline(0, prefetch=16)
+    made.pipeline(SHARED_QUEUE, prefetch=16)
     return made
 
 
@@ -87,7 +86,7 @@ def test_messages_keep_their_order_when_their_client_is_added_while_routing_is_p
 def test_messages_held_for_an_unknown_client_are_published_only_once_after_it_is_added() -> None:
     """Its second copy would be published without its body, which is let go with the first."""
     stage = Stage(known(), decision_seconds=2 * TURN_SECONDS)
-    pipeline = stage.pipeline(0)
+    pipeline = stage.pipeline(SHARED_QUEUE)
     stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0])
     stage.deliver(pipeline, message("x"), message("y"))
     assert stage.again == 1, "the turn is over: nothing is decided until the loop has read"
@@ -103,7 +102,7 @@ def test_messages_held_for_an_unknown_client_are_published_only_once_after_it_is
 
 def test_releasing_the_backlog_of_a_newly_added_client_yields_to_the_event_loop() -> None:
     stage = Stage(known(), decision_seconds=TURN_SECONDS)
-    stage.deliver(stage.pipeline(0), *sent(*"abcd"), key=IN_OUT.publish_keys[0])
+    stage.deliver(stage.pipeline(SHARED_QUEUE), *sent(*"abcd"), key=IN_OUT.publish_keys[0])
     stage.replace_rules(known(IN_OUT))
     for at in range(1, 5):
         assert identifiers(stage.published) == list("abcd")[:at]
@@ -177,7 +176,7 @@ def test_dead_letters_of_an_unknown_client_are_reported_once_the_directory_adds_
     stage: Stage, client: Client
 ) -> None:
     """Another worker knew them already, and forwarded the message."""
-    pipeline = stage.pipeline(-1, Role.DEAD_INBOX, names.DEAD_INBOX)
+    pipeline = stage.pipeline(names.DEAD_INBOX, Role.DEAD_INBOX)
     headers = {names.HEADER_CLIENT: NEW, "x-death": [{"reason": "rejected", "queue": SDIS.inboxes[0]}]}
     stage.deliver(pipeline, *sent("a", "b"), key=SDIS.inboxes[0], exchange=names.DEAD_INBOX, headers=headers)
     assert stage.published == [] and pipeline.inputs.held == 2

@@ -10,7 +10,7 @@ import pytest
 from yarl import URL
 
 from router import names
-from router.broker.queue_consumers import read_nothing
+from router.broker.statistics import Statistics
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.crash_marks import CrashMarks
 from router.core.delivery import Place, Role
@@ -27,12 +27,12 @@ from router.session.outbox import Alarm, Broken, Probe, ReadInputs, Resubscribe
 from router.session.pipeline import Pipeline
 from router.session.queues import Queues, may_hand_over
 from router.session.scope import ConnectionScope
-from router.session.shared import Source
+from router.session.shared import Source, sources_of
 from router.session.vhost import VhostSession
-from tests.unit.router.core.making import EasyPack, delivery, rules
-from tests.unit.router.session.stage import SHARD, Stage, message
+from tests.unit.router.core.making import CLIENTS, SAMU, EasyPack, delivery, rules
+from tests.unit.router.session.stage import QUEUE, Stage, message
 
-QUEUE = names.shard_queue(SHARD)
+NOTHING_KNOWN = Statistics(None, "v", "hubex-router", print)
 
 
 class Slow:
@@ -54,10 +54,17 @@ class Slow:
             closing=asyncio.get_running_loop().create_future(),
             on_consumer_cancel_callbacks=set(),
             basic_qos=self._nothing,
+            queue_declare=self._declare,
             basic_consume=self._subscribe,
         )
 
     async def close_channel(self, channel: Any) -> None: ...
+
+    async def plain_channel(self) -> Any:
+        raise BrokerError("the workers cannot be counted")
+
+    async def _declare(self, queue: str, **_: Any) -> Any:
+        return SimpleNamespace(message_count=0)
 
     async def _nothing(self, **_: Any) -> None: ...
 
@@ -88,9 +95,8 @@ async def soon(done: Callable[[], bool]) -> None:
     raise AssertionError("not within five seconds")
 
 
-def queues_of(*queues: str, siblings: frozenset[str] = frozenset(("me",))) -> Queues:
-    sources = [Source(queue, Role.DISPATCH) for queue in queues]
-    return Queues(sources, Assignment("me", siblings, (queues,), "v"), read_nothing, 256)
+def queues_of_a_lone_worker() -> Queues:
+    return Queues(Assignment("me", {"me"}, (), "v"), NOTHING_KNOWN, 256)
 
 
 # ---- one pair of connections ---------------------------------------------------------------------
@@ -204,20 +210,20 @@ def test_a_half_open_probe_cancelled_before_it_starts_does_not_block_later_probe
 
 def test_a_worker_subscribes_to_all_its_assigned_queues_concurrently() -> None:
     """One queue after the other, a start with a backlog took seconds: each answer came behind the messages so far."""
-    queues = [names.shard_queue(shard) for shard in range(8)]
+    queues = [client.dispatch_queue for client in CLIENTS]
 
     async def play(scope: ConnectionScope) -> None:
-        stage, consuming = Stage(), Slow(len(queues))
+        stage, consuming = Stage(rules(EasyPack())), Slow(len(queues))
         channels = Channels(scope, stage.flow, Slow(len(queues)), consuming, "me")  # type: ignore[arg-type]
-        await queues_of(*queues).follow(scope, stage.flow, channels)
-        assert sorted(consuming.subscribed) == queues
+        await queues_of_a_lone_worker().follow(scope, stage.flow, channels)
+        assert sorted(consuming.subscribed) == sorted(source.queue for source in sources_of(queues))
 
     run(play)
 
 
 def test_duplicate_detection_survives_a_reconnect_of_the_hub() -> None:
     """What was read from a queue outlives its channels: a client sends again what it saw no confirm of, on its own."""
-    queues, marked = queues_of(QUEUE), []
+    queues, marked = queues_of_a_lone_worker(), []
 
     async def play(scope: ConnectionScope) -> None:
         stage = Stage()
@@ -263,16 +269,14 @@ def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_co
 
 def test_a_worker_subscribes_to_the_dead_letter_queue_only_after_its_dispatch_queues() -> None:
     async def play(scope: ConnectionScope) -> None:
-        stage, consuming, both = Stage(), Slow(1), (names.DEAD_INBOX, QUEUE)
-        sources = [Source(names.DEAD_INBOX, Role.DEAD_INBOX), Source(QUEUE, Role.DISPATCH)]
-        queues = Queues(sources, Assignment("me", {"me"}, (both,), "v"), read_nothing, 256)
+        stage, consuming, queues = Stage(rules(EasyPack(), (SAMU,))), Slow(1), queues_of_a_lone_worker()
         queues.assignment.begin(time.monotonic())
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         following = scope.spawn(queues.follow(scope, stage.flow, channels))
         await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS / 2)
-        assert consuming.subscribed in ([], [QUEUE])
+        assert set(consuming.subscribed).isdisjoint(names.DEAD_QUEUES)
         await following
-        assert consuming.subscribed == [QUEUE, names.DEAD_INBOX]
+        assert QUEUE in consuming.subscribed and set(consuming.subscribed[-3:]) == set(names.DEAD_QUEUES)
 
     run(play)
 
@@ -313,13 +317,12 @@ def test_held_strict_order_messages_delay_a_queue_handover_by_up_to_a_minute() -
 # ---- the session ----------------------------------------------------------------------------------
 
 
-def session(status: Callable[[bool, str], None], assignment: Assignment, read: Any) -> VhostSession:
+def session(status: Callable[[bool, str], None], statistics: Any = NOTHING_KNOWN) -> VhostSession:
     return VhostSession(
         lambda role: URL("amqp://nowhere"),
         rules(EasyPack()),
-        [Source(QUEUE, Role.DISPATCH)],
-        assignment,
-        read,
+        Assignment("me", {"me"}, (), "v"),
+        statistics,
         Settings("me", 256, 30.0, 1000, 1000, 1000),
         Stage(),
         CrashMarks(),
@@ -354,7 +357,8 @@ def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeo
 ) -> None:
     """Otherwise the first messages after `ready` would come again from the other worker, as possible duplicates."""
     monkeypatch.setattr(vhost, "Connections", Brief)
-    monkeypatch.setattr(vhost, "READ_SECONDS", 0.01)
+    monkeypatch.setattr(vhost, "FOLLOW_SECONDS", 0.01)
+    monkeypatch.setattr("router.session.queues.DEAD_LETTERS_LATER_SECONDS", 0.0)
     monkeypatch.setattr(vhost, "SETTLING_MAX_SECONDS", 0.1)
     readings = 0
     said: list[tuple[bool, int]] = []
@@ -362,9 +366,11 @@ def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeo
     async def read() -> dict[str, QueueConsumers]:
         nonlocal readings
         readings += 1
-        return {QUEUE: QueueConsumers(frozenset(("me", "other")), "me" if comes and readings > 3 else "other")}
+        consumers = QueueConsumers(frozenset(("me", "other")), "me" if comes and readings > 3 else "other")
+        return dict.fromkeys(made._queues.windows, consumers)
 
-    made = session(lambda ready, _: said.append((ready, readings)), Assignment("me", {"me"}, ((QUEUE,),), "v"), read)
+    statistics = SimpleNamespace(consumers=read, ready_bytes=NOTHING_KNOWN.ready_bytes)
+    made = session(lambda ready, _: said.append((ready, readings)), statistics)
 
     async def play() -> None:
         running = asyncio.create_task(made.run())
@@ -385,7 +391,7 @@ def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeo
 
 
 def test_a_queue_whose_prefetch_is_full_of_held_messages_counts_as_stalled() -> None:
-    stage, made = Stage(), session(lambda *_: None, Assignment("me", {"me"}, (), "v"), read_nothing)
+    stage, made = Stage(), session(lambda *_: None)
     for count in (2, 1):
         pipeline = stage.pipeline(prefetch=2)
         for _ in range(count):
@@ -395,8 +401,16 @@ def test_a_queue_whose_prefetch_is_full_of_held_messages_counts_as_stalled() -> 
     assert (made.gauges()["held_messages"], made.gauges()["stalled_queues"]) == (3, 1)
 
 
+def test_the_gauge_of_a_quota_is_set_to_zero_once_when_the_quota_is_no_longer_in_use() -> None:
+    made = session(lambda *_: None)
+    made._measuring.used_ratios = {(SAMU.id, "x.in.message"): 0.7}
+    assert made.quota_ratios() == {(SAMU.id, "x.in.message"): 0.7}
+    made._measuring.used_ratios = {}
+    assert [made.quota_ratios(), made.quota_ratios()] == [{(SAMU.id, "x.in.message"): 0.0}, {}]
+
+
 def test_the_session_keeps_and_exports_open_circuit_breakers_without_a_connection() -> None:
-    made = session(lambda *_: None, Assignment("me", {"me"}, (), "v"), read_nothing)
+    made = session(lambda *_: None)
     assert isinstance(made._breaker, CircuitBreaker)
     made._breaker.open.add("x.in.message")
     assert made.gauges()["suspect_inboxes"] == 1

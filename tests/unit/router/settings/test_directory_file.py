@@ -92,7 +92,7 @@ def test_all_invalid_keys_and_values_of_the_directory_file_are_listed(tmp_path: 
         "client[0].naming: is text; allowed: in-out, flat",
         "client[0].editr: unknown key; allowed: "
         "id, editor, naming, format, test, ordering, vhosts, receives, groups, blocked, max_message_bytes, speaks_for, "
-        "phone, notices, acknowledges, real_peers, logins, key, force, reports, declines, budget_bytes",
+        "phone, notices, acknowledges, real_peers, logins, key, force, reports, declines",
         "client[1].format: is text; allowed: json, xml",
         "client[1].id: is missing; allowed: text",
         "client[2].test: is text; allowed: true or false",
@@ -237,11 +237,9 @@ def test_a_directory_file_whose_layout_cannot_be_edited_is_left_unchanged_with_a
     assert path.read_text() == text
 
 
-# ---- vhosts, perimeters, links and shards ---------------------------------------------------------
+# ---- vhosts, perimeters and links -----------------------------------------------------------------
 
 TABLES = """# ours
-
-shards = 4 # one for each core
 
 # in use
 [[vhost]]
@@ -271,7 +269,6 @@ id = "a"
 @pytest.mark.parametrize(
     ("change", "old", "new"),
     [
-        ({"shards": 8}, "shards = 4", "shards = 8"),
         ({"vhosts": (Vhost("v", "v3", HEALTH),)}, 'pack = "v2" # until May', 'pack = "v3"'),
         (
             {"vhosts": (Vhost("v", "v2", HEALTH), Vhost("w", "v3", "15-X"))},
@@ -282,7 +279,7 @@ id = "a"
         ({"links": (replace(LINK, port=1),)}, '"/link.pem"\n', '"/link.pem"\nport = 1\n'),
         ({"links": ()}, TABLES[TABLES.index("# the fire") : TABLES.index("# Rouen")], ""),
     ],
-    ids=("shards", "a pack", "a new vhost", "a perimeter", "a link's port", "no link"),
+    ids=("a pack", "a new vhost", "a perimeter", "a link's port", "no link"),
 )
 def test_changing_one_table_of_the_directory_file_keeps_all_other_lines(
     tmp_path: Path, change: dict[str, Any], old: str, new: str
@@ -302,7 +299,6 @@ def test_a_directory_file_with_all_kinds_of_tables_survives_a_write_and_read(tmp
 @pytest.mark.parametrize(
     ("text", "fault"),
     [
-        ("shards = 101", "shards: is 101; allowed: a whole number from 1 to 100"),
         ("vhost = 1", "vhost: is a number; allowed: a list of tables with the keys name, pack, perimeter"),
         ("[[vhost]]\nname = 'a'", "vhost[0].pack: is missing"),
         ("[[vhost]]\nname = 'a'\npack = '../x'", "vhost[0].pack: is text; allowed: text like"),
@@ -315,3 +311,13 @@ def test_an_invalid_table_in_the_directory_file_is_rejected_with_its_path(
 ) -> None:
     (found,) = faults(write(tmp_path, text))
     assert found.startswith(fault)
+
+
+def test_a_directory_file_of_release_2_0_is_read_and_loses_only_its_removed_keys_when_written(tmp_path: Path) -> None:
+    expected = read_directory_file(write(tmp_path, TABLES))
+    old_text = TABLES.replace("# ours\n", "# ours\nshards = 4 # one for each core\n") + "budget_bytes = 1_000\n"
+    path = write(tmp_path, old_text)
+    assert read_directory_file(path) == expected
+
+    write_directory(path, read_directory(path), links=(replace(LINK, port=1),))
+    assert path.read_text() == TABLES.replace('"/link.pem"\n', '"/link.pem"\nport = 1\n')

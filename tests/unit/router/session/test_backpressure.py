@@ -1,0 +1,173 @@
+"""A flood is slowed to the pace of its recipient, but never below the floor."""
+
+import pytest
+
+from router import names
+from router.core.backpressure import AHEAD_BYTES, AHEAD_MESSAGES, FLOOR_BYTES, FLOOR_MESSAGES, Backpressure
+from router.core.delivery import Role
+from router.core.quota import BATCH_MAX_BYTES, BATCH_MESSAGES, Admission, InboxAccount, QueueLimits, Traffic
+from tests.unit.router.core.making import SAMU, SDIS, body
+from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, message
+
+INBOX = SDIS.inboxes[0]
+MIB = 1 << 20
+TICKS = 100
+"""In a second."""
+
+
+class Flood:
+    """A sender that offers messages at a steady rate, through the stage's `Measuring` but without a pipeline."""
+
+    def __init__(self, size_bytes: int = 1000) -> None:
+        self.stage = Stage()
+        self.inbox = self.stage.inbox(INBOX)
+        self.inbox.keeps_up = False
+        self.account = InboxAccount(SAMU.id, "test", INBOX, 1 << 40, self.stage.now)
+        self.deepest = 0
+        self.paused_ticks = 0
+        self._size_bytes = size_bytes
+        self._backpressure = Backpressure()
+        self._is_paused = False
+
+    def rate(self, seconds: int, offered: int, read: int) -> float:
+        """Let time pass with so many messages offered and read each second. Return how many passed each second."""
+        passed = 0
+        for tick in range(seconds * TICKS):
+            passed += sum(self._send() for _ in range(_due(offered, tick)))
+            self.deepest = max(self.deepest, len(self.inbox))
+            self.paused_ticks += self._is_paused
+            self.inbox.read(_due(read, tick))
+            self.stage.advance(1 / TICKS)
+        return passed / seconds
+
+    def _send(self) -> bool:
+        if self._is_paused:
+            return False
+        if self.account.admit(Traffic.CASE, self._size_bytes, self.stage.now, False) is Admission.MEASURE:
+            self.stage.tasks.run(self._measure())
+            return self._send()
+        self.account.confirmed(Traffic.CASE, self._size_bytes)
+        self.inbox.store(self._size_bytes)
+        return True
+
+    async def _measure(self) -> None:
+        self._is_paused = True
+        await self.stage.measuring.after_batch(self.account, self._backpressure)
+        self._is_paused = False
+
+
+def _due(rate: int, tick: int) -> int:
+    return rate * (tick + 1) // TICKS - rate * tick // TICKS
+
+
+@pytest.mark.parametrize("read", [150, 400, 1000])
+def test_a_flood_is_slowed_to_the_pace_of_its_recipient_and_leaves_a_short_backlog(read: int) -> None:
+    flood = Flood()
+    assert flood.rate(30, offered=3000, read=read) == pytest.approx(read, rel=0.2)
+    assert flood.deepest <= AHEAD_MESSAGES + BATCH_MESSAGES
+
+
+def test_a_flood_of_large_messages_leaves_a_backlog_of_few_bytes() -> None:
+    flood = Flood(MIB)
+    assert flood.rate(30, offered=100, read=10) == pytest.approx(10, rel=0.2)
+    assert flood.deepest * MIB <= AHEAD_BYTES + BATCH_MAX_BYTES
+
+
+def test_a_fast_sender_is_never_paused_while_its_recipient_keeps_up() -> None:
+    flood = Flood()
+    assert flood.rate(5, offered=3000, read=3000) == 3000
+
+
+@pytest.mark.parametrize(("size_bytes", "offered"), [(1000, FLOOR_MESSAGES - 5), (MIB, FLOOR_BYTES // MIB - 1)])
+@pytest.mark.parametrize("read", [0, 1])
+def test_a_sender_below_the_floor_is_never_paused(size_bytes: int, offered: int, read: int) -> None:
+    flood = Flood(size_bytes)
+    flood.stage.inbox(names.DEAD_INBOX).lose_reader()
+    flood.stage.inbox(names.DEAD_INBOX).store(1000, messages=10_000)
+    assert flood.rate(30, offered, read) == offered
+    assert flood.paused_ticks == 0
+
+
+def test_a_recipient_that_reads_nothing_does_not_hold_its_sender_back() -> None:
+    assert Flood().rate(5, offered=1000, read=0) == 1000
+
+
+def test_a_recipient_that_reads_very_slowly_holds_its_sender_back_for_a_small_part_of_the_time() -> None:
+    flood = Flood()
+    assert flood.rate(60, offered=1000, read=5) > 700
+
+
+def test_a_recipient_that_gets_stuck_holds_its_sender_back_for_a_few_seconds_only() -> None:
+    flood = Flood()
+    flood.rate(5, offered=1000, read=200)
+    flood.paused_ticks = 0
+    flood.rate(60, offered=1000, read=0)
+    assert flood.paused_ticks <= 6 * TICKS
+
+
+def test_a_backlog_from_an_outage_shrinks_while_the_flood_goes_on() -> None:
+    flood = Flood()
+    flood.rate(5, offered=1000, read=0)
+    assert flood.rate(40, offered=3000, read=500) >= FLOOR_MESSAGES
+    assert len(flood.inbox) <= AHEAD_MESSAGES + BATCH_MESSAGES
+
+
+@pytest.mark.parametrize("queue", [names.DEAD_INBOX, SDIS.dispatch_queue], ids=("dead letters", "answers"))
+def test_a_backlog_of_what_comes_back_slows_a_flood_to_the_floor_until_it_is_gone(queue: str) -> None:
+    flood = Flood()
+    returned = flood.stage.inbox(queue)
+    returned.lose_reader()
+    returned.store(1000, messages=AHEAD_MESSAGES)
+    assert flood.rate(40, offered=1000, read=1000) == pytest.approx(FLOOR_MESSAGES, rel=0.06)
+    returned.read()
+    assert flood.rate(5, offered=1000, read=1000) > 980
+
+
+def test_a_broker_that_does_not_answer_measurements_pauses_nobody() -> None:
+    flood = Flood()
+    flood.stage.broker.distort = lambda _: None
+    assert flood.rate(5, offered=1000, read=200) == 1000
+
+
+def test_a_pause_ends_without_an_error_if_another_queue_of_the_sender_has_begun_a_new_batch() -> None:
+    """`dispatch.unknown` uses the same account as the client's own queue."""
+    account, backpressure = InboxAccount(SAMU.id, "test", INBOX, QueueLimits().inbox_bytes, 0.0), Backpressure()
+    account.admit(Traffic.CASE, 8 * MIB, 0.0, was_measured=False)
+    assert backpressure.begin(account, 0.1)
+    account.begin_batch(0.2)
+    assert not backpressure.must_wait(account, returned_messages=0, now=0.3)
+
+
+# ---- in a pipeline -------------------------------------------------------------------------------
+
+
+def stage_with_dead_letters() -> Stage:
+    stage = Stage()
+    stage.inbox(names.DEAD_INBOX).lose_reader()
+    stage.inbox(names.DEAD_INBOX).store(1000, messages=AHEAD_MESSAGES)
+    return stage
+
+
+def test_backpressure_pauses_the_flooders_queue_and_no_other() -> None:
+    stage = stage_with_dead_letters()
+    stage.deliver(stage.pipeline(), *[message("a")] * (BATCH_MESSAGES + 1))
+    stage.advance(1.9)
+    stage.deliver(stage.pipeline(SDIS.dispatch_queue), body(SDIS, SAMU), key=SDIS.publish_keys[0])
+    assert (len(stage.published), stage.last.key) == (BATCH_MESSAGES + 1, SAMU.inboxes[0])
+    stage.advance(0.2)
+    assert (len(stage.published), stage.last.key) == (BATCH_MESSAGES + 2, INBOX)
+
+
+def test_the_backlog_that_waited_at_the_subscription_is_not_slowed_but_what_follows_it_is() -> None:
+    stage = stage_with_dead_letters()
+    pipeline = stage.pipeline(QUEUE)
+    pipeline.backlog_messages = BATCH_MESSAGES + 10
+    stage.deliver(pipeline, *[message("a")] * (2 * BATCH_MESSAGES + 1))
+    assert len(stage.published) == 2 * BATCH_MESSAGES and pipeline.is_paused
+
+
+@pytest.mark.parametrize(("queue", "role"), [(SHARED_QUEUE, Role.DISPATCH), (names.UNKNOWN_QUEUE, Role.UNKNOWN)])
+def test_a_queue_that_clients_share_is_never_slowed(queue: str, role: Role) -> None:
+    stage = stage_with_dead_letters()
+    stage.deliver(stage.pipeline(queue, role), *[message("a")] * (BATCH_MESSAGES + 1))
+    assert len(stage.published) == BATCH_MESSAGES + 1
