@@ -4,9 +4,8 @@ The national models set no limit on ids, and an answer repeats the ids of the me
 a sender could make its recipient's answers as large as it likes.
 """
 
+import json
 from typing import Any, Final, NamedTuple
-
-import orjson
 
 from router.core.envelope import Reading
 
@@ -42,7 +41,8 @@ def find_long_id(reading: Reading) -> LongId | None:
         return LongId("explicitAddressValue", ENVELOPE_ID_MAX_CHARACTERS)
     if not _may_have_long_string(reading.text):
         return None
-    field = _find_long_field(orjson.loads(reading.text))
+    # An object becomes a tuple of pairs, because a dictionary would hide the first value of a repeated key.
+    field = _find_long_field(json.loads(reading.text, object_pairs_hook=tuple, parse_int=float))
     return None if field is None else LongId(field, CONTENT_ID_MAX_CHARACTERS, is_in_content=True)
 
 
@@ -69,8 +69,8 @@ def _find_long_field(document: Any) -> str | None:
                 return name
         elif isinstance(value, list):
             to_visit += [(parent, name, item) for item in value]
-        elif isinstance(value, dict) and name not in _FREE_FIELDS:
-            to_visit += [(name, key, item) for key, item in value.items()]
+        elif isinstance(value, tuple) and name not in _FREE_FIELDS:
+            to_visit += [(name, key, item) for key, item in value]
     return None
 
 

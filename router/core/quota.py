@@ -133,6 +133,7 @@ class InboxAccount:
         self._inbox_bytes = inbox_bytes
         self._batch_max_bytes = min(BATCH_MAX_BYTES, inbox_bytes * BATCH_SHARE)
 
+        self.admitted_at = -inf
         self.batch_messages = 0
         self.batch_bytes = 0
         self.batch_began_at = now
@@ -144,6 +145,8 @@ class InboxAccount:
         """The totals at earlier measurements, oldest first. All messages up to the first one have been read."""
         self._others_depth = 0
         """The inbox's last known depth, less the count of all messages that it had confirmed of this sender then."""
+        self._others_most_depth = inf
+        """The same, if the messages that were confirmed during that measurement were not counted in it."""
         self._measured_at = now
         self._read_at = -inf
         self._doubted_since: float | None = None
@@ -169,6 +172,7 @@ class InboxAccount:
             if admission is not _PASS and now - self._measured_at > FRESH_SECONDS:
                 return Admission.MEASURE
         if admission is _PASS:
+            self.admitted_at = now
             self.batch_messages += 1
             self.batch_bytes += size_bytes
         return admission
@@ -189,6 +193,11 @@ class InboxAccount:
         """Whether the unread messages would use half of a quota, if nobody read the inbox."""
         return 2 * self.unread_bytes >= self._inbox_bytes * _SHARES[Traffic.CASE].unread
 
+    @property
+    def is_in_doubt(self) -> bool:
+        """Whether the inbox seemed empty at the last measurement, but the account still remembers messages."""
+        return self._doubted_since is not None and len(self._snapshots) > 1
+
     def is_being_read(self, now: float) -> bool:
         """Return whether messages have lately left the inbox."""
         return now - self._read_at < READING_SECONDS
@@ -206,8 +215,7 @@ class InboxAccount:
         if asked.messages > self._snapshots[-1].messages:
             self._snapshots.append(asked)
         if depth is None:
-            self._judge([0] * len(Traffic), 0, now)
-            self.unread_messages = 0
+            self._admissions = [_PASS] * len(Traffic)
             return
 
         oldest_unread = max(self._snapshots[0].messages, asked.messages - depth.messages)
@@ -231,12 +239,16 @@ class InboxAccount:
         return now - self._doubted_since >= DOUBT_SECONDS
 
     def _note_reading(self, asked: Totals, depth: Depth, since: float) -> None:
-        """Note that the inbox was read `since` if it holds less than before, counting what this sender has added."""
+        """Note whether the inbox may have been read `since`, by comparing its depth with the last one."""
         left_messages = self._others_depth + asked.messages - depth.messages
-        if left_messages > 0:
-            self.read_messages += left_messages
+        self.read_messages += max(0, left_messages)
+        # If other senders have added messages, they may hide those that a consumer has taken.
+        others_have_added = depth.messages - self._messages > self._others_most_depth
+        may_hide_reading = others_have_added and depth.consumers > 0
+        if left_messages > 0 or may_hide_reading:
             self._read_at = since
         self._others_depth = depth.messages - self._messages
+        self._others_most_depth = depth.messages - asked.messages
 
     def _judge(self, unread_bytes: list[int], all_senders_bytes: int, now: float) -> None:
         """Decide what happens to the next messages of each kind of traffic."""
@@ -366,7 +378,7 @@ class Quotas:
         self._inboxes = {
             key: account
             for key, account in self._inboxes.items()
-            if account.batch_began_at > oldest or account.unread_messages
+            if max(account.batch_began_at, account.admitted_at) > oldest or account.unread_messages
         }
 
     def accounts_to_measure(self, limits: QueueLimits) -> list[InboxAccount]:
@@ -375,7 +387,9 @@ class Quotas:
         return [
             account
             for account in self._inboxes.values()
-            if account.used_ratio >= SHOWN_RATIO or account.unread_bytes >= least_share * limits.inbox_bytes
+            if account.used_ratio >= SHOWN_RATIO
+            or account.unread_bytes >= least_share * limits.inbox_bytes
+            or account.is_in_doubt
         ]
 
     def used_ratios(self) -> dict[tuple[str, str], float]:

@@ -75,6 +75,9 @@ class Measuring:
         quotas, rules = self._quotas, self._rules()
         by_inbox: dict[tuple[str, str], list[InboxAccount]] = {}
         for account in quotas.accounts_to_measure(rules.limits):
+            # A message that is stored and not yet confirmed would falsify the count. Busy accounts have their batches.
+            if time.monotonic() - account.admitted_at < ANSWER_SECONDS:
+                continue
             by_inbox.setdefault((account.vhost, account.inbox), []).append(account)
         for accounts in by_inbox.values():
             await self._measure(accounts)

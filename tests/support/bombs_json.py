@@ -107,7 +107,7 @@ def _numbers(room: Room, case: Way) -> Made:
 def _texts(room: Room, case: Way, whole: Way) -> Made:
     identifier, name = _text(case("caseId")), _text(case("location", "name"))
     for what, piece in (("words", b"a"), ("dotted words", b"a."), ("dots", b"."), ("CJK", "\u4e00".encode())):
-        yield f"an id of {what} without end", room.filled(identifier, piece), TAKEN if what == "words" else 300
+        yield f"an id of {what} without end", room.filled(identifier, piece), 300
         yield f"an id of {what}, wrong at its end", room.filled(identifier, piece, b"!"), 300
     yield "an id of all characters", room.filled(identifier, _any_character), 300
     for what, around, code in (("a", case("creation"), 300), ("an envelope's", whole("dateTimeSent"), TAKEN)):

@@ -68,7 +68,7 @@ def refusals(hub: Hub, sender: Party) -> int:
 def test_a_sender_beyond_its_quota_is_warned_then_refused_for_that_recipient_only(hub: Hub) -> None:
     samu, other, absent = hub.party(SAMU), hub.party(OTHER_SAMU), hub.party(ABSENT)
     send_all(hub, samu, [case(samu, ABSENT) for _ in range(QUOTA_MESSAGES * 3 // 4)])
-    assert hub.wait_event("notice", name="quota_warning")["client"] == SAMU
+    assert hub.wait_event("notice", name="quota_warning")["facts"]["client"] == SAMU
     assert 0.5 <= wait_until("the gauge", lambda: hub.metric("hubex_quota_used_ratio", sender=SAMU)) < 1
     assert refusals(hub, samu) == 0
 
@@ -108,7 +108,7 @@ def test_nothing_is_refused_while_the_recipient_reads_many_times_the_quota(hub: 
 
 def test_a_very_long_id_is_refused_so_that_no_acknowledgement_becomes_large(hub: Hub) -> None:
     samu, reader = hub.party(SAMU), hub.party(READER)
-    samu.send(samu.message(READER, identifier=f"{SAMU}_".ljust(200_000, "&")))
+    samu.send(samu.message(READER) | {"distributionID": f"{SAMU}_".ljust(200_000, "&")})
     samu.report(300, "distributionID", str(ENVELOPE_ID_MAX_CHARACTERS))
 
     longest_id = f"{SAMU}_".ljust(ENVELOPE_ID_MAX_CHARACTERS, "x")

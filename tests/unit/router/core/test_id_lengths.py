@@ -110,3 +110,11 @@ def test_no_shipped_sample_has_too_long_an_id() -> None:
     assert len(samples) > 100
     assert [path for path in samples if find_long_id(replace(reading, text=path.read_bytes()))] == []
     assert long_field(orjson.dumps(own_message())) is None
+
+
+def test_a_long_id_is_refused_even_if_a_repeated_key_follows_it() -> None:
+    text = body(content=[reference(distributionID="short")])
+    repeated = text.replace(
+        b'"distributionID":"short"', b'"distributionID":"%b","distributionID":"short"' % TOO_LONG.encode()
+    )
+    assert repeated != text and long_field(repeated) == "distributionID"

@@ -276,7 +276,6 @@ def test_the_quota_in_parking_is_free_again_once_two_measurements_show_that_it_w
     assert fill(quotas, names.PARKED) == 22
 
 
-@pytest.mark.xfail(strict=True, reason="reading is not seen while other senders add more than the recipient takes")
 def test_a_sender_is_not_refused_while_its_recipient_reads_more_slowly_than_others_send() -> None:
     inbox = Inbox()
     for _ in range(200):

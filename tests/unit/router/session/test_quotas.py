@@ -187,7 +187,6 @@ def test_the_gauge_clears_when_the_recipient_is_back_although_nothing_more_is_se
     assert len(spent.warnings) == 2
 
 
-@pytest.mark.xfail(strict=True, reason="after a failed measurement, the account is no longer measured periodically")
 def test_the_gauge_comes_back_after_a_failed_refresh_although_nothing_more_is_sent(spent: Stage) -> None:
     spent.broker.distort = lambda _: None
     spent.advance(REFRESH_SECONDS)
