@@ -2,7 +2,7 @@
 %% See docs/concepts/broker.md#consumers.
 %%
 %% RabbitMQ limits the consumers of one channel only, and their arguments only to a frame. It copies all of them for
-%% each reading of a vhost's consumers, which every worker asks for each second.
+%% each reading of a vhost's consumers.
 %%
 %% Law: it closes the channel that asks (406) and nothing else; RabbitMQ 3.10 closes its connection (541, measured).
 %% Queues that are no inbox of a hub are left alone.

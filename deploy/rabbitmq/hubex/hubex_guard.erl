@@ -6,7 +6,7 @@
 %%
 %% Law: what was confirmed and not acknowledged stays in its queue.
 -module(hubex_guard).
--export([run/0, close/4]).
+-export([run/0, close/4, report_closed/1, size_bytes/1]).
 
 -define(MIB, (1024 * 1024)).
 -define(CLIENT_MAX_BYTES, (16 * ?MIB)). % in the open transactions of one user, on this node
@@ -119,4 +119,6 @@ close(Kind, User, Connection, Pid) ->
     end,
     spawn(fun() -> catch rabbit_networking:close_connection(Connection, Why) end),
     timer:kill_after(KillMs, Pid),
-    ?MODULE ! {closed, User}.
+    report_closed(User).
+
+report_closed(User) -> ?MODULE ! {closed, User}.

@@ -11,8 +11,8 @@
 %% balancer's check brings the clients, so the limits come before it.
 -define(ALL, {[0], [infinity]}).
 -define(MODULES, [
-    {hubex_consumers, ?ALL}, {hubex_pace, ?ALL}, {hubex_guard, ?ALL}, {hubex_check, ?ALL}, {hubex_members, ?ALL},
-    {hubex_tls, ?ALL}, {?MODULE, ?ALL},
+    {hubex_consumers, ?ALL}, {hubex_publishes, ?ALL}, {hubex_guard, ?ALL}, {hubex_unstored, ?ALL},
+    {hubex_check, ?ALL}, {hubex_members, ?ALL}, {hubex_tls, ?ALL}, {?MODULE, ?ALL},
     {hubex_pinned, {[4, 0], [4, 3]}}, {hubex_compaction, {[4, 3], [infinity]}}, {hubex_failover, {[4, 3], [4, 4]}}
 ]).
 %% The facts are the description of an empty application of this name. A monitoring user reads that for each node in

@@ -17,7 +17,7 @@ from tests.support.needs import RABBITMQ_4, need
 EDITS = {
     "conf.d/local.conf": ("load_definitions", "#"),
     "hubex/hubex_consumers.erl": ("rabbit_channel:get_vhost", "rabbit_channel:renamed"),
-    "hubex/hubex_pace.erl": ("{channel_created, 2}", "{renamed_table, 2}"),
+    "hubex/hubex_publishes.erl": ("{channel_created, 2}", "{renamed_table, 2}"),
 }
 
 
@@ -58,7 +58,7 @@ def test_health_names_incompatible_erlang_modules_while_the_node_keeps_serving(
     assert part.why.split("; ") == [
         "hubex_consumers.erl does not work: this RabbitMQ lacks rabbit_channel:renamed/1",
         "hubex_members.erl does not work: it is missing, or does not compile",
-        "hubex_pace.erl does not work: it fails in ets:first/1",
+        "hubex_publishes.erl does not work: it fails in ets:first/1",
     ]
     party = hub.party(A)
     party.send(party.message(A))

@@ -1,20 +1,26 @@
-"""The guard in each node (deploy/rabbitmq/hubex/hubex_guard.erl), and what health makes of its facts."""
+"""The guard in each node (hubex_guard.erl, hubex_unstored.erl), and what health makes of its facts."""
 
 import json
-from collections.abc import Iterator
-from contextlib import closing
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
 
 from deploy.local import LocalCluster
+from router.broker.monitor import Monitor
+from router.core.assignment import shard_of
 from router.core.clients import Client
-from router.names import ENTRANCE, INBOX_EXCHANGE, in_out_key
+from router.names import ENTRANCE, INBOX_EXCHANGE, in_out_key, shard_queue
 from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD
 from tests.support.amqp import Closed, Lost, Properties
-from tests.support.hub import A, B, Hub, wait_until
+from tests.support.hub import MIB, SHARDS, A, B, Hub, wait_until
 
 MEGABYTE = bytes(1_000_000)
 PERSISTENT = Properties(delivery_mode=2)
+
+
+def dispatch_queue(client_id: str) -> str:
+    return shard_queue(shard_of(client_id, SHARDS))
 
 
 @pytest.fixture(scope="module")
@@ -79,6 +85,55 @@ def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_me
             evaluate(f"set_vm_memory_high_watermark({{absolute, {limit_bytes}}})")
     wait_until("all are back in the inbox", lambda: hub.admin.depth(inbox) == count + 5)
     assert hub.metric("hubex_broker_failures_total", failure="blocked") == 0
+
+
+@contextmanager
+def storing_nothing(hub: Hub, queue: str) -> Iterator[None]:
+    """Make publishes to a queue wait, as they do while it has no leader."""
+    lookup = f'rabbit_amqqueue:lookup({{resource, <<"{hub.vhost}">>, queue, <<"{queue}">>}})'
+    member = f"element(1, amqqueue:get_pid(element(2, {lookup})))"
+    hub.cluster.ctl("eval", f"sys:suspend({member}).")
+    try:
+        yield
+    finally:
+        hub.cluster.ctl("eval", f"sys:resume({member}).")
+
+
+def disconnected(hub: Hub) -> set[str]:
+    guard = Monitor(hub.management).nodes()[0].guard()
+    return set(guard.closed) if guard else set()
+
+
+def test_a_client_with_much_unstored_on_many_channels_is_disconnected(make_hub: Callable[..., Hub]) -> None:
+    flooder = "fr.health.unstored.flooder"
+    hub = make_hub([Client(flooder)])
+    quiet = hub.party(flooder)
+    quiet.publish(b"first")
+    assert quiet.amqp.confirm()
+    with ExitStack() as stack, storing_nothing(hub, dispatch_queue(flooder)):
+        parties = [stack.enter_context(closing(hub.another_party(flooder))) for _ in range(5)]
+        with suppress(Closed, Lost, ConnectionError):
+            for party in parties * 60:  # no channel is large by itself
+                party.publish(MEGABYTE)
+        with pytest.raises(Closed, match="wait for confirms"):
+            quiet.amqp.next()
+    wait_until("the guard names the client", lambda: flooder in disconnected(hub))
+    with closing(hub.another_party(flooder)) as again:
+        again.publish(b"again")
+        assert again.amqp.confirm()
+
+
+def test_a_burst_on_one_channel_and_a_shovel_on_another_may_wait_for_their_queue(make_hub: Callable[..., Hub]) -> None:
+    honest = "fr.health.unstored.honest"
+    hub = make_hub([Client(honest)])
+    with closing(hub.another_party(honest)) as burst, closing(hub.another_party(honest)) as shovel:
+        with storing_nothing(hub, dispatch_queue(honest)):
+            for party in [burst] * 200 + [shovel] * 100:
+                party.publish(bytes(MIB))
+        # Each is answered. The queue may be too small for all of them.
+        burst.amqp.confirm()
+        shovel.amqp.confirm()
+    assert honest not in disconnected(hub)
 
 
 def test_health_flags_a_node_that_accepts_amqp_1_0(hub: Hub) -> None:

@@ -1,0 +1,134 @@
+%% Keeps a flood from what all clients share: the node's write-ahead log, and the queue of dead letters. Also keeps a
+%% client's own order whatever low priorities it gives. See docs/concepts/broker.md#publishes.
+%%
+%% Law: it refuses nothing, and only a flooder's own channels wait. Only the decoded properties change. The queue takes
+%% priority and expiration from these once, at the publish, and stores the client's bytes, which the workers get.
+-module(hubex_publishes).
+-behaviour(rabbit_channel_interceptor).
+-export([run/0, channels_by_user/0, delay_new_channels/1]).
+-export([description/0, init/1, applies_to/0, intercept/3]).
+
+-define(ENTRANCE, <<"hubsante">>).
+%% Places in the records `content` and `P_basic`.
+-define(PROPERTIES, 3).
+-define(ENCODED_PROPERTIES, 4).
+-define(PRIORITY, 6).
+-define(EXPIRATION, 9).
+%% That of a message without one.
+-define(NORMAL_PRIORITY, 4).
+
+%% The limits are for one user on this node. A small message costs more than its bytes.
+-define(MIB, (1024 * 1024)).
+-define(LEAST_BYTES, (8 * 1024)).
+-define(TURN_MAX_BYTES, (8 * ?MIB)).
+-define(TURN_MS, 250).
+-define(EXPIRING_MAX_BYTES, (4 * ?MIB)).
+-define(EXPIRING_MS, 60000).
+-define(DELAY_MS, 5000).
+
+-define(CHANNELS, hubex_publishing_channels).
+
+run() ->
+    % Of a row: what is counted and for which user, the bytes of the current period, and when that ends.
+    ets:new(?MODULE, [named_table, public, {write_concurrency, true}]),
+    % Of a row: a channel that has published to the hub, and its user.
+    ets:new(?CHANNELS, [named_table, public, {write_concurrency, true}]),
+    spawn_link(fun forget_ended_channels/0),
+    hubex_node:intercept_channels(?MODULE, [{channel_created, 2}]).
+
+forget_ended_channels() ->
+    timer:sleep(?DELAY_MS),
+    [ets:delete(?CHANNELS, Channel) || {Channel, _} <- ets:tab2list(?CHANNELS), not is_process_alive(Channel)],
+    forget_ended_channels().
+
+%% Return user => its channels that publish to the hub. Some may have ended.
+channels_by_user() ->
+    maps:groups_from_list(fun({_, User}) -> User end, fun({Channel, _}) -> Channel end, ets:tab2list(?CHANNELS)).
+
+%% Make a user wait for new channels. A flooder that came back at once would keep the node busy with reading its sockets.
+delay_new_channels(User) ->
+    ets:insert(?MODULE, {{delay, User}, 0, hubex_node:now_ms() + ?DELAY_MS}).
+
+description() -> [{description, <<"Limits the speed, priorities and expirations of publishes to a hub">>}].
+
+init(Channel) -> hubex_node:attempt(?MODULE, fun() -> element(2, rabbit_channel:get_user(Channel)) end, <<>>).
+
+%% As in hubex_consumers.erl.
+applies_to() -> [].
+
+intercept({'basic.publish', _, ?ENTRANCE, _, _, _} = Method, Content, User) ->
+    {Method, hubex_node:attempt(?MODULE, fun() -> admit(Content, User) end, Content)};
+intercept({'channel.open', _} = Method, Content, User) ->
+    hubex_node:attempt(?MODULE, fun() -> wait_if_delayed(User) end, ok),
+    {Method, Content};
+intercept(Method, Content, _) ->
+    {Method, Content}.
+
+%% Return the content as its queue shall see it. Properties that cannot be read are for the channel to refuse.
+admit(Content, User) ->
+    ets:insert(?CHANNELS, {self(), User}),
+    Bytes = max(?LEAST_BYTES, size_bytes(Content)),
+    wait_for_turn(User, Bytes),
+    try rabbit_binary_parser:ensure_content_decoded(Content) of
+        Decoded ->
+            {'P_basic', _, _, _, _, _, _, _, _, _, _, _, _, _, _} = Properties = element(?PROPERTIES, Decoded),
+            setelement(?PROPERTIES, Decoded, limit_expiration(level_priority(Properties), User, Bytes))
+    catch
+        _:_ -> Content
+    end.
+
+%% A shovel inside the node passes its properties without encoding them.
+size_bytes(Content) ->
+    case element(?ENCODED_PROPERTIES, Content) of
+        none -> rabbit_basic:msg_size(Content);
+        Encoded -> rabbit_basic:msg_size(Content) + byte_size(Encoded)
+    end.
+
+%% All queues of a node write to one log, so everybody's confirms wait behind what a flood has sent to its own queue.
+%% While a channel waits here, bodies gather in its mailbox. hubex_unstored.erl limits those.
+wait_for_turn(User, Bytes) ->
+    case count({turn, User}, Bytes, ?TURN_MS) of
+        {Before, _} when Before < ?TURN_MAX_BYTES -> ok;
+        {_, LeftMs} -> timer:sleep(LeftMs), wait_for_turn(User, Bytes)
+    end.
+
+%% The channel is listed first, because its client can publish without waiting for it to open.
+wait_if_delayed(User) ->
+    Now = hubex_node:now_ms(),
+    case ets:lookup(?MODULE, {delay, User}) of
+        [{_, _, EndsAt}] when Now < EndsAt ->
+            ets:insert(?CHANNELS, {self(), User}),
+            timer:sleep(EndsAt - Now);
+        _ ->
+            ok
+    end.
+
+%% RabbitMQ 4.3 has strict priorities: a message that says 0, as Spring's do, would wait behind all that say nothing.
+level_priority(Properties) ->
+    case element(?PRIORITY, Properties) of
+        Low when is_integer(Low), Low < ?NORMAL_PRIORITY -> setelement(?PRIORITY, Properties, ?NORMAL_PRIORITY);
+        _ -> Properties
+    end.
+
+%% An expiration that is not valid stays, for the channel to refuse.
+limit_expiration(Properties, User, Bytes) ->
+    case rabbit_basic:parse_expiration(Properties) of
+        {ok, Ms} when is_integer(Ms) ->
+            case count({expiring, User}, Bytes, ?EXPIRING_MS) of
+                {Before, _} when Before < ?EXPIRING_MAX_BYTES -> Properties;
+                _ -> setelement(?EXPIRATION, Properties, undefined)
+            end;
+        _ ->
+            Properties
+    end.
+
+%% Count bytes in a period that begins with its first ones. Return how many it had before, and its milliseconds left.
+count(Key, Bytes, PeriodMs) ->
+    Now = hubex_node:now_ms(),
+    case ets:update_counter(?MODULE, Key, [{2, Bytes}, {3, 0}], {Key, 0, Now + PeriodMs}) of
+        [Sum, EndsAt] when Now < EndsAt ->
+            {Sum - Bytes, EndsAt - Now};
+        _ ->
+            ets:insert(?MODULE, {Key, Bytes, Now + PeriodMs}),
+            {0, PeriodMs}
+    end.

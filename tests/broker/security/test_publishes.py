@@ -1,0 +1,90 @@
+"""What a node does to a publish before its queue gets it (deploy/rabbitmq/hubex/hubex_publishes.erl)."""
+
+import time
+from collections.abc import Callable
+
+import pytest
+
+from router.core.assignment import shard_of
+from router.core.clients import Client
+from router.names import DEAD_SHARD, shard_queue
+from tests.support.amqp import Closed
+from tests.support.hub import MIB, SHARDS, Hub, wait_until
+from tests.support.needs import RABBITMQ_4
+
+pytestmark = pytest.mark.needs(RABBITMQ_4)
+SMALL_EXPIRING_MAX = 512
+PRECONDITION_FAILED = 406
+
+
+def dispatch_queue(client_id: str) -> str:
+    return shard_queue(shard_of(client_id, SHARDS))
+
+
+def new_client_id() -> str:
+    """Return an id that no test has used: a node counts by user, in all vhosts."""
+    return f"fr.health.new{time.monotonic_ns()}"
+
+
+def test_low_priorities_do_not_reorder_the_messages_of_a_client(make_hub: Callable[..., Hub]) -> None:
+    sender = new_client_id()
+    hub = make_hub([Client(sender)])
+    party = hub.party(sender)
+    priorities = [0, None, 3, 4] * 25
+    for number, priority in enumerate(priorities):
+        party.publish(b"%d" % number, priority=priority)
+    assert party.amqp.confirm()
+
+    arrived = hub.admin.take_many(dispatch_queue(sender), len(priorities))
+    assert [int(each.body) for each in arrived] == list(range(len(priorities)))
+
+
+@pytest.mark.parametrize(("body_bytes", "expiring"), ((10, SMALL_EXPIRING_MAX), (1_000_000, 5)))
+def test_expirations_beyond_the_allowance_of_a_client_are_ignored(
+    make_hub: Callable[..., Hub], body_bytes: int, expiring: int
+) -> None:
+    sender, beyond = new_client_id(), 10
+    hub = make_hub([Client(sender)])
+    party = hub.party(sender)
+    for _ in range(expiring + beyond):
+        party.publish(bytes(body_bytes), expiration="1")
+    assert party.amqp.confirm()
+    wait_until("the allowance has expired", lambda: hub.admin.depth(DEAD_SHARD) == expiring)
+
+    # The queue starts again from its files, and still knows of no expiration.
+    name = f'{{resource, <<"{hub.vhost}">>, queue, <<"{dispatch_queue(sender)}">>}}'
+    hub.cluster.ctl(
+        "eval",
+        f"{{ok, Queue}} = rabbit_amqqueue:lookup({name}), Member = amqqueue:get_pid(Queue),"
+        "ra_log_wal:force_roll_over(ra_log_wal), timer:sleep(500),"
+        "ok = ra:stop_server(quorum_queues, Member), ok = ra:restart_server(quorum_queues, Member).",
+    )
+    kept = hub.admin.take_many(dispatch_queue(sender), beyond)
+    assert [each.properties.expiration for each in kept] == ["1"] * beyond, "a worker sees what the client wrote"
+    assert hub.admin.depth(DEAD_SHARD) == expiring
+
+
+@pytest.mark.parametrize("expiration", ("soon", "-1", ""))
+def test_an_invalid_expiration_is_refused_beyond_the_allowance_too(
+    make_hub: Callable[..., Hub], expiration: str
+) -> None:
+    sender = new_client_id()
+    party = make_hub([Client(sender)]).party(sender)
+    for _ in range(5):
+        party.publish(bytes(MIB), expiration="60000")
+    assert party.amqp.confirm()
+    party.publish(b"invalid", expiration=expiration)
+    with pytest.raises(Closed) as refusal:
+        party.amqp.confirm()
+    assert refusal.value.code == PRECONDITION_FAILED
+
+
+def test_a_burst_is_slowed_to_32_mib_a_second_and_all_of_it_is_stored(make_hub: Callable[..., Hub]) -> None:
+    sender = new_client_id()
+    hub = make_hub([Client(sender)])
+    party, began = hub.party(sender), time.monotonic()
+    for _ in range(41):
+        party.publish(bytes(MIB))
+    assert party.amqp.confirm()
+    assert time.monotonic() - began > 1.2
+    assert hub.admin.depth(dispatch_queue(sender)) == 41
