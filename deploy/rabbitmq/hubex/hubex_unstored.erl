@@ -36,13 +36,17 @@ enforce(User, Channels) ->
     Sizes = measure(Channels),
     lists:sum(Sizes) - lists:max(Sizes) > ?MAX_BYTES andalso close(User, Channels).
 
-%% All are measured at once: on a flooded node each answer takes long, and one after the other would take seconds. Only
-%% after a collection does a size include the bodies in the mailbox, and none that are stored already.
+%% All are measured at once: on a flooded node each answer takes long, and one after the other would take seconds.
 measure(Channels) ->
     Self = self(),
-    Measure = fun(Channel) -> garbage_collect(Channel), Self ! {self(), hubex_guard:size_bytes(Channel)} end,
-    Measurers = [spawn_urgent(fun() -> Measure(Channel) end) || Channel <- Channels],
+    Measurers = [spawn_urgent(fun() -> Self ! {self(), held_bytes(Channel)} end) || Channel <- Channels],
     [receive {Measurer, Bytes} -> Bytes end || Measurer <- Measurers].
+
+%% A channel's mailbox lies outside its heap, where its size does not show it. It is read last, so that no body counts twice.
+held_bytes(Channel) ->
+    garbage_collect(Channel),
+    HeapBytes = hubex_guard:size_bytes(Channel),
+    HeapBytes + erlang:external_size(process_info(Channel, messages)).
 
 %% A connection stops reading as soon as it is told, and gives the reason when its channels have ended. It is told directly:
 %% rabbit_networking would first ask all nodes, while the flood goes on. Then it is killed, since a flooder need not answer.

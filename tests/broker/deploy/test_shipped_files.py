@@ -55,10 +55,11 @@ def test_health_names_incompatible_erlang_modules_while_the_node_keeps_serving(
     monitor = Monitor(hub.management)
     wait_until("the node reports", lambda: monitor.nodes()[0].guard())
     (part,) = Nodes().parts(monitor.nodes(), 0.0)
-    assert part.why.split("; ") == [
+    # Which call fails last depends on whether a channel has opened since.
+    assert re.sub(r"ets:\w+/\d", "ets", part.why).split("; ") == [
         "hubex_consumers.erl does not work: this RabbitMQ lacks rabbit_channel:renamed/1",
         "hubex_members.erl does not work: it is missing, or does not compile",
-        "hubex_publishes.erl does not work: it fails in ets:first/1",
+        "hubex_publishes.erl does not work: it fails in ets",
     ]
     party = hub.party(A)
     party.send(party.message(A))
