@@ -40,6 +40,8 @@ CASES_MAX_BYTES: Final = 16 * MIB
 DEFAULT_DISPATCH_MAX_BYTES: Final = 256 * MIB
 """The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000 cases, or three
 hours of a large SAMU's traffic."""
+DISPATCH_MIN_BYTES: Final = 1024
+"""A dispatch queue also limits its count of messages, as if each had this size. Empty ones would never fill it."""
 PARTNER_SHARE: Final = 4
 """The limit of a partner hub's dispatch queue against that of another client."""
 RESERVED_DISPATCH_QUEUES: Final = 8
@@ -115,7 +117,7 @@ def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
     dispatch_bytes, limits = dispatch_max_bytes(config, vhosts), queue_limits(config, vhosts)
     small_bytes = int(dispatch_bytes * SMALL_SHARE)
     yield entrance_policy()
-    yield _dead_lettering("shard", DISPATCH_PATTERN, dispatch_bytes, names.DEAD_SHARD)
+    yield _dispatch_policy("shard", DISPATCH_PATTERN, dispatch_bytes)
     ttl_ms = config.delivery.inbox_ttl_seconds * 1000
     yield _dead_lettering("inbox", INBOX_PATTERN, limits.inbox_bytes, names.DEAD_INBOX, ttl_ms)
     for delay in names.RETRY_QUEUES:
@@ -150,8 +152,13 @@ def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> 
 
     dispatch_queues = names.exactly(*(partner.dispatch_queue for partner in partners))
     dispatch_bytes = PARTNER_SHARE * dispatch_max_bytes(config, vhosts)
-    policy = _dead_lettering("partner-dispatch", dispatch_queues, dispatch_bytes, names.DEAD_SHARD)
+    policy = _dispatch_policy("partner-dispatch", dispatch_queues, dispatch_bytes)
     yield replace(policy, priority=PRIORITY + 1)
+
+
+def _dispatch_policy(name: str, pattern: str, max_bytes: int) -> Policy:
+    policy = _dead_lettering(name, pattern, max_bytes, names.DEAD_SHARD)
+    return replace(policy, definition={**policy.definition, "max-length": max(1, max_bytes // DISPATCH_MIN_BYTES)})
 
 
 def _dead_letters(exchange: str) -> dict[str, str | int]:
