@@ -19,6 +19,7 @@ POLICY_KEYS_OF_3_10 = {
     "dead-letter-exchange",
     "dead-letter-strategy",
     "delivery-limit",
+    "max-length",
     "max-length-bytes",
     "message-ttl",
     "overflow",
@@ -234,7 +235,7 @@ def test_a_partner_hub_gets_a_larger_dispatch_queue_that_also_rejects_publishes_
     _, vhost = desired_vhosts(config_in(), version(A, FIRE, links=(LINK,)))
     (usual,), (partners,) = (find_strongest(vhost.policies, client.dispatch_queue) for client in (A, FIRE))
     assert (usual.definition["max-length-bytes"], usual.definition["overflow"]) == (256 << 20, "reject-publish")
-    assert partners.definition == {**usual.definition, "max-length-bytes": 1024 << 20}
+    assert partners.definition == {**usual.definition, "max-length-bytes": 1024 << 20, "max-length": 1 << 20}
 
 
 def test_the_router_may_measure_every_inbox_and_read_none(desired: DesiredVhost) -> None:
