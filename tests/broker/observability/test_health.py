@@ -45,9 +45,17 @@ def report(hub: Hub) -> dict[str, Any]:
     return found
 
 
+def wait_up(hub: Hub) -> None:
+    """Wait until health is UP. A failure names the reasons why it is not."""
+    try:
+        wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
+    except AssertionError as error:
+        raise AssertionError(f"{error}: {report(hub)['why']}") from None
+
+
 def test_the_health_endpoint_and_command_report_up_and_list_every_component(hub: Hub) -> None:
     """The router cannot read the administrator's password."""
-    wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
+    wait_up(hub)
     assert hub.get("/health")[0] == 200
     wait_until("the directory's pack is checked", lambda: report(hub)["parts"][-1]["kind"] == "pack")
     kinds = [part["kind"] for part in report(hub)["parts"]]
@@ -154,7 +162,7 @@ def test_health_names_a_consumer_that_never_acks_until_its_connection_is_closed(
     (pid,) = (line.split("\t")[0] for line in listed if found[2] in line)
     hub.cluster.ctl("close_connection", pid, "it holds a queue of the hub")
     a.receives(sent, marked=True)
-    wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
+    wait_up(hub)
     assert hub.metric("hubex_health", kind="queues") == 0
     hub.disconnect()
 
@@ -163,14 +171,14 @@ def test_health_is_degraded_while_the_unreadable_queue_holds_messages(hub: Hub) 
     hub.admin.publish(UNREADABLE, "", b"", Properties(delivery_mode=2))
     wait_until("it is said", lambda: any(f"{UNREADABLE} holds messages" in why for why in report(hub)["why"]))
     hub.admin.call("queue_purge", queue=UNREADABLE)
-    wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
+    wait_up(hub)
 
 
 def test_health_reports_up_on_a_broker_with_tls(tls_cluster: LocalCluster, tmp_path: Path) -> None:
     with Hub(tls_cluster, tmp_path, CLIENTS, vhost="health-tls") as hub:
         hub.apply()
         hub.start()
-        wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
+        wait_up(hub)
         assert hub.get("/health")[0] == 200
         done = hub.hubex("health", "--config", str(hub.config))
         assert (done.returncode, done.stdout.splitlines()[0]) == (0, "UP"), done.stdout + done.stderr
@@ -193,7 +201,7 @@ def test_health_and_commands_name_an_operator_policy_that_would_lose_messages(hu
     finally:
         hub.management.delete("operator-policies", hub.vhost, "housekeeping")
     assert hub.hubex("clients", "unblock", S, "--config", str(hub.config)).returncode == 0
-    wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
+    wait_up(hub)
 
 
 def test_health_still_names_a_policy_after_it_has_deleted_an_inbox(cluster: LocalCluster, tmp_path: Path) -> None:
@@ -270,4 +278,4 @@ def test_workers_still_restart_after_the_configuration_file_is_broken_at_runtime
         wait_until("it is DEGRADED, not DOWN", lambda: report(hub)["health"] == "DEGRADED")
     finally:
         hub.config.write_text(right, encoding="utf-8")
-    wait_until("the hub is UP", lambda: report(hub)["health"] == "UP")
+    wait_up(hub)
