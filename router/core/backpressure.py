@@ -48,6 +48,8 @@ class Backpressure:
         is_ahead = (
             (_is_backlog(account.unread_messages, account.unread_bytes) or account.is_beyond_half_quota)
             and account.is_being_read(now)
+            # Otherwise a flooder could slow its victim, by reading the victim's acknowledgements slowly.
+            and not account.holds_answers
             and now >= self._ignored_until.get(account, -inf)
             # Once the recipient has read two batches, one more batch still lets the backlog shrink.
             and read_messages < 2 * account.batch_messages

@@ -189,6 +189,11 @@ class InboxAccount:
         self.batch_began_at = now
 
     @property
+    def holds_answers(self) -> bool:
+        """Whether the inbox is one for acknowledgements or for error reports."""
+        return not self.inbox.endswith(names.MESSAGE)
+
+    @property
     def is_beyond_half_quota(self) -> bool:
         """Whether the unread messages would use half of a quota, if nobody read the inbox."""
         return 2 * self.unread_bytes >= self._inbox_bytes * _SHARES[Traffic.CASE].unread

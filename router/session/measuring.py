@@ -102,7 +102,9 @@ class Measuring:
     async def _must_wait(self, account: InboxAccount, backpressure: Backpressure) -> bool:
         await self._measure([account])
         # Each message of a flood may come back to the hub, as a dead letter or as its recipient's acknowledgement.
-        returning = names.DEAD_INBOX, names.dispatch_queue(names.reader_of(account.inbox))
+        returning = [names.DEAD_INBOX]
+        if not account.holds_answers:
+            returning.append(names.dispatch_queue(names.reader_of(account.inbox)))
         depths = [await self._ask_depth(account.vhost, queue, ANSWER_SECONDS) for queue in returning]
         returned_messages = max(depth.messages if depth else 0 for depth in depths)
         return backpressure.must_wait(account, returned_messages, time.monotonic())

@@ -142,7 +142,7 @@ def test_the_other_clients_are_served_under_each_attack(make_world: MakeWorld) -
     ("sabotage", "attack", "invariants"),
     [
         ("waits_for_room", "few refused", {NOTHING_WAITS}),
-        ("no_quota", "large", {SERVED}),
+        ("no_quota", "large", {SERVED, NOTHING_WAITS}),
         ("one_quota", "large", {OWN_QUOTA_ONLY}),
         ("daily_quota", "read at once", {READER_NEVER_REFUSED}),
         # On a fast machine the broker's delivery limit parks the neighbours before their time is over.

@@ -77,6 +77,14 @@ class _Line:
             self.amqp.next(0.001)
 
 
+def _connect_again(login: Login) -> _Line:
+    """Connect until it works. The broker counts closed connections for a while, and may close new ones too."""
+    while True:
+        with suppress(Closed, Lost, TimeoutError):
+            return _Line(login)
+        time.sleep(0.1)
+
+
 def flood(login: Login, body: bytes, style: Style, seconds: float, most: int) -> tuple[set[int], int]:
     """Publish as fast as a loop can, for so long or so many, and connect again whenever the broker hangs up.
 
@@ -98,7 +106,7 @@ def flood(login: Login, body: bytes, style: Style, seconds: float, most: int) ->
                 line.amqp.look()
         except (Closed, Lost):
             confirmed |= line.close()
-            lines[number % len(lines)] = _Line(login)
+            lines[number % len(lines)] = _connect_again(login)
     for line in lines:
         with suppress(Closed, Lost):
             line.wait_for_answers()

@@ -18,11 +18,11 @@ TICKS = 100
 class Flood:
     """A sender that offers messages at a steady rate, through the stage's `Measuring` but without a pipeline."""
 
-    def __init__(self, size_bytes: int = 1000) -> None:
+    def __init__(self, size_bytes: int = 1000, inbox: str = INBOX) -> None:
         self.stage = Stage()
-        self.inbox = self.stage.inbox(INBOX)
+        self.inbox = self.stage.inbox(inbox)
         self.inbox.keeps_up = False
-        self.account = InboxAccount(SAMU.id, "test", INBOX, 1 << 40, self.stage.now)
+        self.account = InboxAccount(SAMU.id, "test", inbox, 1 << 40, self.stage.now)
         self.deepest = 0
         self.paused_ticks = 0
         self._size_bytes = size_bytes
@@ -86,6 +86,20 @@ def test_a_sender_below_the_floor_is_never_paused(size_bytes: int, offered: int,
     flood.stage.inbox(names.DEAD_INBOX).store(1000, messages=10_000)
     assert flood.rate(30, offered, read) == offered
     assert flood.paused_ticks == 0
+
+
+def test_a_flood_is_slowed_while_the_acknowledgements_of_its_recipient_pile_up() -> None:
+    flood = Flood()
+    flood.stage.inbox(SDIS.dispatch_queue).lose_reader()
+    flood.stage.inbox(SDIS.dispatch_queue).store(1000, messages=AHEAD_MESSAGES)
+    assert flood.rate(30, offered=3000, read=3000) == pytest.approx(FLOOR_MESSAGES, rel=0.1)
+
+
+def test_a_flooder_cannot_slow_the_client_that_acknowledges_its_flood() -> None:
+    answers = Flood(inbox=SDIS.inbox(names.ACK))
+    answers.stage.inbox(SDIS.dispatch_queue).lose_reader()
+    answers.stage.inbox(SDIS.dispatch_queue).store(1000, messages=100_000)
+    assert answers.rate(10, offered=1000, read=150) == 1000
 
 
 def test_a_recipient_that_reads_nothing_does_not_hold_its_sender_back() -> None:
