@@ -10,13 +10,13 @@ inbox. A recipient that reads more slowly than that does not hold its senders ba
 from math import inf
 from typing import Final
 
-from router.core.quota import BATCH_MAX_BYTES, BATCH_MESSAGES, InboxAccount
+from router.core.quota import InboxAccount
 
 FLOOR_MESSAGES: Final = 125
 FLOOR_BYTES: Final = 4 * 1024 * 1024
 """The rates a second up to which a sender is never paused. A large SAMU sends 20 small messages a second."""
-AHEAD_MESSAGES: Final = 2 * BATCH_MESSAGES
-AHEAD_BYTES: Final = 2 * BATCH_MAX_BYTES
+AHEAD_MESSAGES: Final = 200
+AHEAD_BYTES: Final = 8 * 1024 * 1024
 """A fast sender may have this much unread in an inbox. The same limits hold for what comes back from there."""
 SLOW_PAUSES: Final = 2
 SLOW_SECONDS: Final = 10.0

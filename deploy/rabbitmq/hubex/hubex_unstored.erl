@@ -15,7 +15,7 @@
 -define(STEP_BYTES, (?MAX_BYTES div 8)).
 -define(ROUND_MS, 100).
 -define(KILL_CHANNEL_MS, 500).
--define(KILL_CONNECTION_MS, 1000).
+-define(END_CONNECTION_MS, 1000).
 -define(WHY, "trop de publications en cours : attendez les confirmations / too many publishes under way: wait for confirms").
 
 run() ->
@@ -49,14 +49,15 @@ held_bytes(Channel) ->
     HeapBytes + erlang:external_size(process_info(Channel, messages)).
 
 %% A connection stops reading as soon as it is told, and gives the reason when its channels have ended. It is told directly:
-%% rabbit_networking would first ask all nodes, while the flood goes on. Then it is killed, since a flooder need not answer.
+%% rabbit_networking would first ask all nodes, while the flood goes on. Then it is told to end, since a flooder need not
+%% answer. It is not killed, because it would then count against its user's limit of connections for ever.
 close(User, Channels) ->
     hubex_publishes:delay_new_channels(User),
     Connections = lists:usort([proplists:get_value(connection, Facts)
                                || Channel <- Channels, {_, Facts} <- ets:lookup(channel_created, Channel)]),
     [spawn_urgent(fun() -> catch rabbit_reader:shutdown(Connection, ?WHY) end) || Connection <- Connections],
     [timer:kill_after(?KILL_CHANNEL_MS, Channel) || Channel <- Channels],
-    [timer:kill_after(?KILL_CONNECTION_MS, Connection) || Connection <- Connections],
+    [timer:send_after(?END_CONNECTION_MS, Connection, terminate_connection) || Connection <- Connections],
     hubex_guard:report_closed(User).
 
 spawn_urgent(Work) -> spawn_opt(Work, [link, {priority, high}]).

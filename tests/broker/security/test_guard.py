@@ -113,9 +113,16 @@ def test_a_client_with_much_unstored_on_many_channels_is_disconnected(make_hub: 
         with pytest.raises(Closed, match="wait for confirms"):
             quiet.amqp.next()
     wait_until("the guard names the client", lambda: flooder in disconnected(hub))
-    with closing(hub.another_party(flooder)) as again:
-        again.publish(b"again")
-        assert again.amqp.confirm()
+    quiet.close()
+
+    def may_use_all_its_connections() -> bool:
+        with ExitStack() as stack, suppress(Closed, Lost):
+            for _ in range(hub.bench.config.topology.client_max_connections):
+                stack.enter_context(closing(hub.another_party(flooder))).send(b"again")
+            return True
+        return False
+
+    wait_until("no closed connection counts against the client", may_use_all_its_connections)
 
 
 def test_a_burst_on_one_channel_and_a_shovel_on_another_may_wait_for_their_queue(make_hub: Callable[..., Hub]) -> None:
