@@ -202,7 +202,8 @@ def stage_of(event: MessageEvent) -> Stage:
 
 
 def _received(event: MessageEvent) -> str:
-    if event.queue in _FROM:
+    is_retry = event.attempt and event.queue == names.UNKNOWN_QUEUE  # docs/delivery.md#retries
+    if event.queue in _FROM and not is_retry:
         return _FROM[event.queue]
     if event.attempt:
         return "came back for another try"

@@ -104,9 +104,9 @@ def _from_dispatch_queue(delivery: Delivery, rules: Rules, now: float) -> Decisi
 
 
 def _from_unknown(delivery: Delivery, rules: Rules, now: float) -> Decision:
-    """Decide on a message whose key matched no dispatch queue.
+    """Decide on a message that returns from a retry queue, or whose key matched no dispatch queue.
 
-    A known client's message arrives here while its dispatch queue is missing, and is routed as usual.
+    A known client's message is routed as usual.
     """
     decision = _from_dispatch_queue(delivery, rules, now)
     return park(delivery, rules, names.REASON_UNKNOWN_KEY) if isinstance(decision, Wait) else decision

@@ -15,9 +15,9 @@ CONTENT_ID_MAX_CHARACTERS: Final = 2 * ENVELOPE_ID_MAX_CHARACTERS
 """Larger, so that an answer can quote any distributionID, even one that a conversion has lengthened."""
 
 _BLOCK_BYTES: Final = CONTENT_ID_MAX_CHARACTERS // 2
-_ID_ENDINGS: Final = ("Id", "ID", "Ids", "URI")
+_ID_ENDINGS: Final = ("Id", "ID", "Ids")
 _PARTIES: Final = ("sender", "recipient")
-"""Fields of a message's header whose `name` identifies a party."""
+"""Fields of a message's header whose `name` and `URI` identify a party. Other URIs may hold a whole attachment."""
 _FREE_FIELDS: Final = ("customContent", "sourceMessage")
 """Fields with arbitrary content, which no answer repeats."""
 
@@ -75,6 +75,6 @@ def _find_long_field(document: Any) -> str | None:
 
 
 def _is_id_field(parent: str, name: str) -> bool:
-    if name == "name":
+    if name in ("name", "URI"):
         return parent in _PARTIES
     return name in ("id", "explicitAddressScheme") or name.endswith(_ID_ENDINGS)

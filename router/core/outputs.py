@@ -162,11 +162,10 @@ def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: flo
     return Output(OutputKind.PARK, delivery, names.PARKED, names.PARKED, *halves, delivery.body)
 
 
-def retry(delivery: Delivery, reason: str, now: float, returns_to: str = "") -> Output | None:
+def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
     """Return the publish of the input to its next retry queue, or None if it has none (docs/delivery.md#retries).
 
-    An input whose report failed repeats the longest delay. It returns to the queue that it came from, unless
-    `returns_to` names another.
+    An input whose report failed repeats the longest delay.
     """
     attempt, delays = delivery.attempt, names.RETRY_QUEUES
     is_last = attempt >= len(delays) and reason != names.REASON_REPORT_FAILED
@@ -177,7 +176,18 @@ def retry(delivery: Delivery, reason: str, now: float, returns_to: str = "") -> 
         headers += entry(names.HEADER_DEATH, " ".join(delivery.death()))
     halves = encode_halves(delivery.properties, headers, None)
     delay = delays[min(attempt, len(delays) - 1)]
-    return Output(OutputKind.RETRY, delivery, delay.name, returns_to or delivery.queue, *halves, delivery.body)
+    return Output(OutputKind.RETRY, delivery, delay.name, _return_queue(delivery), *halves, delivery.body)
+
+
+def _return_queue(delivery: Delivery) -> str:
+    """Return the queue to which a retry queue gives an input back after the delay.
+
+    A client can keep its own dispatch queue full, and a retry that cannot return there would hold up the retries of all
+    other clients. Only a message of a sequence must return to the worker that has the rest of that sequence.
+    """
+    if delivery.role is Role.DISPATCH and not delivery.sequence:
+        return names.UNKNOWN_QUEUE
+    return delivery.queue
 
 
 def _history(delivery: Delivery, reason: str, now: float) -> bytes:

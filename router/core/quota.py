@@ -54,6 +54,8 @@ class _Shares(NamedTuple):
     """Of an inbox that nobody reads."""
     unread_if_crowded: float
     """Of such an inbox once all senders together have filled `CROWDED_SHARE` of it."""
+    of_free_room: float
+    """If it is more than `unread_if_crowded`, this share of the room that is still free is the quota then."""
     full_at: float
     """From this total on, an inbox that is being read counts as full for a sender that is beyond its quota."""
     shared: float
@@ -61,9 +63,9 @@ class _Shares(NamedTuple):
 
 
 _SHARES: Final = {
-    Traffic.CASE: _Shares(unread=1 / 8, unread_if_crowded=1 / 128, full_at=3 / 4, shared=1 / 8),
-    Traffic.STATUS: _Shares(unread=1 / 8, unread_if_crowded=1 / 512, full_at=1 / 2, shared=1 / 64),
-    Traffic.POSITION: _Shares(unread=1 / 8, unread_if_crowded=1 / 1024, full_at=1 / 2, shared=1 / 64),
+    Traffic.CASE: _Shares(unread=1 / 8, unread_if_crowded=1 / 128, of_free_room=1 / 2, full_at=3 / 4, shared=1 / 8),
+    Traffic.STATUS: _Shares(unread=1 / 8, unread_if_crowded=1 / 512, of_free_room=0, full_at=1 / 2, shared=1 / 64),
+    Traffic.POSITION: _Shares(unread=1 / 8, unread_if_crowded=1 / 1024, of_free_room=0, full_at=1 / 2, shared=1 / 64),
 }
 CROWDED_SHARE: Final = 1 / 2
 ALL_UPDATES_SHARE: Final = 1 / 16
@@ -266,7 +268,8 @@ class InboxAccount:
                 is_full = own >= shares.unread_if_crowded and filled >= shares.full_at
                 self._admissions[traffic] = Admission.FULL if is_full else _PASS
                 continue
-            ratio_if_crowded = min(filled / CROWDED_SHARE, own / shares.unread_if_crowded)
+            crowded_quota = max(shares.unread_if_crowded, shares.of_free_room * (1 - filled))
+            ratio_if_crowded = min(filled / CROWDED_SHARE, own / crowded_quota)
             ratio = max(own / shares.unread, ratio_if_crowded)
             self._admissions[traffic] = Admission.REFUSE if ratio >= 1 else _PASS
             self.used_ratio = max(self.used_ratio, ratio)

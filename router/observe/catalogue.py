@@ -88,7 +88,8 @@ METRICS: Final = (
     ),
     Metric(
         "hubex_sender_bytes_total", _C, ("vhost", "sender"),
-        "Bodies taken from a client's dispatch queue, without its valid acknowledgements and error reports",
+        "Bodies taken from a client's dispatch queue, without valid answers (acknowledgements and error reports)"
+        " of up to 64 KiB",
         most_series=OF_CLIENTS,
     ),
     Metric(

@@ -27,6 +27,8 @@ _OUTCOMES: Final = {
 _FOR_ALERTS: Final = (FORWARDED, REFUSED)
 CACHE_ENTRIES: Final = 4096
 """Combinations of sender and use case whose cells are cached, some 200 bytes each."""
+ANSWER_MAX_BYTES: Final = 64 * 1024
+"""No sender can make an acknowledgement larger than this, even with the longest ids in XML."""
 LONGEST_WAIT_SECONDS: Final = 86_400.0
 """A larger difference is due to a wrong clock of the client, not to a wait."""
 
@@ -97,9 +99,11 @@ class MessageMetrics:
         """Measure a delivery's wait in its queue and the time to decide it. `wall` is epoch seconds."""
         self._decide.observe(time.monotonic() - delivery.received_at)
         sent_bytes, decision = self._bytes.get(delivery.queue), delivery.decision
-        # Valid answers do not count, or a client that acknowledges a flood would look like a flooder itself.
-        if sent_bytes is not None and (decision.facts.kind not in ABOUT_ANOTHER or type(decision) is Refuse):
-            sent_bytes.n += len(delivery.body)
+        if sent_bytes is not None:
+            # Ordinary answers do not count, or a client that acknowledges a flood would look like a flooder itself.
+            is_valid_answer = decision.facts.kind in ABOUT_ANOTHER and type(decision) is not Refuse
+            if not is_valid_answer or len(delivery.body) > ANSWER_MAX_BYTES:
+                sent_bytes.n += len(delivery.body)
         properties = delivery.properties
         if properties is not None and properties.timestamp_seconds and delivery.exchange == ENTRANCE:
             waited = wall - properties.timestamp_seconds

@@ -175,8 +175,7 @@ class Pipeline:
         if admission is Admission.MEASURE:
             self._pause_to_measure(delivery, account)
         elif admission is Admission.FULL:
-            # This sender may be flooding. A retry that returned to its full dispatch queue would block the retry queue.
-            self._retry(delivery, names.REASON_NACKED, returns_to=names.UNKNOWN_QUEUE)
+            self._retry(delivery, names.REASON_NACKED)
         else:
             self._carry_out(delivery, over_quota(decision), wall)
         return None
@@ -287,12 +286,12 @@ class Pipeline:
             delivery.possible_duplicate |= said.client.inbox(names.INFO) in shared.breaker.open
             self._publish(outputs.build_report(delivery, said, said.client, shared.rules, shared.wall()))
 
-    def _retry(self, delivery: Delivery, reason: str, returns_to: str = "") -> None:
+    def _retry(self, delivery: Delivery, reason: str) -> None:
         """Publish the input to its next retry queue, unless it must keep its place or no retry queue can take it."""
         shared, decision = self._shared, delivery.decision
         if self.waiting.keeps_order(delivery, reason, shared.rules.directory):
             self._hold(delivery, reason)
-        elif (output := outputs.retry(delivery, reason, shared.wall(), returns_to)) is None:
+        elif (output := outputs.retry(delivery, reason, shared.wall())) is None:
             self._park(delivery, reason, reason)
         else:
             delivery.decision = Retry(reason, decision.client_id, decision.facts)

@@ -118,3 +118,11 @@ def test_a_long_id_is_refused_even_if_a_repeated_key_follows_it() -> None:
         b'"distributionID":"short"', b'"distributionID":"%b","distributionID":"short"' % TOO_LONG.encode()
     )
     assert repeated != text and long_field(repeated) == "distributionID"
+
+
+@pytest.mark.parametrize("field", ["URI", "derefURI"])
+def test_an_attachment_is_no_id_however_long_it_is(field: str) -> None:
+    attachment = {"URI": "https://example.org/photo", field: "A" * 50_000}
+    message = own_message()
+    case_of(message)["initialAlert"]["attachment"] = [attachment]
+    assert long_field(orjson.dumps(message)) is None

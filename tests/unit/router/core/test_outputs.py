@@ -270,7 +270,7 @@ def test_each_retry_republishes_the_message_with_the_next_delay_until_attempts_r
         assert given is not None
         output = outputs.retry(given, "publish_nacked", NOW + attempt)
         assert output is not None
-        assert (output.kind, output.exchange, output.queue) == (OutputKind.RETRY, delay.name, given.queue)
+        assert (output.kind, output.exchange, output.queue) == (OutputKind.RETRY, delay.name, names.UNKNOWN_QUEUE)
         assert output.body is payload
         read = decoded(output.first, output.last)
         assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN

@@ -128,8 +128,9 @@ def test_a_failed_measurement_lets_messages_pass_and_the_next_good_one_refuses_a
 def test_an_inbox_that_others_have_crowded_leaves_a_sender_a_smaller_quota_and_is_seldom_asked_for_bytes() -> None:
     stage = stage_of()
     stage.inbox(INBOX).lose_reader()
-    stage.inbox(INBOX).store(SIZE_BYTES, messages=4 * QUOTA_MESSAGES)
-    assert BATCH_MESSAGES <= send(stage, QUOTA_MESSAGES).count("forward") <= 2 * BATCH_MESSAGES
+    stage.inbox(INBOX).store(SIZE_BYTES, messages=7 * QUOTA_MESSAGES)
+    half_of_free_room = QUOTA_MESSAGES // 2
+    assert half_of_free_room <= send(stage, QUOTA_MESSAGES).count("forward") <= half_of_free_room + BATCH_MESSAGES
     assert stage.broker.size_questions == 1
 
 

@@ -8,7 +8,7 @@ from router.conversions.convert import Side
 from router.core import decide as decide_module
 from router.core.waiting import AGAIN_SECONDS
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, rules_between
-from tests.unit.router.session.stage import QUEUE, Stage, identifiers, message
+from tests.unit.router.session.stage import Stage, identifiers, message
 
 INBOX = SDIS.inboxes[0]
 
@@ -21,7 +21,7 @@ def test_a_nacked_message_is_acked_only_after_the_retry_queue_confirms_its_copy(
     stage.consumed([stage.content(stage.pipelines[0], payload, headers={"own": "1"}, correlation_id="c")])
     stage.confirm(1, stored=False)
     retried = stage.last
-    assert (retried.kind, retried.exchange, retried.key) == ("retry", "hub.retry.1s", QUEUE)
+    assert (retried.kind, retried.exchange, retried.key) == ("retry", "hub.retry.1s", names.UNKNOWN_QUEUE)
     assert retried.body == payload and retried.headers["own"] == "1" and retried.properties.correlation_id == "c"
     assert (retried.headers["x-hub-attempt"], retried.headers["x-hub-client"]) == (1, SAMU.id)
     assert retried.headers["x-hub-history"].endswith(" publish_nacked;")
