@@ -26,7 +26,7 @@ UNDELIVERABLE_RESTART_SECONDS: Final = 0.05
 delivery limit."""
 DRAIN_CHECK_SECONDS: Final = 0.01
 COUNT_TIMEOUT_SECONDS: Final = 2.0
-"""Short, because the assignment is not followed while the workers are counted."""
+"""How long a session waits for the count of workers. It is short, because the assignment is not followed meanwhile."""
 CONSUMER_ARGUMENTS: Final[FieldTable] = {"x-consumer-timeout": KEPT_MAX_MS}
 """A consumer timeout of RabbitMQ 4.3 breaks the order, so it must come after any expiry (docs/delivery.md#order).
 4.2 ignores this argument, and its timeout closes the channel, which keeps the order."""
@@ -53,6 +53,8 @@ class Channels:
         self._isolated = flow.shared.outbox.isolated
         self._counting: AbstractChannel | None = None
         """The channel on which this worker is subscribed to `hub.probe`."""
+        self._count_request: asyncio.Task[None] | None = None
+        self._workers: int | None = None
 
     @property
     def isolates(self) -> bool:
@@ -80,19 +82,26 @@ class Channels:
                 self.restart(pipeline, Failure.CHANNEL_CLOSED)
 
     async def count_workers(self) -> int | None:
-        """Return how many workers are connected to the vhost, or None if the broker does not say so.
+        """Return how many workers were last connected to the vhost, or None if the broker does not say so.
 
         Each worker subscribes to `hub.probe` on its first call. Counting the consumers of that one queue costs the
         broker next to nothing, unlike a listing of all consumers (docs/delivery.md#assignment).
         """
+        # A slow request is not cancelled: that would end the subscription, and all workers would list the consumers.
+        if self._count_request is None or self._count_request.done():
+            self._count_request = self._scope.spawn(self._count())
+        await asyncio.wait({self._count_request}, timeout=COUNT_TIMEOUT_SECONDS)
+        return self._workers
+
+    async def _count(self) -> None:
         try:
-            async with broker_errors(), asyncio.timeout(COUNT_TIMEOUT_SECONDS):
+            async with broker_errors(), asyncio.timeout(RPC_TIMEOUT_SECONDS):
                 channel = self._counting or await self._subscribe_to_probes()
                 answer = await channel.queue_declare(PROBE, passive=True)
+            self._workers = answer.consumer_count or None  # a queue that answers too late reports no consumers
         except BrokerError:
+            self._workers = None
             await self._stop_counting()
-            return None
-        return answer.consumer_count or None  # a queue that answers too late reports no consumers
 
     async def _subscribe_to_probes(self) -> AbstractChannel:
         channel = self._counting = await self._consuming.plain_channel()

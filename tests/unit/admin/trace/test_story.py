@@ -144,7 +144,7 @@ def test_trace_shows_a_dead_lettered_message_as_not_delivered() -> None:
 def test_trace_shows_the_retry_parking_and_replay_stages_of_a_message() -> None:
     facts = common("a_1")
     up = [message_event("retried", at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
-          message_event("received", at=at(1), queue="dispatch.a", **facts | {"attempt": 1})]  # fmt: skip
+          message_event("received", at=at(1), queue="dispatch.unknown", **facts | {"attempt": 1})]  # fmt: skip
     park = message_event(
         "parked", at=at(1), queue="hub.parked", reason="publish_nacked", status_code=500, **facts | {"attempt": 1}
     )
