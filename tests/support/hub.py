@@ -37,6 +37,7 @@ from router.names import client_of_dispatch_queue
 from router.settings.config import load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folder
+from router.settings.sections import TopologyConfig
 from tests.support import log_lines
 from tests.support.amqp import Amqp
 from tests.support.listening import free_port
@@ -88,7 +89,8 @@ CLIENTS = (
 
 def budget_for(dispatch_bytes: int) -> dict[str, int]:
     """Return the `topology` that gives this limit to the dispatch queues of a hub with one vhost."""
-    return {"disk_budget_bytes": own_max_bytes(dispatch_bytes, 1)}
+    budget_bytes = own_max_bytes(dispatch_bytes, 1)
+    return {"disk_budget_bytes": budget_bytes, "inbox_max_bytes": min(TopologyConfig().inbox_max_bytes, budget_bytes)}
 
 
 @contextmanager

@@ -29,8 +29,8 @@ pytestmark = pytest.mark.needs(RABBITMQ)
 SECONDS = 280
 STEP = re.compile(r"^(?P<number>\d+)\s+\S.*?\s{2,}(?P<queue>\S+)\s+(≤ )?\d+\.\d ms$", re.MULTILINE)
 QUEUES = {
-    1: rf"{SDIS}\.out\.message", 2: r"dispatch\.\d\d", 3: r"dispatch\.\d\d", 4: rf"{SAMU}\.in\.message",
-    5: rf"{SAMU}\.in\.message", 6: rf"{SAMU}\.out\.ack", 7: r"dispatch\.\d\d", 8: r"dispatch\.\d\d",
+    1: rf"{SDIS}\.out\.message", 2: rf"dispatch\.{SDIS}", 3: rf"dispatch\.{SDIS}", 4: rf"{SAMU}\.in\.message",
+    5: rf"{SAMU}\.in\.message", 6: rf"{SAMU}\.out\.ack", 7: rf"dispatch\.{SAMU}", 8: rf"dispatch\.{SAMU}",
     9: rf"{SDIS}\.in\.ack", 10: rf"{SDIS}\.in\.ack",
 }  # fmt: skip
 
