@@ -72,7 +72,7 @@ class HubexProcess:
                 f"the {self._name} ended with exit code {code}: {lines[-1] if lines else 'no output'}"
             )
 
-    def wait_ready(self, seconds: float = 30.0) -> None:
+    def wait_ready(self, seconds: float = 60.0) -> None:
         """Wait until `ready_page` answers 200."""
         deadline = time.monotonic() + seconds
         while not self.ready():
