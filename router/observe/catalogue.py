@@ -1,7 +1,8 @@
 """Every metric of the hub. What /metrics shows and the table in the documentation are both made from this list.
 
 Names have their unit. Label values come from the code, the configuration, the directory or the packs, never from a
-message, so that no input can create a series.
+message, so that no input can create a series. That is why their number needs no limit, which would hide series from
+the alerts.
 """
 
 from enum import StrEnum
@@ -33,17 +34,12 @@ class Metric(Struct, frozen=True):
     meaning: str
     home: Home = Home.WORKER
     merge: Literal["sum", "max"] = "sum"
-    most_series: int = 512
-    """The limit in one worker; further series are counted together as `other`."""
 
 
 LATENCY_BOUNDS_SECONDS: Final = (
     0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 30.0, 60.0,
 )  # fmt: skip
 """Upper bounds of the buckets of every latency histogram."""
-
-OF_CLIENTS: Final = 4096
-"""`most_series` of a metric with series for each client: a thousand clients with three inboxes each."""
 
 _C, _G, _H, _SUPERVISOR, _WATCH = (
     MetricType.COUNTER,
@@ -79,23 +75,21 @@ METRICS: Final = (
     Metric(
         "hubex_unreported_total", _C, ("vhost", "sender"),
         "Error reports and overdue notices that were recorded, because their client could not get them",
-        most_series=OF_CLIENTS,
     ),
     Metric(
         "hubex_sender_messages_total", _C, ("vhost", "sender", "editor", "outcome"),
         "Inputs settled, by the client whose key they came with and what became of them (forwarded, refused,"
-        " over_quota, dead_letter, retried, parked, discarded, expired)", most_series=OF_CLIENTS,
+        " over_quota, dead_letter, retried, parked, discarded, expired)",
     ),
     Metric(
         "hubex_sender_bytes_total", _C, ("vhost", "sender"),
         "Bodies taken from a client's dispatch queue, without valid answers (acknowledgements and error reports)"
         " of up to 64 KiB",
-        most_series=OF_CLIENTS,
     ),
     Metric(
         "hubex_quota_used_ratio", _G, ("vhost", "sender", "queue"),
         "How much of its quota a sender uses in a retry queue, in parking, or in an inbox that is not being read;"
-        " refusals begin at 1", merge="max", most_series=OF_CLIENTS,
+        " refusals begin at 1", merge="max",
     ),
     Metric(
         "hubex_use_case_messages_total", _C, ("vhost", "use_case", "outcome"),
@@ -104,11 +98,10 @@ METRICS: Final = (
     Metric(
         "hubex_muted", _G, ("sender", "name"),
         "1 for each login and inbox (`name`) of a test client or a blocked one: no alert pages for it", merge="max",
-        most_series=OF_CLIENTS,
     ),
     Metric(
         "hubex_dead_letters_total", _C, ("vhost", "queue"),
-        "Messages that an inbox gave up: expired there, or rejected by its client", most_series=OF_CLIENTS,
+        "Messages that an inbox gave up: expired there, or rejected by its client",
     ),
     # Outputs.
     Metric(
@@ -140,7 +133,6 @@ METRICS: Final = (
     Metric("hubex_hand_overs_total", _C, ("vhost",), "Queues handed over, drained, to their owner"),
     Metric(
         "hubex_queue_subscribers", _G, ("vhost", "queue"), "Workers subscribed to a queue, stand-bys included",
-        most_series=OF_CLIENTS,
     ),
     Metric("hubex_pack_info", _G, ("vhost", "pack", "version"), "1 a worker, labelled with its model pack"),
     # Connections.

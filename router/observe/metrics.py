@@ -11,7 +11,7 @@ from typing import Final
 
 import msgspec
 
-from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, Home, Metric, MetricType
+from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, Home, MetricType
 
 FLUSH_SECONDS: Final = 0.2
 MOST_CHANGES: Final = 250
@@ -77,24 +77,24 @@ class Counts:
     def __init__(self) -> None:
         self._cells: dict[Series, Cell] = {}
         self._latencies: dict[Series, Latencies] = {}
-        self._how_many: dict[str, int] = {}
-        """Series by metric."""
         self._changed: list[Series] = []
 
     def cell(self, name: str, *labels: str) -> Cell:
-        """Return the cell of a counter's or gauge's series, or that of `other` beyond `most_series`."""
-        found = self._cells.get((name, *labels))
+        """Return the cell of a counter's or gauge's series."""
+        series = (name, *labels)
+        found = self._cells.get(series)
         if found is None:
-            series = self._bounded(_checked(name, labels, MetricType.COUNTER, MetricType.GAUGE), labels)
-            found = self._cells.setdefault(series, Cell())
+            _check(name, labels, MetricType.COUNTER, MetricType.GAUGE)
+            found = self._cells[series] = Cell()
         return found
 
     def latency(self, name: str, *labels: str) -> Latencies:
         """Return the collector of a histogram's series."""
-        found = self._latencies.get((name, *labels))
+        series = (name, *labels)
+        found = self._latencies.get(series)
         if found is None:
-            series = self._bounded(_checked(name, labels, MetricType.HISTOGRAM), labels)
-            found = self._latencies.setdefault(series, Latencies())
+            _check(name, labels, MetricType.HISTOGRAM)
+            found = self._latencies[series] = Latencies()
         return found
 
     def changes(self) -> Iterator[Sequence[Change]]:
@@ -122,18 +122,10 @@ class Counts:
         before, cell.sent = cell.sent or 0, cell.n
         return (cell.n if BY_NAME[series[0]].kind is MetricType.GAUGE else cell.n - before,)
 
-    def _bounded(self, metric: Metric, labels: tuple[str, ...]) -> Series:
-        count = self._how_many.get(metric.name, 0)
-        if count >= metric.most_series:
-            return metric.name, *(OTHER,) * len(labels)
-        self._how_many[metric.name] = count + 1
-        return metric.name, *labels
 
-
-def _checked(name: str, labels: tuple[str, ...], *kinds: MetricType) -> Metric:
+def _check(name: str, labels: tuple[str, ...], *kinds: MetricType) -> None:
     metric = BY_NAME.get(name)
     if metric is None or metric.kind not in kinds or metric.home is not Home.WORKER:
         raise ValueError(f"{name} is not a {' or '.join(kinds)} of the workers in the catalogue")
     if len(labels) != len(metric.labels):
         raise ValueError(f"{name} has the labels {', '.join(metric.labels) or 'none'}; {len(labels)} given")
-    return metric

@@ -173,3 +173,14 @@ def test_the_queue_wait_metric_is_computed_from_the_amqp_timestamp_of_the_client
     assert 'hubex_queue_wait_seconds_count{vhost="v"} 2.0' in text
     assert 'hubex_queue_wait_seconds_sum{vhost="v"} 3.5' in text
     assert 'hubex_decide_seconds_count{vhost="v"} 5.0' in text
+
+
+def test_the_series_that_alerts_select_keep_their_labels_with_thousands_of_clients() -> None:
+    vhosts = ("a", "b", "c")
+    clients = [Client(f"fr.health.smur{number}", vhosts=vhosts) for number in range(2000)]
+    counts = Counts()
+    *_, metrics = [MessageMetrics(counts, vhost, clients) for vhost in vhosts]
+    last = clients[-1]
+    metrics.ended(Refuse(Code.UNROUTABLE_MESSAGE, "", "", last, last.id, Facts(), is_over_quota=True))
+    rose = [change.series for part in counts.changes() for change in part if change.values[0]]
+    assert ("hubex_sender_messages_total", "c", last.id, "other", "over_quota") in rose

@@ -9,7 +9,6 @@ from router.observe.metrics import MOST_CHANGES, Change, Counts
 from router.process.supervisor_metrics import WorkerMetrics
 from tests.support.counting import added_up
 
-MOST_SERIES = BY_NAME["hubex_messages_parked_total"].most_series
 LATENCIES = (0.0, 0.0005, 0.00051, 0.003, 0.003, 1.0, 59.0, 60.0, 61.0, 5000.0)
 
 
@@ -105,15 +104,6 @@ def test_a_metric_that_is_not_in_the_catalogue_raises_an_error() -> None:
         counts.latency("hubex_messages_received_total", "v")
 
 
-def test_metric_series_beyond_the_cardinality_limit_are_merged_into_other() -> None:
-    counts = Counts()
-    for number in range(2 * MOST_SERIES):
-        counts.cell("hubex_messages_parked_total", "v", f"reason {number}").n += 1
-    lines = [line for line in text(counts).splitlines() if line.startswith("hubex_messages_parked_total{")]
-    assert len(lines) == MOST_SERIES + 1
-    assert f'hubex_messages_parked_total{{reason="other",vhost="other"}} {MOST_SERIES}.0' in lines
-
-
 def test_metric_names_are_unique_and_carry_their_unit() -> None:
     assert len(BY_NAME) == len(METRICS)
     for metric in METRICS:
@@ -123,6 +113,3 @@ def test_metric_names_are_unique_and_carry_their_unit() -> None:
         assert not set(metric.labels) & {"recipient", "distribution_id", "inbox"}
         # Pairs are no labels. The exception has a series only for a pair with much unread.
         assert ({"sender", "queue"} <= set(metric.labels)) is (metric.name == "hubex_quota_used_ratio")
-        of_clients = "sender" in metric.labels or ("queue" in metric.labels and metric.kind is MetricType.COUNTER)
-        of_clients |= metric.name == "hubex_queue_subscribers"  # each client has a dispatch queue
-        assert (metric.most_series > 512) is of_clients
