@@ -14,7 +14,8 @@ import msgspec
 from validators.limits import RULES as LIMIT_RULES
 
 RULES: Final = (
-    "json",  # the bytes are no JSON text (depth, numbers out of range and lone surrogates included)
+    "json",  # the bytes are no JSON text (depth and numbers out of range included)
+    "surrogate",  # half of a character, such as an emoji; `found` is its line and column
     "utf8",  # the bytes are not UTF-8
     "type",  # a value of the wrong type
     "required",  # a field is missing

@@ -4,7 +4,7 @@ import re
 from functools import lru_cache
 from typing import Final
 
-from validators.patterns import matcher, shortest_match
+from validators.patterns import PatternError, matcher, shortest_match
 
 DATE_TIME: Final = "2026-01-12T08:42:10+01:00"
 EXAMPLES: Final = (
@@ -93,5 +93,9 @@ def example_of(pattern: str) -> str:
 
 @lru_cache(maxsize=1024)
 def described(pattern: str, lang: str) -> str:
-    """Return the rule and an example."""
-    return f"{rule_of(pattern, lang)}, {'such as' if lang == 'en' else 'comme'} {example_of(pattern)}"
+    """Return the rule and an example. A pattern of an XML schema may be in a dialect that gives no example."""
+    try:
+        example = example_of(pattern)
+    except PatternError:
+        return rule_of(pattern, lang)
+    return f"{rule_of(pattern, lang)}, {'such as' if lang == 'en' else 'comme'} {example}"

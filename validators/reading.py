@@ -4,6 +4,7 @@ Values are counted before parsing, because the cost grows with their number. The
 published sample has a few hundred values.
 """
 
+import re
 from typing import Any, Final
 
 import msgspec
@@ -21,6 +22,9 @@ BYTE_ORDER_MARK: Final = b"\xef\xbb\xbf"
 
 _SPARE_BYTES: Final = 2 * MAX_VALUES  # a value takes at least two bytes: a shorter body need not be looked at
 _WIDE_MARKS: Final = (b"\xff\xfe", b"\xfe\xff")
+_ESCAPED_SURROGATE: Final = re.compile(r"\\u[dD][89a-fA-F][0-9a-fA-F]{2}").match
+_CUT_EMOJI: Final = re.compile(rb"\xed[\xa0-\xbf][\x80-\xbf]|\xf0\x9f").match
+"""Where a body stops being UTF-8: a surrogate written as if it were a character, or the first bytes of an emoji."""
 
 
 def is_crowded_json(text: bytes) -> bool:
@@ -52,8 +56,16 @@ def parse(body: bytes | msgspec.Raw) -> Any:
     except orjson.JSONDecodeError as error:
         begins = bytes(memoryview(body)[:3])
         refuse_wide(begins)
+        place = f"{error.lineno}:{error.colno}"
+        if _ESCAPED_SURROGATE(error.doc, error.pos) is not None:
+            raise half_a_character(place) from None
         expected = "JSON without byte-order mark" if begins == BYTE_ORDER_MARK else "JSON"
-        raise ContentFaults([Fault("$", "json", expected, f"{error.lineno}:{error.colno}")]) from None
+        raise ContentFaults([Fault("$", "json", expected, place)]) from None
+
+
+def half_a_character(place: str) -> ContentFaults:
+    """Return the error for a surrogate, or a part of an emoji's bytes, at this line:column."""
+    return ContentFaults([Fault("$", "surrogate", "whole characters", place)])
 
 
 def refuse_other_encodings(body: bytes | msgspec.Raw) -> None:
@@ -67,6 +79,8 @@ def refuse_other_encodings(body: bytes | msgspec.Raw) -> None:
         text, at = bytes(body), error.start
         place = f"{text.count(10, 0, at) + 1}:{at - text.rfind(10, 0, at)}"
         found = COMPRESSED.get(text[:2]) or (WIDE if _is_wide(text) else place)
+        if found == place and _CUT_EMOJI(text, at) is not None:
+            raise half_a_character(place) from None
         raise ContentFaults([Fault("$", "utf8", "UTF-8", found)]) from None
 
 

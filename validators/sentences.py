@@ -23,6 +23,23 @@ _KINDS_EN: Final = {
     "array": "a list", "object": "an object",
 }  # fmt: skip
 
+_CORSICA: Final = {
+    "fr": (
+        " (les modèles nationaux n'acceptent pas les codes de la Corse, 2A… et 2B… : n'en inventez pas ; donnez le nom"
+        " de la commune et omettez inseeCode, ou, s'il est obligatoire, l'adresse qui le contient)"
+    ),
+    "en": (
+        " (the national models cannot hold the codes of Corsica, 2A… and 2B…: do not make one up; give the commune's"
+        " name and leave out inseeCode or, where it is required, the address that has it)"
+    ),
+}
+
+
+def _corsica(fault: Fault, lang: Lang) -> str:
+    """Return the advice for a refused commune code. It does not depend on the value, which no fault may reveal."""
+    refuses_corsica = fault.path.endswith("inseeCode") and fault.expected.strip("^$") in ("[0-9]{5}", r"\d{5}")
+    return _CORSICA[lang] if refuses_corsica else ""
+
 
 def _fr(kind: str) -> str:
     return _KINDS_FR.get(kind, kind)
@@ -82,12 +99,16 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "json": lambda f: (
         f"le corps n'est pas un JSON lisible (attendu : {_fr(f.expected)}{_place(f, 'ligne', 'colonne')})"
     ),
+    "surrogate": lambda f: (
+        f"un texte contient la moitié d'un caractère (surrogate{_place(f, 'ligne', 'colonne')}), sans doute d'un"
+        " emoji : écrivez chaque caractère en entier, et ne tronquez un texte qu'entre deux caractères"
+    ),
     "utf8": _utf8_fr,
     "type": lambda f: f"attendu : {_fr(f.expected)}, trouvé : {_fr(f.found)}",
     "required": lambda f: f"champ obligatoire absent (attendu : {_fr(f.expected)})",
     "unknown": lambda f: f"champ inconnu (champs permis : {_listed(f.expected) or 'aucun'})",
     "enum": lambda f: f"code hors de sa liste (codes permis : {_listed(f.expected)})",
-    "pattern": lambda f: f"attendu : {described(f.expected, 'fr')}",
+    "pattern": lambda f: f"attendu : {described(f.expected, 'fr')}{_corsica(f, 'fr')}",
     "format": lambda f: (
         "attendu : une date qui existe, sans heure ni fuseau, comme 2024-01-31"
         if f.expected == "date"
@@ -128,12 +149,16 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
 }
 _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
     "json": lambda f: f"the body is no readable JSON (expected: {f.expected}{_place(f, 'line', 'column')})",
+    "surrogate": lambda f: (
+        f"a text has half of a character (a surrogate{_place(f, 'line', 'column')}), probably of an emoji:"
+        " write each character whole, and cut a text only between two characters"
+    ),
     "utf8": _utf8_en,
     "type": lambda f: f"expected: {_en(f.expected)}, found: {_en(f.found)}",
     "required": lambda f: f"required field missing (expected: {_en(f.expected)})",
     "unknown": lambda f: f"unknown field (allowed fields: {_listed(f.expected) or 'none'})",
     "enum": lambda f: f"code outside its list (allowed codes: {_listed(f.expected)})",
-    "pattern": lambda f: f"expected: {described(f.expected, 'en')}",
+    "pattern": lambda f: f"expected: {described(f.expected, 'en')}{_corsica(f, 'en')}",
     "format": lambda f: (
         "expected: a date that exists, without time or zone, such as 2024-01-31"
         if f.expected == "date"

@@ -10,7 +10,7 @@ from typing import Final, NamedTuple, cast
 from lxml import etree
 
 from validators.faults import ContentFaults, Fault
-from validators.reading import CROWDED, is_crowded_xml, refuse_other_encodings, refuse_wide
+from validators.reading import CROWDED, half_a_character, is_crowded_xml, refuse_other_encodings, refuse_wide
 
 _PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(?:\s+|<\?.*?\?>|<!--.*?-->)*", re.DOTALL)
 _ENCODING: Final = re.compile(rb"(?:\xef\xbb\xbf)?<\?xml\s[^>]*?encoding\s*=\s*[\"']([^\"']*)[\"']")
@@ -19,6 +19,10 @@ _READ_AS_UTF8: Final = (b"utf-8", b"utf8", b"us-ascii", b"utf-16")
 UTF-8."""
 BLANKS_FIRST: Final = "blanks"
 _LATE_DECLARATION: Final = re.compile(rb"(?:\xef\xbb\xbf)?\s+<\?xml\s").match
+_SURROGATE_REFERENCE: Final = re.compile(
+    rb"&#(?:x0{0,4}[dD][89a-fA-F][0-9a-fA-F]{2}|5529[6-9]|55[3-9]\d\d|56\d{3}|57[0-2]\d\d|573[0-3]\d|5734[0-3]);"
+).search
+"""A character reference from U+D800 to U+DFFF. XML forbids these, even in pairs."""
 MAX_NAMESPACE_BYTES: Final = 512
 """lxml prefixes every element's name with its namespace, so a long one is costly. The models' longest has 45 bytes."""
 _SPARE_BYTES: Final = 32 * 1024  # a shorter body costs about 20 ms at most, whatever its namespaces
@@ -89,6 +93,8 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
         if _LATE_DECLARATION(body) is not None:
             raise _refused("xml", "XML 1.0", BLANKS_FIRST) from None
         line, column = getattr(error, "position", (0, 0))
+        if getattr(error, "code", 0) == etree.ErrorTypes.ERR_INVALID_CHAR and _SURROGATE_REFERENCE(body) is not None:
+            raise half_a_character(f"{line}:{column}") from None
         raise _refused("xml", "XML 1.0", f"{line}:{column}" if line else "bytes") from None
 
 
