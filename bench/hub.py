@@ -18,7 +18,7 @@ from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES, own_max_bytes
 from router.core.clients import Client, Format
 from router.core.overdue import Deadline
 from router.core.vhosts import HEALTH, Vhost
-from router.names import HUB_PREFIXES, PARKED, PROBE
+from router.names import CASES, CASES_COPY, HUB_PREFIXES, PARKED, PROBE
 from router.settings.config import Config, load_config
 from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folders
@@ -31,7 +31,7 @@ DEFAULT_INBOX_MAX_BYTES: Final = TopologyConfig().inbox_max_bytes
 MARKER_INBOX: Final = "fr.health.bench.marker"
 NO_DEADLINES: Final = (Deadline("*", 0),)
 """The recipients of a load send no functional acknowledgements."""
-RESTING: Final = (PARKED, PROBE)
+RESTING: Final = (PARKED, PROBE, CASES, CASES_COPY)
 """Queues that may hold messages while the hub has nothing to do."""
 
 

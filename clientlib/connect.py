@@ -27,7 +27,7 @@ from yarl import URL
 
 from router.amqp.reader import OFFERED_FRAME_BYTES, Blocked, Event, Inbound
 from router.broker.connection import amqp_url, is_cancelled, tls_reason
-from router.broker.directory_reader import last_version
+from router.broker.directory_reader import version_in_force
 from router.broker.transport import FrameTransport
 from router.core.clients import Client
 from router.core.directory import Directory
@@ -102,7 +102,7 @@ async def directory_in_force(config: Config) -> Version:
     login = router_login(config, config.hub.vhost, "hubex directory")
     try:
         async with connected(login) as connection, refusals(login):
-            return await last_version(await connection.channel())
+            return await version_in_force(connection.channel)
     except BrokerError as error:
         raise ClientError(error.what) from None
 

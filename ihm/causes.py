@@ -12,7 +12,7 @@ from msgspec import Struct
 from router.broker.monitor import QueueDepth
 from router.core.version import Content
 from router.names import DISPATCH_PREFIX, INFO
-from router.status.health import Health, HealthReport, Part, PartKind
+from router.status.health import STREAMS, Health, HealthReport, Part, PartKind
 from router.status.members import NOT_REPORTED
 from router.status.nodes import BLOCKED
 from watch.api import ClientDay
@@ -103,7 +103,9 @@ def find_causes(
         if not (is_refusing and _of(bad, PartKind.REPLICA)):
             causes.append(Cause(PartKind.HUB, health, (), _cause("", health, reasons).details))
         explained |= {PartKind.REPLICA, PartKind.QUEUES} if is_stopped else {PartKind.REPLICA}
-    if watch_error and not (alarms or is_stopped):
+    if any(part.name == STREAMS for part in _of(bad, PartKind.QUEUES)):
+        explained.add(PartKind.WATCH)  # it reads a stream
+    elif watch_error and not (alarms or is_stopped):
         causes.append(Cause(PartKind.WATCH, Health.DEGRADED, (), (watch_error,)))
         explained.add(PartKind.WATCH)
     if broker.error or unknown:

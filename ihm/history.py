@@ -120,7 +120,7 @@ class History:
         Raises sqlite3.Error."""
         events = list(events)
         own = [(event.distribution_id, event) for event in map(_with_id, events) if event.distribution_id]
-        answers = [(event.references, event) for event in events if is_answer(event)]
+        answers = [(each.references, each) for event in filter(is_answer, events) for each in event.per_reference()]
         with self._transaction():
             for identifier, found in recent.add_events(self._database, own + answers).items():
                 for key, status in _by_key(found).items():

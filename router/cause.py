@@ -6,6 +6,7 @@ from typing import Final, Self
 _LOGGED_FACTS: Final = frozenset(
     ("client", "force", "instead", "kind", "limit", "most", "prefix", "reader", "reason", "rule", "senders", "size")
     + ("source", "target", "use_case", "used", "wanted", "vhost", "perimeter", "carried", "since", "delivered_at")
+    + ("now", "code")
 )
 """The placeholders whose text comes from the hub, its directory or the models, and never from a body."""
 

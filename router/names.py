@@ -36,9 +36,11 @@ DISPATCH_PREFIX: Final = "dispatch."  # followed by the id of a client
 HUB_PREFIXES: Final = ("hub.", DISPATCH_PREFIX)  # no client's queue or key may begin so
 
 DIRECTORY: Final = "hub.directory"  # stream; each message is a complete version, the last is in force
+DIRECTORY_COPY: Final = "hub.directory.copy"  # quorum queue with the last version, which a stream may lose
 DIRECTORY_LOCK: Final = "hub.directory.lock"  # exclusive; held by the connection that writes a version
 
 CASES: Final = "hub.cases"  # fanout -> stream of the same name; the vehicles that health senders announced
+CASES_COPY: Final = "hub.cases.copy"  # quorum queue on the same exchange, with the records that a stream may lose
 
 DEAD_QUEUES: Final = (DEAD_INBOX, DEAD_SHARD, DEAD_PARKED)
 

@@ -21,7 +21,8 @@ def connect(file: Path) -> sqlite3.Connection:
     database = sqlite3.connect(file, timeout=BUSY_SECONDS, isolation_level=None)
     try:
         database.execute("PRAGMA journal_mode = WAL")
-        database.execute("PRAGMA synchronous = NORMAL")  # a power cut may cost the last rows, no more
+        # Only a file that outlasts a power cut shows that the stream has lost its end (docs/delivery.md#power-cuts).
+        database.execute("PRAGMA synchronous = FULL")
         database.execute("PRAGMA cache_size = -32768")  # KiB at most; ids are random, so a flood needs all pages
     except Exception:
         database.close()

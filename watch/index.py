@@ -12,9 +12,10 @@ from functools import lru_cache
 from typing import Final
 from zlib import crc32
 
-from msgspec import msgpack
+from msgspec import convert, msgpack
 from msgspec.structs import asdict, astuple
 
+from router.core.message_ids import Reference
 from router.observe.events import Action, MessageEvent
 from watch.api import MOST_EVENTS, Events, IndexedEvent, Query
 
@@ -177,7 +178,13 @@ def _words(name: str) -> list[str]:
 
 
 def _decode_rows(rows: Iterable[tuple[int, bytes]]) -> list[IndexedEvent]:
-    return [IndexedEvent(number, MessageEvent(*msgpack.decode(fields))) for number, fields in rows]
+    return [IndexedEvent(number, _decode_event(fields)) for number, fields in rows]
+
+
+def _decode_event(fields: bytes) -> MessageEvent:
+    event = MessageEvent(*msgpack.decode(fields))
+    event.more_references = convert(event.more_references, tuple[Reference, ...]) if event.more_references else ()
+    return event
 
 
 def _hashes(ids: Iterable[str]) -> set[int]:

@@ -7,6 +7,7 @@ import asyncio
 import secrets
 import time
 from collections.abc import Awaitable, Callable
+from datetime import UTC, datetime
 from itertools import count
 from math import inf
 from typing import Final
@@ -18,7 +19,9 @@ from msgspec.structs import replace
 
 from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal
 from router.amqp.properties import parse
+from router.broker.directory_reader import version_in_force
 from router.broker.transport import raw_properties
+from router.errors import BrokerError
 from router.names import DIRECTORY, EVENTS, EVENTS_LOCK
 from router.observe.stream import BATCH_MAX_BYTES
 from router.status.watches import WatchState
@@ -32,6 +35,8 @@ SILENT_SECONDS: Final = 15.0
 """A stream that brings nothing for so long after a mark is on a node that is cut off."""
 TAKE_OVER_SECONDS: Final = 6.0
 """A stand-by asks for the lock only after so long without a mark of its holder: the broker logs each refusal."""
+CLOCK_MARGIN_SECONDS: Final = 300.0
+"""The broker's clock may be so far behind. A batch that is read twice counts once, by its number."""
 ANNOUNCE_SECONDS: Final = 2.0
 SHOWN_STATES: Final = 4
 """The broker lists a new consumer up to 5 s late, so the consumers of the last states stay."""
@@ -49,7 +54,7 @@ class Entry(Struct, frozen=True, gc=False):
     body: bytes
 
 
-async def _subscribe(channel: AbstractChannel, offset: int | str) -> Callable[[], Awaitable[list[Entry]]]:
+async def _subscribe(channel: AbstractChannel, offset: int | str | datetime) -> Callable[[], Awaitable[list[Entry]]]:
     """Consume the stream. The result waits for an entry, and returns it with those behind it, up to a full batch."""
     arrived = asyncio.Queue[DeliveredMessage | None]()
     channel.closing.add_done_callback(lambda _: arrived.put_nowait(None))
@@ -122,9 +127,18 @@ class Listener:
             await channel.close()
         return entries[0].offset > offset or any((entry.offset, entry.key) == (offset, key) for entry in entries)
 
-    async def read(self, offset: int, take: Callable[[list[Entry]], None]) -> None:
-        """Pass the entries after an offset to `take`, until cancelled."""
-        read = await _subscribe(await self._new_channel(), "first" if offset < 0 else offset)
+    async def directory_origin(self) -> int:
+        """Return the `first_number` of the directory on this broker."""
+        try:
+            return (await version_in_force(self._new_channel)).first_number
+        except BrokerError as error:
+            raise BrokerRefusal(f"the directory: {error.what}") from None
+
+    async def read(self, offset: int, take: Callable[[list[Entry]], None], stored_at: float = 0.0) -> None:
+        """Pass the entries after an offset to `take`, until cancelled. With an offset of -1, pass those that may be
+        newer than the epoch time `stored_at`."""
+        since = datetime.fromtimestamp(stored_at - CLOCK_MARGIN_SECONDS, UTC) if stored_at else "first"
+        read = await _subscribe(await self._new_channel(), since if offset < 0 else offset)
         while True:
             entries = await read()
             self._heard_at = time.monotonic()

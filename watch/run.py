@@ -53,6 +53,8 @@ HAND_OVER_SECONDS: Final = 2.0
 STAND_IN_SECONDS: Final = 30.0
 """Then a stand-by reports the losses that are left: the active watch may have lost its file with the broker's data."""
 TRIM_SECONDS: Final = 10.0
+EVENTS_LOST: Final = "events were lost: a message that waited until now is late only while it lies in its inbox"
+DATA_LOST: Final = "the broker has lost its data"
 
 
 async def watch(config: Config, server: HttpServer) -> None:
@@ -79,6 +81,7 @@ class Watch:
         self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
         self._store = open_store(config.watch.file, _say)
         self._client_of: ClientOf = str
+        self._directory_origin: int | None = None
         self._trouble: dict[str, str] = {}
         self._hub_time, self._sends_from, self._trimmed_at = -inf, inf, -inf
         self.findings = Findings()
@@ -105,6 +108,7 @@ class Watch:
     def _take_directory(self, version: Version) -> None:
         self.findings.content = version.content
         self._client_of = client_finder(version.content.clients)
+        self._directory_origin = version.first_number
         self._tell("directory", "")
 
     def _tell(self, part: str, why: str) -> None:
@@ -153,17 +157,22 @@ class Watch:
     async def _work(self, listener: Listener) -> None:
         position = self._store.position()
         if position.offset >= 0 and not await listener.is_same_stream(position.offset, position.key):
-            _say(f"the broker has lost its data: the senders of {self._store.leave_stream()} messages will be told")
+            self._directory_origin = await listener.directory_origin()
+            lost = self._store.leave_stream(self._directory_origin)
+            _say(EVENTS_LOST if lost is None else f"{DATA_LOST}: the senders of {lost} messages will be told")
+            position = self._store.position()
         self.findings.listener, self._sends_from = listener, inf
         self._tell("events", "")
-        await _until_one_ends(listener.read(self._store.position().offset, self.take), self._judge_often(listener))
+        await _until_one_ends(
+            listener.read(position.offset, self.take, position.stored_at), self._judge_often(listener)
+        )
 
     def take(self, entries: list[Entry]) -> None:
         """Store entries of the stream. Raises what `Store` does."""
-        taken = self._store.take(entries, self._client_of)
+        taken = self._store.take(entries, self._client_of, self._directory_origin)
         self._tell("file", "")
         if taken.has_gap:
-            _say("events were lost: a message that waited until now is late only while it lies in its inbox")
+            _say(EVENTS_LOST)
         findings, counts, index = self.findings, self.findings.counts, self._store.index
         findings.last_number = index.last
         counts["hubex_watch_events_total"] += len(taken.events)

@@ -76,8 +76,8 @@ def statuses(events: Iterable[MessageEvent]) -> list[Status]:
     answers: dict[str, list[MessageEvent]] = {}
     for _, event in sorted({_sort_key(event): event for event in events}.items()):
         published.setdefault((event.distribution_id, event.client), []).append(event)
-        if is_answer(event):
-            answers.setdefault(event.references, []).append(event)
+        for answer in event.per_reference() if is_answer(event) else ():
+            answers.setdefault(answer.references, []).append(answer)
     found = [
         _status([each for each in own if each.recipient in ("", recipient)], answers.get(own_id(identifier), ()))
         for (identifier, _), own in published.items()

@@ -45,6 +45,10 @@ class Position(Struct):
     offset: int = -1
     key: str = ""
     time: HubTime = msgspec.field(default_factory=HubTime)
+    stored_at: float = 0.0
+    """When that entry was stored, in epoch seconds."""
+    directory_origin: int | None = None
+    """The `first_number` of the directory on the broker that the entry came from; None if it is not known."""
 
 
 class Taken(Struct):
@@ -93,7 +97,7 @@ class Store:
     def _set_position(self, position: Position) -> None:
         self.database.execute("UPDATE position SET json = ?", (msgspec.json.encode(position),))
 
-    def take(self, entries: Iterable[Entry], client_of: ClientOf = str) -> Taken:
+    def take(self, entries: Iterable[Entry], client_of: ClientOf = str, directory_origin: int | None = None) -> Taken:
         """Store the entries that are new, all or none. Without `client_of`, each party counts as a client."""
         with transaction(self.database):
             position, taken = self.position(), Taken()
@@ -101,6 +105,9 @@ class Store:
                 if entry.offset > position.offset:
                     self._take(entry, position, taken, client_of)
                     position.offset, position.key = entry.offset, entry.key
+            position.stored_at = time.time()
+            if directory_origin is not None:
+                position.directory_origin = directory_origin
             self.daily.count_events(taken.events, client_of)
             self.daily.count_acknowledgements(taken.waits)
             self._set_position(position)
@@ -126,12 +133,21 @@ class Store:
             if followed.kept:
                 self.index.add(followed.kept, time.time())
 
-    def leave_stream(self) -> int:
-        """Note that the broker has another stream now, so it has lost its data. Return how many messages waited."""
+    def leave_stream(self, directory_origin: int) -> int | None:
+        """Note that the stream no longer has the last entry that is stored.
+
+        If the directory has begun anew too, the broker has lost what it had synced: return how many messages waited.
+        Otherwise return None: only events are lost, as in a power cut (docs/delivery.md#lost-data).
+        """
         with transaction(self.database):
-            hub_time = self.position().time
-            self._set_position(Position(time=hub_time))
-            return self.waiting.set_lost(hub_time.now)
+            before = self.position()
+            is_lost = before.directory_origin not in (None, directory_origin)
+            stored_at = 0.0 if is_lost else before.stored_at
+            self._set_position(Position(time=before.time, stored_at=stored_at, directory_origin=directory_origin))
+            if is_lost:
+                return self.waiting.set_lost(before.time.now)
+            self.waiting.set_doubtful()
+            return None
 
     def trim(self, now: float) -> tuple[int, int]:
         """Apply all limits at this epoch time. Return how many waiting messages, and events, were dropped for room."""

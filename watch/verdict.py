@@ -117,9 +117,16 @@ def judge(
 
 
 def _is_wanted(message: Waiting, clients: Mapping[str, Client]) -> bool:
-    """Return whether to tell a sender. After a restore it may not be in the directory yet: then its report waits."""
-    sender = clients.get(message.client)
-    return sender is not None and not message.is_told and (message.is_lost or (sender.notices and sender.reports))
+    """Return whether to ask for a report. After a restore its sender may not be in the directory yet: then it waits.
+
+    No verdict pages for a blocked recipient, nor for one whose acknowledgement was refused. So a sender that takes no
+    notice gets one all the same: the worker records it, and that pages the operator (docs/delivery.md#overdue).
+    """
+    sender, reader = clients.get(message.client), clients.get(message.reader)
+    if sender is None or message.is_told:
+        return False
+    pages_nobody = (reader is not None and reader.blocked) or bool(message.ack_refusal_code)
+    return message.is_lost or pages_nobody or (sender.notices and sender.reports)
 
 
 class _Inbox:
@@ -143,6 +150,12 @@ class _Inbox:
         self._room -= age_seconds >= COUNTED_SECONDS
         may_be_there = self._room >= 0 and (self._seen is None or self._seen.messages != 0)
         is_owed = bool(deadline_seconds) and self._client.acknowledges and not message.is_doubtful
+        if message.ack_refusal_code and is_owed:
+            # Its sender still waits, but its recipient has answered: the message does not count for the verdict.
+            is_late = age_seconds >= deadline_seconds
+            if is_late:
+                found.late.append(message.rowid)
+            return is_late
         if self._room < 0 and not is_owed:
             found.gone.append(message.rowid)
         elif deadline_seconds and (is_owed or may_be_there):
@@ -182,6 +195,8 @@ class _Inbox:
         return Verdict(client.id, reason, (vhost,), since, *waits, client.phone, client.test, self._earlier)
 
     def request(self, message: Waiting) -> Overdue:
+        if message.ack_refusal_code:
+            return replace(_request(message, Reason.ACK_REFUSED), ack_refusal_code=message.ack_refusal_code)
         (reason, seconds), age_seconds = self._cause(), self._now - message.stamp
         return replace(
             _request(message, Reason.NOT_ACKNOWLEDGING if reason is Reason.SERVED else reason),

@@ -12,11 +12,12 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import starmap
 from typing import Any, Final
 
+import msgspec
 from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
-from router.core.message_ids import ABOUT_ANOTHER
+from router.core.message_ids import ABOUT_ANOTHER, ACK_KIND
 from router.observe.events import Action, MessageEvent
 from watch.rate_limit import Traffic, traffic_of
 from watch.state import State, ending_after, is_answer
@@ -35,7 +36,8 @@ so more of them would delay the notices of other clients."""
 SCHEMA: Final = """
 CREATE TABLE waiting (
     key, id, recipient, sender, client, vhost, inbox_vhost, reader, use_case, case_id, at, stamp, life_seconds,
-    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, rowid INTEGER PRIMARY KEY AUTOINCREMENT,
+    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, ack_refusal_code DEFAULT 0,
+    rowid INTEGER PRIMARY KEY AUTOINCREMENT,
     UNIQUE (key, recipient, sender)
 );
 CREATE INDEX waiting_client ON waiting (key, client, recipient, reader);
@@ -45,7 +47,7 @@ CREATE TABLE acknowledged (vhost, reader, stamp, PRIMARY KEY (vhost, reader)) WI
 """
 """`key` is the id by which answers refer to a message. In `ended`, `id` is NULL until the message itself is heard."""
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
-_WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, NULL)"
+_WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, NULL)"
 _ENDS: Final = """
 INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excluded.stamp
@@ -62,6 +64,8 @@ _HAS_FAILED: Final = f"state = '{State.FAILED}' AND id IS NOT NULL"
 _DROP_OLD_ENDED: Final = f"DELETE FROM ended WHERE stamp < ? - iif({_HAS_FAILED}, {WAITING_SECONDS}, {ENDED_SECONDS})"  # noqa: S608
 _ENDED_POOLS: Final = ("id IS NULL", f"id IS NOT NULL AND state != '{State.FAILED}'")
 """Each has its own limit. The answers to a flood are in the first, and must not evict the messages in the second."""
+_OF_REFUSALS: Final = (names.REASON_REPORT_REFUSED, names.REASON_REPORT_FAILED)
+"""The reasons for which a message that was refused is parked or retried."""
 _POSITIONS_FIRST: Final = "use_case NOT LIKE 'GEO-%', rowid"
 
 
@@ -89,6 +93,8 @@ class Waiting(Struct, frozen=True, gc=False):
     """Events were lost while it waited, and its acknowledgement may be among them."""
     is_lost: bool
     """The broker has lost its data; `stamp` is when the watch noticed."""
+    ack_refusal_code: int = 0
+    """The code with which the hub refused its recipient's acknowledgement; 0 if it has refused none."""
 
 
 class Wait(Struct, frozen=True, gc=False):
@@ -118,14 +124,21 @@ class WaitingTable:
     def take(
         self, events: Iterable[MessageEvent], now: float, admit: Callable[[MessageEvent], bool] = lambda _: True
     ) -> Followed:
-        """Follow events at this hub time. `admit` is called once for each, and says if it is within the rate limit."""
+        """Follow events at this hub time. `admit` is called once for each, and for each further reference, and says if
+        it is within the rate limit."""
         followed = Followed()
         for event in events:
             is_kept = admit(event)
+            if event.more_references:
+                is_kept = is_kept and all(admit(event) for _ in event.more_references)
+                event = event if is_kept else self._with_awaited_references(event)
             if event.kind in ABOUT_ANOTHER:
                 # The answer to a waiting message is always kept, or the trace would call that message unacknowledged.
-                if _is_accepted_answer(event) and self._answer(event, now, followed.waits):
-                    is_kept = True
+                for answer in event.per_reference():
+                    if _is_accepted_answer(answer):
+                        is_kept |= self._answer(answer, now, followed.waits)
+                    elif answer.references and answer.kind == ACK_KIND and answer.action == Action.REFUSED:
+                        self._note_refused_acknowledgement(answer)
             elif event.action != Action.RECEIVED and event.distribution_id:
                 followed.waits += self._step(event, now, may_wait=is_kept)
                 if not is_kept and event.action == Action.FORWARDED and traffic_of(event) is not Traffic.POSITIONS:
@@ -135,6 +148,14 @@ class WaitingTable:
         places = {(wait.vhost, wait.reader, now) for wait in followed.waits}
         self._database.executemany("INSERT OR REPLACE INTO acknowledged VALUES (?, ?, ?)", places)
         return followed
+
+    def _with_awaited_references(self, event: MessageEvent) -> MessageEvent:
+        """Return an event beyond the rate limit without the further references that no message waits for."""
+        ids = msgspec.json.encode([each.about for each in event.more_references]).decode()
+        query = "SELECT key FROM waiting WHERE key IN (SELECT value FROM json_each(?)) AND reader = ?"
+        awaited = {key for (key,) in self._execute(query, (ids, event.client))}
+        kept = tuple(each for each in event.more_references if each.about in awaited)
+        return msgspec.structs.replace(event, more_references=kept)
 
     def _step(self, event: MessageEvent, now: float, *, may_wait: bool) -> list[Wait]:
         key = own_id(event.distribution_id), event.recipient, event.sender or event.client
@@ -215,6 +236,12 @@ class WaitingTable:
             self._execute(query, (key, answer.client, answer.recipient))
         return bool(rows)
 
+    def _note_refused_acknowledgement(self, refusal: MessageEvent) -> None:
+        """Note that the recipient of a message has answered in vain. A dead letter was accepted, and is no refusal."""
+        if not refusal.dead_in:
+            query = "UPDATE waiting SET ack_refusal_code = ? WHERE key = ? AND reader = ?"
+            self._execute(query, (refusal.status_code, refusal.references, refusal.client))
+
     def all(self) -> Iterator[Waiting]:
         """Yield the waiting messages, the newest first. A list of `ROWS_MAX` would take 200 MB."""
         query = f"SELECT {', '.join(Waiting.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
@@ -275,7 +302,7 @@ def _is_accepted_answer(event: MessageEvent) -> bool:
     """Return whether an event says that the hub has a valid answer, even if that has not reached its inbox.
 
     An answer is refused for quota because the message's sender does not read. Its author has done its part."""
-    is_on_its_way = event.action in (Action.RETRIED, Action.PARKED) and event.reason != names.REASON_REPORT_REFUSED
+    is_on_its_way = event.action in (Action.RETRIED, Action.PARKED) and event.reason not in _OF_REFUSALS
     return is_answer(event) or (bool(event.references) and (is_on_its_way or event.over_quota))
 
 

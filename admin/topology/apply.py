@@ -180,6 +180,7 @@ def change(config: Config, api: Management, edit: Edit, options: Options, say: S
     repaired = options.members and repair_members(config, api, say)
     with Writer(config, say) as writer:
         first = last = _planned(config, api, writer, edit, options, routes_first=True)
+        repaired = repaired or writer.lacks_last_version
         _carry_out(config, api, writer, first, options, say)
         operations = first.plan.operations
         waits_for_drain = first.version.shared_queues and not options.urgent
@@ -225,6 +226,9 @@ def _carry_out(config: Config, api: Management, writer: Writer, planned: Planned
         writer.write(version)
         for route in planned.routes:
             say(f"route of {route}")
+    elif writer.lacks_last_version:
+        say(f"version {version.number} of the directory is stored again: its stream or its copy had lost it")
+        writer.write(version)
     if closed or _ends_upgrade(planned):
         time.sleep(SETTLE_SECONDS)  # the routers read this version
     if closed:

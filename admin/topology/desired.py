@@ -13,6 +13,7 @@ from router.broker.queues import (
     DIRECTORY_STREAM,
     EVENTS_STREAM,
     FANOUT_QUEUES,
+    directory_copy_policy,
     hub_exchanges,
     hub_policies,
     hub_queues,
@@ -29,8 +30,8 @@ EVENTS_ONLY: Final = names.exactly(names.EVENTS)
 EVERYTHING: Final = ".*"
 ROUTER_WRITE: Final = r"^hub\.|\.(message|ack|info)$"
 """Since RabbitMQ 4.2.7, asking an inbox for its depth needs some right on it. This one reads nothing."""
-ROUTER_READ: Final = r"^(dispatch\..+|hub\.(dead\.(inbox|shard|parked)|cases|overdue|parked|probe))$"
-DIRECTORY_READ: Final = names.exactly(names.DIRECTORY)
+ROUTER_READ: Final = r"^(dispatch\..+|hub\.(dead\.(inbox|shard|parked)|cases|cases\.copy|overdue|parked|probe))$"
+DIRECTORY_READ: Final = names.exactly(names.DIRECTORY, names.DIRECTORY_COPY)
 
 
 class DesiredVhost(Struct, frozen=True):
@@ -64,7 +65,7 @@ def _own_vhost(config: Config) -> DesiredVhost:
             config.watch.user,
             names.exactly(names.EVENTS_LOCK),
             EVENTS_ONLY,
-            names.exactly(names.EVENTS, names.DIRECTORY),
+            names.exactly(names.EVENTS, names.DIRECTORY, names.DIRECTORY_COPY),
         ),
         *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
     )
@@ -73,9 +74,9 @@ def _own_vhost(config: Config) -> DesiredVhost:
         clients={},
         logins={},
         exchanges=(Exchange(names.EVENTS, "fanout"),),
-        queues=(DIRECTORY_STREAM, EVENTS_STREAM),
+        queues=(DIRECTORY_STREAM, Queue(names.DIRECTORY_COPY), EVENTS_STREAM),
         bindings=(Binding(names.EVENTS, names.EVENTS, ""),),
-        policies=(),
+        policies=(directory_copy_policy(),),
         rights=rights,
         topic_rights=(),
         shovels=(),
@@ -131,6 +132,7 @@ def _hub_bindings(dispatch_queues: tuple[str, ...]) -> Iterable[Binding]:
     yield Binding(names.UNKNOWN_EXCHANGE, names.UNKNOWN_QUEUE, "")
     for name in FANOUT_QUEUES:
         yield Binding(name, name, "")
+    yield Binding(names.CASES, names.CASES_COPY, "")
     # Retry queues dead-letter each message back to the queue that it came from.
     for name in (*dispatch_queues, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE):
         yield Binding(names.SHARD_EXCHANGE, name, name)

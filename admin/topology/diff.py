@@ -62,7 +62,8 @@ def has_directory(own: ActualVhost) -> bool:
 
     Reading the stream itself would take 30 s if it is empty.
     """
-    return any(rights.read == DIRECTORY_READ for rights in own.rights)
+    of_release_2_0 = names.exactly(names.DIRECTORY)
+    return any(rights.read in (DIRECTORY_READ, of_release_2_0) for rights in own.rights)
 
 
 def plan(config: Config, version: Version, before: Version | None, actual: Actual) -> Plan:

@@ -15,7 +15,7 @@ from router.settings.config import Config
 from router.settings.sections import MIB
 from router.settings.strict import SettingsFault
 
-_OWN_RECORDS: Final = (names.CASES, names.PROBE)
+_OWN_RECORDS: Final = (names.CASES, names.CASES_COPY, names.PROBE)
 """Queues without messages of clients."""
 
 

@@ -17,11 +17,11 @@ from msgspec import Struct
 from pamqp.commands import Basic
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, ignore, own_url
-from router.broker.directory_reader import ANSWER_SECONDS, earlier_version, last_version
+from router.broker.directory_reader import ANSWER_SECONDS, copied_version, earlier_version, last_version, newer_of
 from router.broker.management import ManagementError
 from router.core.version import Version
 from router.errors import BrokerError
-from router.names import DIRECTORY, DIRECTORY_LOCK
+from router.names import DIRECTORY, DIRECTORY_COPY, DIRECTORY_LOCK
 from router.settings.config import Config
 from router.settings.tls import management_context
 
@@ -52,6 +52,8 @@ class Writer:
         self._config, self._say = config, say
         self._tls, self._secret = management_context(config), config.management.secret()
         self._alone = alone
+        self.lacks_last_version = False
+        """Whether `read` found the version in force only in the stream or only in its copy. `write` mends that."""
         self._links: dict[str, Link] = {}
         self._channels: dict[str, AbstractChannel] = {}
         self._loop = asyncio.new_event_loop()
@@ -75,15 +77,23 @@ class Writer:
     def read(self) -> Version | None:
         """Return the version in force, or None. An empty stream, as after a restore of the broker's definitions, takes
         30 s to detect."""
-        return self._do(self._last(self._config.hub.vhost))
+        streamed = self._do(self._last(self._config.hub.vhost))
+        copied = self._do(self._copied(self._config.hub.vhost))
+        self.lacks_last_version = streamed != copied
+        return newer_of(streamed, copied)
 
     def read_earlier(self, number: int, last: Version) -> Version | None:
         """Return the version with this number, or None if the stream does not have it before `last`."""
-        return self._do(self._earlier(self._config.hub.vhost, number, last))
+        if number == last.number:
+            return last
+        return self._do(self._earlier(self._config.hub.vhost, number))
 
     def write(self, version: Version) -> None:
-        """Write a version; return when a majority of the stream's replicas has stored it."""
-        self._do(self._publish(self._config.hub.vhost, msgspec.json.encode(version)))
+        """Write a version; return when a majority of the nodes has it in the stream, and its copy on disk."""
+        body = msgspec.json.encode(version)
+        for queue in (DIRECTORY, DIRECTORY_COPY):
+            self._do(self._publish(self._config.hub.vhost, queue, body))
+        self.lacks_last_version = False
 
     def check(self) -> None:
         """Raise ManagementError when the lock is lost, because the broker has ended its connection."""
@@ -157,20 +167,26 @@ class Writer:
                     raise
                 return None
 
-    async def _earlier(self, vhost: str, number: int, last: Version) -> Version | None:
+    async def _copied(self, vhost: str) -> Version | None:
+        channel = await self._links[vhost].plain_channel()
+        async with broker_errors():
+            return await copied_version(channel)
+
+    async def _earlier(self, vhost: str, number: int) -> Version | None:
+        last = await self._last(vhost)  # the stream may lack the version in force
+        if last is None:
+            return None
         channel = await self._links[vhost].plain_channel()
         async with broker_errors():
             return await earlier_version(channel, number, last)
 
-    async def _publish(self, vhost: str, body: bytes) -> None:
+    async def _publish(self, vhost: str, queue: str, body: bytes) -> None:
         most = self._config.delivery.max_message_bytes
         if len(body) > most:
             raise BrokerError(f"it has {len(body)} bytes, and the broker takes no message above {most}")
         properties = Basic.Properties(content_type="application/json", delivery_mode=2)
         async with broker_errors(), asyncio.timeout(ANSWER_SECONDS):
-            await self._channels[vhost].basic_publish(
-                body, routing_key=DIRECTORY, mandatory=True, properties=properties
-            )
+            await self._channels[vhost].basic_publish(body, routing_key=queue, mandatory=True, properties=properties)
 
     async def _depth(self, vhost: str, queue: str) -> Depth | None:
         if vhost not in self._channels:

@@ -86,7 +86,8 @@ def find_related_events(find: Callable[[Collection[str]], list[MessageEvent]], i
     events = find(asked)
     ids = {event.distribution_id for event in events} - {""}
     if asked & ids:  # a distributionID: its answers name it, so only a message that it answers is missing
-        missing = {event.references for event in events if event.distribution_id in asked} - {""}
+        own = (event for event in events if event.distribution_id in asked)
+        missing = {each.references for event in own for each in event.per_reference()} - {""}
     else:  # a messageId or caseId: answers and undecoded copies do not have it
         missing = {*ids}
     missing |= {*map(own_id, ids)} - ids  # an answer to a part of a converted message names the whole
@@ -224,6 +225,8 @@ def _how(event: MessageEvent) -> str:
     said = (code, "" if is_said else event.reason, f"in {event.dead_in}" if event.dead_in else "")
     has_verdict = event.action in _NOTICES and event.reason in VERDICTS.keys() - {Reason.UNKNOWN, Reason.SERVED}
     verdict = f"its recipient {VERDICTS[event.reason]}" if has_verdict else ""
+    if event.action in _NOTICES and event.reason == Reason.ACK_REFUSED:
+        verdict = "the hub refused its recipient's acknowledgement"
     changes = (("converted to", event.converted), ("lost:", event.lost), ("filled:", event.filled))
     marks = [f"{label} {text}" for label, text in changes if text]
     says = ("says refused" if event.ack_refused else "", f"says {event.ack_step}" if event.ack_step else "")

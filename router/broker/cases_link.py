@@ -1,25 +1,33 @@
-"""Read the records about vehicles from the stream `hub.cases` of one vhost (`router.core.fleets`)."""
+"""Read the records about vehicles from the stream `hub.cases` of one vhost (`router.core.fleets`).
+
+A power cut can take the last records from the stream. So each connection also reads their synced copy, and writes what
+the stream lacks into it again (docs/delivery.md#power-cuts).
+"""
 
 import asyncio
 import ssl
 import uuid
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Final
 
 import msgspec
 from aiormq.abc import AbstractChannel, DeliveredMessage
-from aiormq.exceptions import ChannelNotFoundEntity
+from aiormq.exceptions import ChannelAccessRefused, ChannelNotFoundEntity
 from pamqp.commands import Basic
 from pamqp.common import FieldTable
 from yarl import URL
 
-from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors
+from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors, cancel_all
 from router.core.fleets import Fleets
 from router.errors import BrokerError
-from router.names import CASES
+from router.names import CASES, CASES_COPY
 
 PREFETCH: Final = 256
+COPY_PREFETCH: Final = 65_535
+"""The highest prefetch. The whole copy is read without an acknowledgement, so that the next worker finds it too."""
+COPY_SECONDS: Final = 30.0
+"""Workers read the copy one after the other."""
+_PERSISTENT: Final = Basic.Properties(delivery_mode=2)
 MISSING: Final = f"the broker has no stream {CASES} yet: run `hubex topology apply`"
 
 
@@ -39,33 +47,34 @@ class CasesLink(PersistentLink):
         self._channel: AbstractChannel | None = None
         self._open = asyncio.Event()
         self._marks: dict[bytes, asyncio.Event] = {}
+        self._streamed: set[int] | None = None
+        """The hashes of the stream's messages, until they have been compared with the copy."""
 
     async def catch_up(self, timeout_seconds: float) -> bool:
         """Write a mark into the stream and read up to it. Return whether that was possible in time."""
-        mark = uuid.uuid4().hex.encode()
-        read = self._marks[mark] = asyncio.Event()
         try:
             async with asyncio.timeout(timeout_seconds):
                 await self._open.wait()
                 if self._channel is None:
                     return False  # the connection closed right after it opened
                 async with broker_errors():
-                    await self._channel.basic_publish(
-                        mark,
-                        exchange=CASES,
-                        mandatory=True,
-                        properties=Basic.Properties(delivery_mode=2),
-                    )
-                await read.wait()
+                    await self._read_up_to(self._channel, _new_mark())
         except (TimeoutError, BrokerError):
             return False
+        return True
+
+    async def _read_up_to(self, channel: AbstractChannel, mark: bytes) -> None:
+        read = self._marks[mark] = asyncio.Event()
+        try:
+            await _publish(channel, mark)
+            await read.wait()
         finally:
             del self._marks[mark]
-        return True
 
     async def _opened(self, link: Link) -> AbstractChannel:
         channel = await link.plain_channel()
         channel.on_consumer_cancel_callbacks.add(lambda _: self._lost.set())
+        streamed = self._streamed = set()
         async with broker_errors():
             try:
                 await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
@@ -73,15 +82,56 @@ class CasesLink(PersistentLink):
                 await channel.basic_consume(CASES, self._taken, arguments=arguments, timeout=RPC_TIMEOUT_SECONDS)
             except ChannelNotFoundEntity:
                 raise BrokerError(MISSING) from None
-        self._channel = channel
+        async with broker_errors(), asyncio.timeout(COPY_SECONDS):
+            for body in await self._read_copy(await link.plain_channel(), channel):
+                if hash(body) not in streamed and self._take(body):
+                    await _publish(channel, body)
+        self._channel, self._streamed = channel, None
         self._open.set()
         return channel
+
+    async def _read_copy(self, copy_channel: AbstractChannel, stream_channel: AbstractChannel) -> list[bytes]:
+        """Read the stream and its copy up to the same mark, and return the messages of the copy."""
+        bodies, mark, has_mark = list[bytes](), _new_mark(), asyncio.Event()
+
+        async def collect(message: DeliveredMessage) -> None:
+            if message.body == mark:
+                has_mark.set()
+            elif not has_mark.is_set():
+                bodies.append(message.body)
+
+        try:
+            await copy_channel.basic_qos(prefetch_count=COPY_PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
+            await copy_channel.basic_consume(CASES_COPY, collect, timeout=RPC_TIMEOUT_SECONDS)
+        except (ChannelNotFoundEntity, ChannelAccessRefused):
+            return []  # the hub has not been upgraded from release 2.0 yet
+
+        async def give_back() -> None:
+            await has_mark.wait()
+            await copy_channel.close()
+
+        giving_back = asyncio.create_task(give_back())  # the next worker need not wait until the stream is read
+        try:
+            await self._read_up_to(stream_channel, mark)
+            await giving_back
+        finally:
+            await cancel_all(giving_back)
+        return bodies
+
+    def _take(self, body: bytes) -> bool:
+        """Remember the records of a message. Return False for a mark, which has none."""
+        try:
+            self._fleets.take(body)
+        except msgspec.DecodeError:
+            return False
+        return True
 
     async def _taken(self, message: DeliveredMessage) -> None:
         if message.body in self._marks:
             self._marks[message.body].set()
-        with suppress(msgspec.DecodeError):  # marks are not records
-            self._fleets.take(message.body)
+        if self._streamed is not None:
+            self._streamed.add(hash(message.body))
+        self._take(message.body)
         assert message.delivery_tag is not None
         await message.channel.basic_ack(message.delivery_tag)
 
@@ -89,5 +139,13 @@ class CasesLink(PersistentLink):
         self._tell_failure(why or "the connection to the stream of cases was lost")
 
     def _closed(self) -> None:
-        self._channel = None
+        self._channel = self._streamed = None
         self._open.clear()
+
+
+def _new_mark() -> bytes:
+    return uuid.uuid4().hex.encode()
+
+
+async def _publish(channel: AbstractChannel, body: bytes) -> None:
+    await channel.basic_publish(body, exchange=CASES, mandatory=True, properties=_PERSISTENT)

@@ -1,17 +1,21 @@
 """Reads the directory: the stream `hub.directory` in the hub's own vhost (docs/delivery.md#the-directory).
 
 The last version is in force. It stays in force while the broker is away, and when a newer one cannot be read.
+
+A power cut can take the last versions from the stream. So a reader first looks at the synced copy of the last confirmed
+version, and takes none that is older (docs/delivery.md#power-cuts).
 """
 
 import asyncio
 import contextlib
 import ssl
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
 import msgspec
 from aiormq.abc import AbstractChannel, DeliveredMessage
-from aiormq.exceptions import ChannelNotFoundEntity
+from aiormq.exceptions import ChannelAccessRefused, ChannelNotFoundEntity
+from pamqp.commands import Basic
 from pamqp.common import FieldValue
 from yarl import URL
 
@@ -19,7 +23,7 @@ from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, 
 from router.core.release_2_0 import upgraded_version
 from router.core.version import Version
 from router.errors import BrokerError
-from router.names import DIRECTORY
+from router.names import DIRECTORY, DIRECTORY_COPY
 
 PREFETCH: Final = 16
 """A stream delivers nothing to a consumer without a prefetch limit."""
@@ -30,11 +34,66 @@ UNREADABLE: Final = (
 )
 ANSWER_SECONDS: Final = 30.0
 """A stream without a majority of its replicas answers nothing; an election takes less than a second."""
+COPY_POLL_SECONDS: Final = 0.05
+COPY_POLLS: Final = 60
+"""The copy looks empty while another reader has its message, which takes milliseconds."""
 
 
 def decode(body: bytes) -> Version:
     """Decode a version of the directory, which release 2.0 may have written. Raises msgspec.DecodeError."""
     return msgspec.convert(upgraded_version(msgspec.json.decode(body, type=dict[str, Any])), Version)
+
+
+async def copied_version(channel: AbstractChannel) -> Version | None:
+    """Read the copy of the last confirmed version, then close the channel. Return None if the broker has no copy, as in
+    a hub that has not been upgraded from release 2.0.
+
+    Raises aiormq's errors, TimeoutError, and BrokerError if the version is unreadable or another reader keeps it.
+    """
+    try:
+        body = await _peek(channel)
+    except (ChannelNotFoundEntity, ChannelAccessRefused):
+        return None
+    await channel.close()  # the broker puts the message back
+    return None if body is None else _decode_or_raise(body)
+
+
+async def _peek(channel: AbstractChannel) -> bytes | None:
+    for _ in range(COPY_POLLS):
+        message = await channel.basic_get(DIRECTORY_COPY, timeout=ANSWER_SECONDS)
+        if isinstance(message.delivery, Basic.GetOk):
+            return message.body
+        await asyncio.sleep(COPY_POLL_SECONDS)
+    found = await channel.queue_declare(DIRECTORY_COPY, passive=True, timeout=RPC_TIMEOUT_SECONDS)
+    if found.consumer_count or found.message_count:
+        raise BrokerError(f"another reader holds {DIRECTORY_COPY}")
+    return None
+
+
+def newer_of(streamed: Version | None, copied: Version | None) -> Version | None:
+    """Return the version in force, given the stream's last one and the copy."""
+    if streamed is None or (copied is not None and copied.number > streamed.number):
+        return copied
+    return streamed
+
+
+async def version_in_force(new_channel: Callable[[], Awaitable[AbstractChannel]]) -> Version:
+    """Read the version in force, on two channels. Raises as `last_version`."""
+    copied = await copied_version(await new_channel())
+    try:
+        streamed = await last_version(await new_channel())
+    except TimeoutError:
+        if copied is None:
+            raise
+        return copied  # the stream is empty, or has no majority
+    return newer_of(streamed, copied) or streamed
+
+
+def _decode_or_raise(body: bytes) -> Version:
+    try:
+        return decode(body)
+    except msgspec.DecodeError:
+        raise BrokerError(UNREADABLE) from None
 
 
 async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None], offset: str = "last") -> None:
@@ -51,7 +110,7 @@ async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None], off
 
 
 async def last_version(channel: AbstractChannel) -> Version:
-    """Read the current version of the directory, then close the channel.
+    """Read the last version in the stream, then close the channel.
 
     Raises aiormq's errors, TimeoutError if nothing arrives in 30 s, and BrokerError if the version is unreadable.
     """
@@ -67,10 +126,7 @@ async def last_version(channel: AbstractChannel) -> Version:
     # A channel works in order: after this answer, newer versions of the same batch have arrived too.
     await channel.basic_qos(prefetch_count=1, timeout=RPC_TIMEOUT_SECONDS)
     await channel.close()
-    try:
-        return decode(bodies[-1])
-    except msgspec.DecodeError:
-        raise BrokerError(UNREADABLE) from None
+    return _decode_or_raise(bodies[-1])
 
 
 async def earlier_version(channel: AbstractChannel, number: int, last: Version) -> Version | None:
@@ -106,8 +162,13 @@ class DirectoryLink(PersistentLink):
     ) -> None:
         super().__init__(url, tls)
         self._take, self._tell_failure = take, failed
+        self._lowest_number = 0
+        self._has_taken = False
 
     async def _opened(self, link: Link) -> AbstractChannel:
+        async with broker_errors():
+            copied = await copied_version(await link.plain_channel())
+        self._lowest_number, self._has_taken = copied.number if copied else 0, False
         channel = await link.plain_channel()
         channel.on_consumer_cancel_callbacks.add(lambda _: self._lost.set())
         async with broker_errors():
@@ -115,6 +176,8 @@ class DirectoryLink(PersistentLink):
                 await subscribe(channel, self._received)
             except ChannelNotFoundEntity:
                 raise BrokerError(MISSING) from None
+        if copied is not None and not self._has_taken:
+            self._take(copied)
         return channel
 
     def _failed(self, why: str) -> None:
@@ -124,6 +187,9 @@ class DirectoryLink(PersistentLink):
         try:
             version = decode(body)
         except msgspec.DecodeError:
+            self._has_taken = True  # or the copy would hide the fault
             self._tell_failure(UNREADABLE)
-        else:
+            return
+        if version.number >= self._lowest_number:
+            self._has_taken = True
             self._take(version)

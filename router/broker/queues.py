@@ -37,6 +37,9 @@ EVENTS_MAX_BYTES: Final = 256 * MIB
 EVENTS_STREAM: Final = Queue(names.EVENTS, stream_max_bytes=EVENTS_MAX_BYTES, stream_max_age="1D")
 CASES_MAX_BYTES: Final = 16 * MIB
 """Room for the vehicle records of about twenty thousand messages."""
+CASES_COPY_MAX_BYTES: Final = 4 * MIB
+CASES_COPY_MAX_MESSAGES: Final = 8192
+"""Far more than the last 30 s of records, which is all that a power cut takes from the stream."""
 DEFAULT_DISPATCH_MAX_BYTES: Final = 256 * MIB
 """The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000 cases, or three
 hours of a large SAMU's traffic."""
@@ -74,6 +77,7 @@ def hub_queues(dispatch_queues: Iterable[str]) -> Iterable[Queue]:
     for name in (*names.DEAD_QUEUES, names.OVERDUE):
         yield Queue(name, single_active=True)
     yield Queue(names.CASES, stream_max_bytes=CASES_MAX_BYTES, stream_max_age="1D")
+    yield Queue(names.CASES_COPY, single_active=True)
     for name in _PLAIN_QUEUES:
         yield Queue(name)
     for name in dispatch_queues:
@@ -82,8 +86,9 @@ def hub_queues(dispatch_queues: Iterable[str]) -> Iterable[Queue]:
 
 def own_max_bytes(dispatch_bytes: int, vhosts: int) -> int:
     """Return the disk budget that the hub's own queues need if a dispatch queue has the limit `dispatch_bytes`."""
-    fixed_bytes = OVERDUE_MAX_BYTES + PROBE_MAX_BYTES + CASES_MAX_BYTES
-    return vhosts * (ceil(_shares() * dispatch_bytes) + fixed_bytes) + DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES
+    fixed_bytes = OVERDUE_MAX_BYTES + PROBE_MAX_BYTES + CASES_MAX_BYTES + CASES_COPY_MAX_BYTES
+    own_vhost_bytes = 2 * DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES  # the directory has a copy
+    return vhosts * (ceil(_shares() * dispatch_bytes) + fixed_bytes) + own_vhost_bytes
 
 
 def dispatch_max_bytes(config: Config, vhosts: int) -> int:
@@ -133,6 +138,14 @@ def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
     parked = _dead_letters(names.DEAD_PARKED) | a_day
     yield _queue_policy("parked", names.exactly(names.PARKED), limits.parked_bytes, **parked)
     yield _queue_policy("probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS})
+    newest = _keeping_newest(CASES_COPY_MAX_MESSAGES) | a_day
+    yield _queue_policy("cases-copy", names.exactly(names.CASES_COPY), CASES_COPY_MAX_BYTES, **newest)
+
+
+def directory_copy_policy() -> Policy:
+    """Return the policy by which each version of the directory replaces the one before in its copy."""
+    pattern = names.exactly(names.DIRECTORY_COPY)
+    return _queue_policy("directory-copy", pattern, DIRECTORY_MAX_BYTES, **_keeping_newest(1))
 
 
 def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> Iterable[Policy]:
@@ -159,6 +172,11 @@ def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> 
 def _dispatch_policy(name: str, pattern: str, max_bytes: int) -> Policy:
     policy = _dead_lettering(name, pattern, max_bytes, names.DEAD_SHARD)
     return replace(policy, definition={**policy.definition, "max-length": max(1, max_bytes // DISPATCH_MIN_BYTES)})
+
+
+def _keeping_newest(messages: int) -> dict[str, str | int]:
+    """Return the limit of the copy of a stream's end (docs/delivery.md#power-cuts). It holds no client's message."""
+    return {"overflow": "drop-head", "max-length": messages}
 
 
 def _dead_letters(exchange: str) -> dict[str, str | int]:

@@ -91,6 +91,8 @@ def from_watch(delivery: Delivery, rules: Rules, now: float) -> Decision:
     text = overdue_cause(known, clients[recipient].phone if recipient in clients else "")
     # A message that was sent again may be lost again, and that report is no duplicate.
     identity = f"{reference} {recipient}" + f" lost {overdue.delivered_at}" * is_lost
+    if client is not None and client.reports and not (client.notices or is_lost):
+        client = None  # it takes no notices, so this one is recorded
     report = Refuse(Code.DEAD_LETTER_QUEUED, text, reference, client, client_id, facts, "", is_lost, identity)
     return Discard(overdue.reason.value, client_id, facts, report)
 

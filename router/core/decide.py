@@ -9,12 +9,13 @@ format if its recipient reads that one.
 from collections.abc import Callable, Sequence
 from typing import Final, NamedTuple
 
-from msgspec import Struct
+from msgspec import Struct, structs
 
 from router import names
 from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible
 from router.core import dead_letters
+from router.core.answers import FREE_TEXTS, bare_answer, passes_only_as_answer
 from router.core.clients import Client, Format, KeyOwner, Ordering
 from router.core.decisions import (
     NO_FACTS,
@@ -39,19 +40,16 @@ from router.core.envelope import (
     read_json,
     read_xml,
     reference_id,
+    scan_acknowledged,
 )
-from router.core.error_codes import Code, cause, cut
+from router.core.error_codes import Code, cause, cut, utc_text
 from router.core.field_names import mask_unknown_names
 from router.core.formats import CONTENT_TYPE, FORMATS, convert_format, normalize_xml_prolog, written_in
 from router.core.id_lengths import find_long_id
-from router.core.message_ids import (
-    ABOUT_ANOTHER,
-    ABOUT_NONE,
-    read_reference,
-)
+from router.core.message_ids import ABOUT_ANOTHER, ACK_KIND, read_references, reference_to, within_limit
 from router.core.overdue import most_urgent
 from router.core.parking import park
-from router.core.perimeter import count_strings, kept_inside, must_reduce, stays_in_health
+from router.core.perimeter import count_strings, kept_inside, leaves_health, must_reduce, stays_in_health
 from router.core.poison import is_poison
 from router.core.routes import Route
 from router.core.sharing import EXERCISE, Sharing
@@ -88,6 +86,10 @@ def over_quota(decision: Forward | Convert) -> Refuse:
 def _refuse_unread(code: Code, text: str, reference: str, client: Client, delivery: Delivery, facts: Facts) -> Refuse:
     """Refuse a message that could not be read. Its client gets a report, unless the message is a report itself."""
     reported_to = None if is_error_report(delivery.body) else client
+    if acknowledged := scan_acknowledged(delivery.body):
+        # Without this, the watch would call the client silent (docs/delivery.md#overdue).
+        first, *more = within_limit(map(reference_to, acknowledged))
+        facts = structs.replace(facts, kind=ACK_KIND, references=first.about, more_references=tuple(more))
     return Refuse(code, text, reference, reported_to, client.id, facts)
 
 
@@ -141,6 +143,8 @@ class _Message(Struct, gc=False):
     life_ms: float
     route: Route | None
     now: float
+    is_bare_answer: bool = False
+    """It passes the sharing policy only as an answer (`answers`)."""
 
 
 class Refusal(NamedTuple):
@@ -158,11 +162,13 @@ def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: Key
         facts = read_facts(found.envelope, rules)
         return _refuse_unread(found.code, found.cause, found.reference, owner.client, delivery, facts)
     envelope = found.envelope
-    about = read_reference(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ABOUT_NONE
+    about = read_references(envelope.content) if envelope.distributionKind in ABOUT_ANOTHER else ()
     facts = read_facts(envelope, rules, most_urgent(rules.deadlines, found.use_cases), about)
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
     kind, life_ms = names.KIND_OF_DISTRIBUTION[envelope.distributionKind], (found.expires - now) * 1000.0
     message = _Message(delivery, owner, found, recipient, kind, life_ms, rules.directory.route(recipient), now)
+    if about and message.route is not None:
+        message.is_bare_answer = passes_only_as_answer(found, owner.client, message.route.reader, rules.sharing)
     for check in _CHECKS:
         if (refusal := check(message, rules)) is not None:
             return _refuse(message, refusal, facts)
@@ -185,11 +191,15 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
     if message.kind == names.INFO and not route.reader.reports:
         return Discard(names.REASON_READS_NO_REPORTS, client.id, facts, unread_by=route.reader.id)
     queue = route.inboxes[message.kind]
+    if message.is_bare_answer:
+        message.reading = found = structs.replace(found, text=bare_answer(found.text))
     if route.vhost != rules.vhost:
         other = rules.other_vhosts.get(route.vhost)
         if other is None:
             return Retry(names.REASON_PACK_MISSING, client.id, facts)
-        return Convert(other, route.reader, found, queue, expiration_ms, client, client.id, facts)
+        return Convert(
+            other, route.reader, found, queue, expiration_ms, client, client.id, facts, message.is_bare_answer
+        )
     try:
         body, converted_to, lost, filled = _write_for_reader(message, route, form, rules)
     except NotConvertible as error:
@@ -200,8 +210,20 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
     if route.reader.max_message_bytes and (refusal := refused_size(body, route.reader)) is not None:
         return _refuse(message, refusal, facts)
     content_type = CONTENT_TYPE[route.format]
+    drops_properties = message.is_bare_answer or leaves_health(client, route.reader, message.recipient)
     return Forward(
-        queue, expiration_ms, body, content_type, converted_to, warnings, client, client.id, facts, lost, filled
+        queue,
+        expiration_ms,
+        body,
+        content_type,
+        converted_to,
+        warnings,
+        client,
+        client.id,
+        facts,
+        lost,
+        filled,
+        drops_properties,
     )
 
 
@@ -218,6 +240,8 @@ def _write_for_reader(
         may_have_comments = form is _XML and ERROR_REPORT in found.use_cases
         # The parser keeps the last of two equal fields, so the first could hide anything.
         rewrite = rewrite or bool(lost) or may_have_comments or count_strings(text) != count_strings(found.text)
+    if message.is_bare_answer:
+        rewrite, lost = True, lost + FREE_TEXTS
     if not rewrite:
         return normalize_xml_prolog(message.delivery.body) if form is _XML else message.delivery.body, None, (), ()
     body, changed = convert_format(text, route.format, rules.pack, rules.max_message_bytes)
@@ -272,7 +296,7 @@ def _check_kind(message: _Message, rules: Rules) -> Refusal | None:
 def _check_expiry(message: _Message, rules: Rules) -> Refusal | None:
     """Refuse a message that has expired, or that comes back from a retry or from parking after a day."""
     if message.life_ms <= 0.0:
-        return Refusal(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("expired"))
+        return Refusal(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("expired", now=utc_text(message.now)))
     if message.delivery.believed and message.delivery.left_ms(message.now) <= 0:
         return Refusal(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("kept_too_long"))
     return None
@@ -298,7 +322,7 @@ def _check_perimeter(message: _Message, rules: Rules) -> Refusal | None:
 
 def _check_sharing(message: _Message, rules: Rules) -> Refusal | None:
     reader = message.recipient if message.route is None else message.route.reader.id
-    return refused_sharing(message.reading, message.owner.client.id, reader, rules.sharing)
+    return refused_sharing(message.reading, message.owner.client.id, reader, rules.sharing, message.is_bare_answer)
 
 
 def _check_sandbox(message: _Message, rules: Rules) -> Refusal | None:
@@ -351,12 +375,18 @@ def refused_use_case(use_cases: Sequence[str], directory: Directory) -> Refusal 
     return None
 
 
-def refused_sharing(reading: Reading, client_id: str, reader_id: str, sharing: Sharing) -> Refusal | None:
-    """Refuse what the sharing policy forbids. `client_id` published the message, and `reader_id` would read it."""
+def refused_sharing(
+    reading: Reading, client_id: str, reader_id: str, sharing: Sharing, is_bare_answer: bool = False
+) -> Refusal | None:
+    """Refuse what the sharing policy forbids. `client_id` published the message, and `reader_id` would read it.
+
+    No rule applies to a bare answer, but the limit on exercise traffic does.
+    """
     envelope = reading.envelope
     sender, recipient = envelope.senderID, envelope.descriptor.explicitAddress.explicitAddressValue
     exercise = envelope.distributionStatus == "Exercise"
-    unshared = sharing.refused(client_id, sender, reader_id, recipient, reading.use_cases, exercise)
+    use_cases = () if is_bare_answer else reading.use_cases
+    unshared = sharing.refused(client_id, sender, reader_id, recipient, use_cases, exercise)
     if unshared is None:
         return None
     sender, recipient = cut(sender), cut(recipient)

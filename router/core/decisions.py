@@ -3,7 +3,7 @@
 Each decision has `client_id`, the client that published the message, and `facts` for its log lines.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from msgspec import Struct, field
@@ -22,7 +22,6 @@ from router.core.message_ids import (
     first_id,
     look_like_ids,
     redact,
-    redact_own,
 )
 from router.core.overdue import Deadline
 from router.core.quota import QueueLimits
@@ -98,23 +97,26 @@ class Facts(Struct, frozen=True, gc=False):
     """The code in an error report."""
     sent_at: float = 0.0
     """Its `dateTimeSent`, in epoch seconds."""
+    more_references: tuple[Reference, ...] = ()
+    """The other messages that an envelope with several answers is about."""
 
 
 NO_FACTS: Final = Facts()
 
 
-def read_facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Reference = ABOUT_NONE) -> Facts:
+def read_facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Sequence[Reference] = ()) -> Facts:
     """Return what may be logged of a message. `answers` is what an acknowledgement or an error report refers to."""
     if envelope is None:
         return NO_FACTS
+    first = answers[0] if answers else ABOUT_NONE
     content = bytes(envelope.content)
     identifier, sender = envelope.distributionID, envelope.senderID
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
-    reference, message_id, about = identifier[:MAX_ID_CHARACTERS], first_id(content, MESSAGE_ID), answers.about
+    reference, message_id = identifier[:MAX_ID_CHARACTERS], first_id(content, MESSAGE_ID)
     if message_id == identifier:
         message_id = ""
-    if not look_like_ids(identifier + about):
-        identifier, about = redact(identifier), redact_own(about)
+    if not look_like_ids(identifier):
+        identifier = redact(identifier)
     known = rules.directory.routes.clients  # ids in the directory may have unusual characters and are never redacted
     return Facts(
         identifier,
@@ -122,14 +124,15 @@ def read_facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answ
         recipient if recipient in known else redact(recipient),
         envelope.distributionKind,
         use_case,
-        about,
+        first.about,
         message_id,
         first_id(content, CASE_ID),
         reference,
-        answers.refused,
-        answers.step,
-        answers.code,
+        first.refused,
+        first.step,
+        first.code,
         envelope.sent_at,
+        tuple(answers[1:]),
     )
 
 
@@ -149,6 +152,8 @@ class Forward(Struct, frozen=True):
     lost: tuple[str, ...] = ()
     """The fields that XML cannot carry as they were, or that may not leave the health force."""
     filled: tuple[str, ...] = ()
+    drops_properties: bool = False
+    """If so, none of the client's AMQP headers or properties are forwarded."""
 
 
 class Convert(Struct, frozen=True):
@@ -163,6 +168,8 @@ class Convert(Struct, frozen=True):
     client: Client
     client_id: str
     facts: Facts
+    is_bare_answer: bool = False
+    """It passes the sharing policy only as an answer, and `reading` has no free text any more (`answers`)."""
 
 
 class Relay(Struct, frozen=True):
@@ -184,8 +191,8 @@ class Relay(Struct, frozen=True):
     facts: Facts
     fleet: Fleet | None = None
     """The case's vehicles after this message, if the hub must remember them."""
-    leaves_perimeter: bool = False
-    """If so, none of the client's AMQP headers or properties are forwarded: they could name a patient."""
+    drops_properties: bool = False
+    """As in `Forward`."""
     warnings: tuple[Fault, ...] = ()
     """About the message as it was sent."""
     filled: tuple[str, ...] = ()

@@ -8,6 +8,7 @@ The checks of what the envelope says (sender, recipient, `distributionID`, expir
 
 import re
 from collections.abc import Callable, Sequence
+from itertools import islice
 from typing import Final
 
 import msgspec
@@ -64,7 +65,7 @@ class Envelope(Struct, forbid_unknown_fields=True):
 
 STATUSES: Final = frozenset(("Actual", "Exercise"))
 
-_NO_JSON: Final = ("json", "utf8")
+_NO_JSON: Final = ("json", "utf8", "surrogate")
 """The rules of the faults that say that a body cannot be parsed."""
 
 _decode = msgspec.json.Decoder(Envelope).decode
@@ -79,6 +80,12 @@ _REFERENCE_IN_BYTES: Final = re.compile(
     rb'"distributionID"\s*:\s*"([^"\\\x00-\x1f]{1,1024})"'
     rb"|<(?:\w+:)?distributionID>\s*([^<\s\x00-\x1f][^<\x00-\x1f]{0,1023})"
 )
+_ACKNOWLEDGED_IN_BYTES: Final = re.compile(
+    rb'"reference"\s{0,99}:\s{0,99}\{[^{}]{0,999}?"distributionID"\s{0,99}:\s{0,99}"([^"\\\x00-\x1f]{1,1024})"'
+    rb"|<(?:\w{1,99}:)?reference(?:\s[^<>]{0,999})?>\s{0,99}<(?:\w{1,99}:)?distributionID>([^<]{1,1024})<"
+)
+_SCANNED_REFERENCES_MAX: Final = 256
+"""Any bytes can look like references, and each costs the watch a query."""
 _KIND_IN_BYTES: Final = re.compile(
     rb'"distributionKind"\s{0,99}:\s{0,99}"(\w{1,99})"'
     rb"|<(?:[\w.-]{1,99}:)?distributionKind[^<>]{0,999}>\s{0,99}(\w{1,99})\s{0,99}<"
@@ -173,6 +180,15 @@ def scan_reference(body: bytes) -> str:
             return cut(match[2].rstrip().decode("utf-8", "replace"))
         match = _REFERENCE_IN_BYTES.search(body, match.start(2))
     return NO_REFERENCE
+
+
+def scan_acknowledged(body: bytes) -> list[str]:
+    """Return the ids that an acknowledgement refers to, from its raw bytes; none if the body is no acknowledgement."""
+    kind = _KIND_IN_BYTES.search(body)
+    if kind is None or b"Ack" not in kind.groups():
+        return []
+    matches = islice(_ACKNOWLEDGED_IN_BYTES.finditer(body), _SCANNED_REFERENCES_MAX)
+    return [(match[1] or match[2]).decode("utf-8", "replace") for match in matches]
 
 
 def scan_sender(body: bytes) -> str:

@@ -5,6 +5,7 @@ A cause names fields, queues and rules, never a payload value but ids, which are
 
 import re
 from collections.abc import Sequence
+from datetime import UTC, datetime
 from enum import IntEnum
 from typing import Final
 
@@ -110,8 +111,10 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "distributionKind Error is for error reports (RS-ERROR) alone; the message holds {use_case}.",
     ),
     "expired": (
-        "dateTimeExpires est passé : le message n'est pas routé.",
-        "dateTimeExpires is past: the message is not routed.",
+        "dateTimeExpires est passé : le message n'est pas routé. Il est {now} sur le hub. Si cette date est à venir"
+        " pour vous, vérifiez votre horloge et le décalage horaire écrit dans la date (heure d'été, outre-mer).",
+        "dateTimeExpires is past: the message is not routed. The hub's time is {now}. If that date is still ahead for"
+        " you, check your clock and the UTC offset written in the date (summer time, overseas).",
     ),
     "kept_too_long": (
         "Le hub a ce message depuis plus de 24 heures : il n'est plus routé.",
@@ -243,6 +246,11 @@ def _without_free_names(fault: Fault) -> Fault:
     # Other rules also apply inside free content, where any step of the path may be the sender's.
     parent = last_step.sub("", fault.path) if fault.rule in _RULES_OF_UNKNOWN_FIELDS else root
     return replace(fault, path=parent + mask)
+
+
+def utc_text(epoch_seconds: float) -> str:
+    """Return a time as causes write it."""
+    return f"{datetime.fromtimestamp(epoch_seconds, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
 def cut(identifier: str) -> str:

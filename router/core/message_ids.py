@@ -5,6 +5,7 @@ digest (`redact`). The ids of message and case are found in the undecoded JSON o
 """
 
 import re
+from collections.abc import Iterable
 from hashlib import sha256
 from typing import Final
 
@@ -14,6 +15,7 @@ from msgspec import Raw, Struct
 from router.conversions.context import MARK, own_id
 from router.core.error_codes import MAX_ID_CHARACTERS, cut
 from router.names import ACK, INFO, KIND_OF_DISTRIBUTION
+from validators.xml.lexical import BLANKS
 
 _CHARACTERS: Final = "[0-9A-Za-z._:/-]"
 """The characters of every id in the national samples, and of URNs. No blank and no escape."""
@@ -28,6 +30,7 @@ def redact(identifier: str) -> str:
     """Return an id as logs may show it. The hub's mark stays behind it, because answers refer to the rest."""
     if look_like_ids(identifier):
         return identifier
+    identifier = identifier.strip(BLANKS)  # a recipient of XML does not see them, and answers without them
     own = own_id(identifier)
     return redact_own(own) + identifier[len(own) :][: len(MARK) + 3]
 
@@ -69,6 +72,7 @@ def first_id(content: bytes, field: IdField) -> str:
 
 # ---- which message an acknowledgement (RC-REF) or an error report (RS-ERROR) is about ------------
 
+ACK_KIND: Final = "Ack"
 ERROR_STEP: Final = "ERREUR"
 STEPS: Final = frozenset(("RECU", ERROR_STEP, "INTEGRE", "CONSULTE", "SUPPRIME"))
 """The known steps of an acknowledgement. Other values are not logged."""
@@ -76,9 +80,9 @@ ABOUT_ANOTHER: Final = frozenset(kind for kind, inbox in KIND_OF_DISTRIBUTION.it
 """The distributionKinds of messages about another message."""
 
 
-class Reference(Struct, frozen=True, gc=False):
-    """The distributionID that a message is `about`. `refused` and `step` come from an acknowledgement, `code` from an
-    error report."""
+class Reference(Struct, frozen=True, gc=False, array_like=True, order=True):
+    """The distributionID that a message is `about`, as logs may show it. `refused` and `step` come from an
+    acknowledgement, `code` from an error report."""
 
     about: str = ""
     refused: bool = False
@@ -120,20 +124,43 @@ class _Content(Struct):
 
 _decode: Final = msgspec.json.Decoder(list[_Content]).decode
 ABOUT_NONE: Final = Reference()
+REFERENCES_MAX_BYTES: Final = 384 * 1024
+"""The room for references in one event, which must fit into a batch that is almost full. A body has values for fewer
+than 2 000 acknowledgements, so only ids of more than 160 characters can use it up."""
+_REFERENCE_OVERHEAD_BYTES: Final = 32
 
 
-def read_reference(content: Raw) -> Reference:
-    """Return the message that an acknowledgement or error report refers to, or `ABOUT_NONE`."""
+def read_references(content: Raw) -> list[Reference]:
+    """Return the messages that the acknowledgements and error reports in an envelope's content refer to."""
     try:
         elements = _decode(content)
     except msgspec.DecodeError:
-        return ABOUT_NONE
+        return []
+    found = []
     for element in elements:
         message = element.jsonContent.embeddedJsonContent.message
-        if (found := message.reference) is not None:
-            return Reference(own_id(found.distributionID), found.refused, found.step if found.step in STEPS else "")
-        if message.error is not None:
+        if (ack := message.reference) is not None:
+            found.append(reference_to(ack.distributionID, ack.refused, ack.step if ack.step in STEPS else ""))
+        elif message.error is not None:
             code = message.error.errorCode.statusCode
             logged = code if isinstance(code, int) and 100 <= code <= 999 else 0  # a longer number could be anything
-            return Reference(own_id(message.error.referencedDistributionID), code=logged)
-    return ABOUT_NONE
+            found.append(reference_to(message.error.referencedDistributionID, code=logged))
+    return found if len(found) <= 1 else within_limit(found)
+
+
+def reference_to(identifier: str, refused: bool = False, step: str = "", code: int = 0) -> Reference:
+    """Return the reference to the message that its recipient knows by this id."""
+    if look_like_ids(identifier):
+        return Reference(own_id(identifier), refused, step, code)
+    return Reference(redact_own(own_id(identifier.strip(BLANKS))), refused, step, code)
+
+
+def within_limit(references: Iterable[Reference]) -> list[Reference]:
+    """Return the distinct references, as far as one event has room for them."""
+    kept, size_bytes = [], 0
+    for reference in dict.fromkeys(references):
+        size_bytes += len(reference.about) + _REFERENCE_OVERHEAD_BYTES
+        if size_bytes > REFERENCES_MAX_BYTES:
+            break
+        kept.append(reference)
+    return kept

@@ -10,7 +10,7 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.headers import entry
-from router.amqp.properties import CONVERSION_MAX_BYTES, encode_halves, own, pack_number, with_content_type
+from router.amqp.properties import CONVERSION_MAX_BYTES, Properties, encode_halves, own, pack_number, with_content_type
 from router.conversions.context import own_id
 from router.core.clients import Client
 from router.core.decisions import Discard, Forward, Park, Refuse, Relay, Rules
@@ -72,26 +72,19 @@ class Output(Struct, eq=False):
 
 def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> Output:
     """Return the publish of a message to its inbox."""
-    properties = delivery.properties
-    assert properties is not None  # a message whose properties cannot be read is refused
+    properties = _forwarded_properties(delivery, decision, decision.content_type)
     headers = _hub_headers(delivery, decision.client, now)
     if properties.headers.texts:
         headers += properties.client_headers(rules.forwarded_headers)
     if decision.converted_to is not None:
         headers += _conversion_header(decision.converted_to.value, decision.lost, decision.filled)
-    if properties.content_type != decision.content_type:
-        properties = with_content_type(properties, decision.content_type)
     first, last = encode_halves(properties, headers, decision.expiration_ms)
     return Output(_FORWARD, delivery, names.INBOX_EXCHANGE, decision.queue, first, last, decision.body)
 
 
 def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list[Output]:
     """Return the publishes of converted messages to their inbox in another vhost: one unit."""
-    assert delivery.properties is not None
-    content_type = CONTENT_TYPE[decision.format]
-    properties = (
-        own(content_type) if decision.leaves_perimeter else with_content_type(delivery.properties, content_type)
-    )
+    properties = _forwarded_properties(delivery, decision, CONTENT_TYPE[decision.format])
     headers = b"".join(
         (
             _hub_headers(delivery, decision.client, now),
@@ -107,6 +100,12 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
         made.vhost, made.unit = decision.vhost, unit if len(decision.bodies) > 1 else None
         unit.append(made)
     return unit
+
+
+def _forwarded_properties(delivery: Delivery, decision: Forward | Relay, content_type: str) -> Properties:
+    """Return the properties of which the recipient gets the ids and the listed headers."""
+    assert delivery.properties is not None  # a message whose properties cannot be read is refused
+    return own(content_type) if decision.drops_properties else with_content_type(delivery.properties, content_type)
 
 
 def collect(output: Output, outcome: Outcome) -> tuple[Output, Outcome] | None:

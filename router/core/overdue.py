@@ -4,7 +4,6 @@
 """
 
 from collections.abc import Iterable
-from datetime import UTC, datetime
 from enum import StrEnum
 from fnmatch import fnmatchcase
 from math import inf
@@ -13,6 +12,7 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 
 from router.cause import Cause
+from router.core.error_codes import utc_text
 from router.core.message_ids import DIGEST
 
 DEADLINE_MAX_SECONDS: Final = 3600
@@ -61,6 +61,8 @@ class Reason(StrEnum):
     """The broker does not say."""
     LOST = "lost"
     """No verdict: the broker has lost its data since it stored the message."""
+    ACK_REFUSED = "ack_refused"
+    """No verdict: the recipient has acknowledged, and the hub has refused that acknowledgement."""
 
     @classmethod
     def _missing_(cls, value: object) -> "Reason | None":
@@ -83,6 +85,7 @@ class Overdue(Struct, frozen=True):
     delivered_at: int = 0
     has_left: bool = False
     """Its inbox was empty after it had arrived there. That proves no reception: somebody may have purged it."""
+    ack_refusal_code: int = 0
 
 
 _NOT_CONNECTED: Final = (
@@ -115,6 +118,12 @@ _LOST: Final = (
     "Le broker du hub a perdu des données depuis qu'il a accepté ce message.",
     "The hub's broker has lost data since it accepted this message.",
 )
+_ACK_REFUSED: Final = (
+    "{recipient} a répondu à ce message, mais le hub a refusé son acquittement (code {code}) : téléphonez pour"
+    " connaître sa réponse.",
+    "{recipient} has answered this message, but the hub refused its acknowledgement (code {code}): telephone to learn"
+    " its answer.",
+)
 _SEND_AGAIN: Final = ("Renvoyez le message.", "Send it again.")
 _MAY_ARRIVE: Final = ("Le message peut encore arriver.", "The message may still arrive.")
 _EXPIRED: Final = (
@@ -139,6 +148,8 @@ def overdue_cause(overdue: Overdue, phone: str) -> Cause:
     """Return the report's `errorCause`. `phone` is the recipient's telephone number, or ""."""
     if overdue.reason is Reason.LOST:
         sentences = [_LOST, _NO_RECORD_BY if overdue.recipient else _NO_RECORD, _SEND_AGAIN]
+    elif overdue.reason is Reason.ACK_REFUSED:
+        sentences = [_ACK_REFUSED]
     else:
         outlook = _LEFT if overdue.has_left else _EXPIRED if overdue.has_expired else _MAY_ARRIVE
         sentences = [_WHY.get(overdue.reason, _NO_RECORD_BY), outlook]
@@ -147,9 +158,5 @@ def overdue_cause(overdue: Overdue, phone: str) -> Cause:
     french, english = map(" ".join, zip(*sentences, *[_CALL] * bool(phone), strict=True))
     use_case = overdue.use_case or "EDXL-DE"  # a parked message may never have been decoded
     facts = {"recipient": overdue.recipient, "use_case": use_case, "case_id": overdue.case_id, "phone": phone}
-    times = {"since": _utc(overdue.since), "delivered_at": _utc(overdue.delivered_at)}
-    return Cause.of_sentences((french, english), facts | times)
-
-
-def _utc(seconds: int) -> str:
-    return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M:%S} UTC"
+    times = {"since": utc_text(overdue.since), "delivered_at": utc_text(overdue.delivered_at)}
+    return Cause.of_sentences((french, english), {**facts, **times, "code": overdue.ack_refusal_code})

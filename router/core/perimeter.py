@@ -44,11 +44,17 @@ def stays_in_health(reader: Client, recipient: str) -> bool:
     return reader.is_health and (recipient == reader.id or recipient.startswith(HEALTH_PREFIX))
 
 
+def leaves_health(client: Client, reader: Client, recipient: str) -> bool:
+    """Return whether a message goes from the health force to another one, on whatever vhost. Then none of the client's
+    AMQP properties goes with it, because they could name a patient (docs/protocol.md#publishing)."""
+    return client.is_health and not stays_in_health(reader, recipient)
+
+
 def must_reduce(found: Reading, client: Client, reader: Client) -> bool:
     """Return whether a health client's error report, or a case that may have a `customMap`, leaves the health force
     here. On another force's hub, what comes from the health force's hub has left already."""
     use_cases = found.use_cases
-    if stays_in_health(reader, found.envelope.recipient) or client.speaks_for or not client.is_health:
+    if client.speaks_for or not leaves_health(client, reader, found.envelope.recipient):
         return False
     if _ERROR_REPORT in use_cases:
         return True

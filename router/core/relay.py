@@ -14,6 +14,7 @@ from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.room import Room
 from router.conversions.vehicles import Fleet
+from router.core.answers import FREE_TEXTS
 from router.core.decide import ERROR_KIND, refused_by_reader, refused_sharing, refused_size, refused_use_case
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
@@ -21,7 +22,7 @@ from router.core.error_codes import Code, cause_of_converted
 from router.core.field_names import mask_unknown_names
 from router.core.fleets import fits
 from router.core.formats import convert_format
-from router.core.perimeter import kept_inside, must_reduce, stays_in_health
+from router.core.perimeter import kept_inside, leaves_health, must_reduce, stays_in_health
 from router.names import NO_REFERENCE
 
 _FROM_HEALTH: Final = {"RS-RI": "resourcesInfo", "RS-SR": "resourcesStatus"}
@@ -69,6 +70,8 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules, now:
         if made.fleet is not None and not fits(made.fleet, rules.max_message_bytes):
             raise refusal("vehicles_too_large")
         lost, filled = list(made.lost), made.filled
+        if convert.is_bare_answer:
+            lost += FREE_TEXTS
         for text in made.messages:
             if reduces:
                 text, removed, added = reduce_message(text)
@@ -89,6 +92,8 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules, now:
                 raise NotConvertible(too_large[1])
     except NotConvertible as error:
         return _refuse(convert, refused or rules.conversion_code(convert.client), error.cause)
+    is_to_other_force = leaves_health(convert.client, convert.reader, convert.reading.envelope.recipient)
+    drops_properties = is_to_other_force or other.conversion.changes_perimeter or convert.is_bare_answer
     return Relay(
         other.name,
         convert.queue,
@@ -101,7 +106,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules, now:
         convert.client_id,
         facts,
         made.fleet,
-        other.conversion.changes_perimeter,
+        drops_properties,
         convert.reading.warnings,
         filled,
         _refuse(convert, rules.conversion_code(convert.client), made.left_out) if made.left_out else None,
@@ -123,7 +128,7 @@ def _kept(found: Reading, convert: Convert, rules: Rules) -> str | None:
         return kept
     refusal = (
         refused_use_case(found.use_cases, convert.other.directory)
-        or refused_sharing(found, convert.client_id, reader.id, rules.sharing)
+        or refused_sharing(found, convert.client_id, reader.id, rules.sharing, convert.is_bare_answer)
         or refused_by_reader(found.use_cases, reader)
     )
     return None if refusal is None else refusal.cause

@@ -132,13 +132,7 @@ class Sharing:
         """
         if self._open:
             return None
-        fits = self._senders.bits(client_id)
-        if sender != client_id:
-            fits |= self._senders.bits(sender)
-        reads = self._recipients.bits(recipient)
-        if reader != recipient:
-            reads |= self._recipients.bits(reader)
-        fits &= reads
+        fits = self._fitting_parties(client_id, sender, reader, recipient)
         if exercise and self._confined and not fits & self._confined:
             return Refused(EXERCISE, "")
         for use_case in use_cases:
@@ -147,6 +141,27 @@ class Sharing:
             if first & self._deny:
                 return Refused(self._names[first.bit_length() - 1], use_case)
         return None
+
+    def allows_some(self, client_id: str, sender: str, reader: str, recipient: str, but: Collection[str]) -> bool:
+        """Return whether the policy allows any use case between these parties, not counting those of `but`."""
+        fits = self._fitting_parties(client_id, sender, reader, recipient)
+        named = (rules for use_case, rules in self._cases.items() if use_case not in but)
+        for rules in (self._every_case, *named):
+            fitting = fits & rules
+            first = fitting & -fitting
+            if not first & self._deny:
+                return True
+        return False
+
+    def _fitting_parties(self, client_id: str, sender: str, reader: str, recipient: str) -> int:
+        """Return the mask of the rules whose senders and recipients fit."""
+        sends = self._senders.bits(client_id)
+        if sender != client_id:
+            sends |= self._senders.bits(sender)
+        reads = self._recipients.bits(recipient)
+        if reader != recipient:
+            reads |= self._recipients.bits(reader)
+        return sends & reads
 
 
 class _Side:

@@ -132,6 +132,8 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     by: str
     at: datetime
     content: Content
+    first_number: int = 0
+    """The number of the first version; 0 if release 2.0 wrote that. It changes only when the directory was lost."""
     pack_digests: Mapping[str, str] = field(default_factory=dict)
     """The SHA-256 of each model pack, as it was where the directory was applied."""
     former: tuple[Former, ...] = ()
@@ -243,6 +245,7 @@ def next_version(
         at=at,
         # An entry keeps its place: a file in another order is no other directory.
         content=Content.of(then[name] for name in now | then if name in then),
+        first_number=before.first_number if before else number,
         pack_digests=before.pack_digests if before else {},
         former=tuple(former),
         changes=(*(change for change in older if change not in forgotten), *fresh.values()),

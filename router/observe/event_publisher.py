@@ -40,6 +40,12 @@ class EventLink(PersistentLink):
         self._stream = stream
         self._name = f"{worker}.{secrets.token_hex(8)}"
         self._was_returned = False
+        self._written_at = 0.0
+
+    @property
+    def unanswered_seconds(self) -> float:
+        """For how long the broker has been silent about a batch, on a connection that is still open."""
+        return time.monotonic() - self._written_at if self._stream.is_sending else 0.0
 
     async def drain(self) -> None:
         """Wait until the broker has confirmed the events so far and the stream's end, but at most `DRAIN_SECONDS`."""
@@ -56,7 +62,7 @@ class EventLink(PersistentLink):
         channel = await link.channel(confirms=True)
 
         def write(number: int, body: bytes) -> None:
-            self._was_returned = False
+            self._was_returned, self._written_at = False, time.monotonic()
             key = f"{self._name}:{number}:{int(self._stream.complete_until * 1000)}:{int(time.monotonic() * 1000)}"
             pieces = [writer.publish_method(channel.number, EVENTS, key, mandatory=True)]
             writer.content(channel.number, _PROPERTIES, body, link.max_frame_bytes, pieces)

@@ -15,6 +15,8 @@ from typing import Any, Final, Literal
 
 import msgspec
 
+from router.core.message_ids import Reference
+
 ECS_VERSION: Final = "8.11.0"
 SERVICE: Final = "hubex"
 MESSAGES: Final = "hubex.message"
@@ -195,13 +197,27 @@ class MessageEvent(Event):
     """Why the error report about it, or the one that it is, was recorded instead of sent: a value of `Untold`."""
     unreported_to: str = ""
     """The client that did not get this report."""
+    more_references: tuple[Reference, ...] = ()
+    """In the outcome of an envelope with several answers, those after the first: [id, refused, step, code]."""
     host: str = ""
     """Set only in events that were read back: the log appends it to each line."""
 
     @property
     def ids(self) -> set[str]:
         """The ids by which a search finds this event."""
-        return {self.distribution_id, self.message_id, self.case_id, self.references} - {""}
+        answered = (each.about for each in self.more_references)
+        return {self.distribution_id, self.message_id, self.case_id, self.references, *answered} - {""}
+
+    def per_reference(self) -> list["MessageEvent"]:
+        """Return the event once for each message that it answers, as if its envelope had that answer alone."""
+        if not self.more_references:
+            return [self]
+        first = msgspec.structs.replace(self, more_references=())
+        others = (
+            msgspec.structs.replace(first, references=each.about, ack_refused=each.refused, ack_step=each.step)
+            for each in self.more_references
+        )
+        return [first, *others]
 
 
 def message_event(action: str, **fields: Any) -> MessageEvent:

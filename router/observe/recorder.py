@@ -186,6 +186,8 @@ class Recorder:
             _traceparent(delivery),
             decision.expiration_ms or 0,
         )
+        if facts.more_references:
+            event.more_references = facts.more_references
         if isinstance(decision, Relay) and decision.left_out is not None:
             event.status_code, event.cause = int(decision.left_out.code), _logged(decision.left_out)
         self._write(event if delivery.unreported is None else self._as_record(event, delivery))
@@ -279,6 +281,7 @@ class Recorder:
         )
         event.outcome, event.reason, event.body_bytes = outcome, reason, len(delivery.body)
         event.possible_duplicate, event.traceparent = delivery.possible_duplicate, _traceparent(delivery)
+        event.more_references = facts.more_references
         return event
 
     def _refusal(self, delivery: Delivery, refusal: Refuse) -> MessageEvent:

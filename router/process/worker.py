@@ -45,7 +45,7 @@ from router.session.vhost import VhostSession
 from router.settings.config import Config, from_bytes, load_config
 from router.settings.strict import SettingsError
 from router.settings.tls import broker_tls, next_context
-from router.status.health import Layout
+from router.status.health import STREAM_SILENT_SECONDS, STREAMS_SILENT, Layout
 
 WAITS: Final = "waits for the directory (`hubex topology apply` writes its first version)"
 STARTING: Final = "its session is starting"
@@ -70,6 +70,7 @@ class Worker:
         """Why each session is not ready; "" when it is."""
         self._joining: set[str] = set()
         """Vhosts that were added while others ran, until their session is ready. The worker stays ready meanwhile."""
+        self._are_streams_silent = False
         self._link = SupervisorLink.from_environment(os.environ)
         self._stop = asyncio.Event()
         self._drain_seconds = config.workers.drain_seconds
@@ -96,10 +97,10 @@ class Worker:
         )
         following = loop.create_task(follower.run())
         following.add_done_callback(self._session_ended)
-        others = [following, loop.create_task(link.run()), loop.create_task(self._flush_often())]
         events = EventLink(
             self._url(own, "events"), self._events, self._id(self._index), lambda: next_context(self._tls)
         )
+        others = [following, loop.create_task(link.run()), loop.create_task(self._flush_often(events))]
         publishing = loop.create_task(events.run())
         await self._stop.wait()
         tasks = self._running
@@ -155,6 +156,8 @@ class Worker:
         faults += [f"vhost {name} is not served yet: {self._why[name]}" for name in sorted(self._joining)]
         content = content_of(version)
         faults += memory_faults(self._config, len(content.vhosts))
+        if self._are_streams_silent:
+            faults.append(STREAMS_SILENT)
         needs_watch = version is not None and has_deadlines(content.deadlines)
         number = version.number if version else 0
         senders = tuple((name, len(session.rules.directory.senders)) for name, session in self._sessions.items())
@@ -256,10 +259,19 @@ class Worker:
 
     # ---- metrics and log -------------------------------------------------------------------------
 
-    async def _flush_often(self) -> None:
+    async def _flush_often(self, events: EventLink) -> None:
         while True:
             await asyncio.sleep(FLUSH_SECONDS)
             self._flush()
+            self._check_streams(events)
+
+    def _check_streams(self, events: EventLink) -> None:
+        """Report streams that are silent while the sessions work. A broker that blocks all publishers stops both."""
+        is_blocked = any("blocked" in session.connection_states().values() for session in self._sessions.values())
+        are_silent = events.unanswered_seconds >= STREAM_SILENT_SECONDS and not (is_blocked or any(self._why.values()))
+        if are_silent != self._are_streams_silent:
+            self._are_streams_silent = are_silent
+            self._report_state()
 
     def _flush(self) -> None:
         self._send_counts()

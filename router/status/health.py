@@ -12,12 +12,20 @@ from msgspec import Struct
 
 from router.core.links import LinkShovels
 from router.core.vhosts import Vhost
-from router.names import DIRECTORY
+from router.names import CASES, DIRECTORY, EVENTS
 
 STALE_SECONDS: Final = 5.0
 """A supervisor whose loop has not run for so long counts as dead."""
 PATIENCE_SECONDS: Final = 1.0
 """A health report waits so long for an answer of each dependency."""
+STREAMS: Final = "streams"
+STREAM_SILENT_SECONDS: Final = 20.0
+"""Longer than a stream needs to replace a leader that is lost."""
+STREAMS_SILENT: Final = (
+    f"{EVENTS} has confirmed nothing for {STREAM_SILENT_SECONDS:.0f} s. The streams ({EVENTS}, {DIRECTORY}, {CASES})"
+    " replicate over ports of their own, which queues do not need: if all nodes run, open 6000-6500 between them"
+)
+"""The one fault of a worker that is not about the directory."""
 
 
 class Phase(StrEnum):
@@ -61,7 +69,7 @@ class WorkerStatus(Struct, frozen=True):
     restarts: dict[Cause, int]
     layout: Layout = Layout()
     faults: tuple[str, ...] = ()
-    """Why it does not serve all of the newest directory."""
+    """Why it does not serve all of the newest directory, and `STREAMS_SILENT`."""
 
 
 class HubStatus(Struct, frozen=True):
@@ -168,5 +176,9 @@ def hub_parts(status: HubStatus, now: float) -> list[Part]:
 def _directory_parts(status: HubStatus) -> list[Part]:
     number = status.layout.number
     faults = dict.fromkeys(fault for worker in status.workers for fault in worker.faults)
-    parts = [Part(PartKind.DIRECTORY, DIRECTORY, Health.DEGRADED, fault) for fault in faults]
-    return parts or ([Part(PartKind.DIRECTORY, DIRECTORY, Health.UP, f"version {number}")] if number else [])
+    parts = [Part(PartKind.DIRECTORY, DIRECTORY, Health.DEGRADED, fault) for fault in faults if fault != STREAMS_SILENT]
+    if number and not parts:
+        parts.append(Part(PartKind.DIRECTORY, DIRECTORY, Health.UP, f"version {number}"))
+    if STREAMS_SILENT in faults:
+        parts.append(Part(PartKind.QUEUES, STREAMS, Health.DEGRADED, STREAMS_SILENT))
+    return parts

@@ -11,6 +11,7 @@ from router.status.health import Health, Part, PartKind
 CUT_SECONDS: Final = 12.0
 """A node's list of peers may be 10 s old, so a node that stops or starts looks like a cut link for that long."""
 UNREACHED: Final = "it is stopped, or cut off from the other nodes"
+STARTING: Final = "it does not serve, although the other nodes reach it: it is starting or stopping"
 BLOCKED: Final = "publishers are blocked"
 NO_GUARD: Final = (
     "it has no guard, so a client can stop the hub by a transaction, and perhaps by AMQP 1.0: "
@@ -31,6 +32,7 @@ class Nodes:
 
     def __init__(self) -> None:
         self._cut_since: dict[Link, float] = {}
+        self._starting_since: dict[str, float] = {}
         self._earlier: set[tuple[str, str, int]] | None = None
 
     def disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
@@ -47,6 +49,7 @@ class Nodes:
         could page the team, and hide a real fault of the node behind that alert."""
         self._cut_since = {link: self._cut_since.get(link, now) for link in _cut_links(nodes)}
         cut = [link for link, since in self._cut_since.items() if now - since >= CUT_SECONDS]
+        self._starting_since = {name: self._starting_since.get(name, now) for name in _reached_by_all(nodes)}
         closed, parts = self.disconnected(nodes), []
         for node in nodes:
             ends = sorted(end for link in cut if node.name in link for end in link - {node.name})
@@ -59,7 +62,8 @@ class Nodes:
                 health = Health.DEGRADED if faults else Health.UP
                 parts.append(Part(PartKind.NODE, node.name, health, "; ".join((*faults, *facts))))
             else:
-                parts.append(Part(PartKind.NODE, node.name, Health.DOWN, UNREACHED))
+                is_starting = now - self._starting_since.get(node.name, now) >= CUT_SECONDS
+                parts.append(Part(PartKind.NODE, node.name, Health.DOWN, STARTING if is_starting else UNREACHED))
         return parts
 
 
@@ -79,6 +83,13 @@ def administrator_parts(nodes: Sequence[Node], own: str) -> Iterable[Part]:
     for name in sorted(tags.keys() - {own}):
         is_approved = APPROVED_TAG in tags[name] and name != DEFAULT_ADMINISTRATOR
         yield Part(PartKind.ADMINISTRATOR, name, Health.UP if is_approved else Health.DEGRADED, FOREIGN)
+
+
+def _reached_by_all(nodes: Sequence[Node]) -> list[str]:
+    """Return the nodes that do not run and are connected to all that do. The broker says that a node runs only when it
+    has recovered all its queues, which takes minutes with hundreds of clients."""
+    peers = [guard.peers for node in nodes if node.running and (guard := node.guard())]
+    return [node.name for node in nodes if not node.running and peers and all(node.name in each for each in peers)]
 
 
 def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:

@@ -12,6 +12,7 @@ import pytest
 from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
+from router.broker.management import ManagementError
 from router.core.version import ChangeKind
 from router.observe.person import Person, Source
 from router.settings.directory_file import read_directory, read_directory_file
@@ -261,6 +262,16 @@ def test_commands_refuse_to_change_a_directory_written_by_a_newer_release(site: 
         assert last is not None and json.loads(last.body) == newer
 
 
+@pytest.mark.parametrize("lost", [names.DIRECTORY, names.DIRECTORY_COPY])
+def test_topology_apply_stores_the_version_again_if_only_the_stream_or_its_copy_is_lost(site: Site, lost: str) -> None:
+    site.done("clients", "block", A)
+    before = site.version()
+    site.api.delete("queues", site.own_vhost, lost)
+    assert any("is stored again" in line for line in site.done("topology", "apply"))
+    assert site.version() == before
+    assert site.done("topology", "apply") == ["nothing to change"]
+
+
 @pytest.mark.parametrize("is_there", [True, False], ids=["empty", "deleted"])
 def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch, is_there: bool
@@ -269,6 +280,7 @@ def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     site.done("clients", "block", A)
     stream = site.api.get("queues", site.own_vhost, names.DIRECTORY)
     site.api.delete("queues", site.own_vhost, names.DIRECTORY)
+    site.api.delete("queues", site.own_vhost, names.DIRECTORY_COPY)
     if is_there:
         site.api.put(
             "queues", site.own_vhost, names.DIRECTORY, body={"durable": True, "arguments": stream["arguments"]}
@@ -279,3 +291,13 @@ def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     assert site.version().content.clients[0].blocked and not site.rights("a")
     assert read_directory_file(site.directory).version == site.version().number
     assert site.done("topology", "plan") == ["nothing to change"]
+
+
+def test_a_command_does_not_take_the_copy_for_empty_while_another_reader_holds_it(
+    site: Site, cluster: LocalCluster
+) -> None:
+    with admin(cluster, site.own_vhost) as amqp:
+        assert amqp.get(names.DIRECTORY_COPY) is not None
+        with pytest.raises(ManagementError, match="another reader holds"):
+            site.version()
+    assert site.version()

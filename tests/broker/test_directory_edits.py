@@ -65,6 +65,11 @@ def deliver(amqp: Amqp, inbox: str) -> None:
     assert amqp.confirm()
 
 
+def lose_directory(site: Site) -> None:
+    for queue in (names.DIRECTORY, names.DIRECTORY_COPY):
+        site.api.delete("queues", site.own_vhost, queue)
+
+
 def test_topology_apply_with_the_take_option_merges_concurrent_edits_and_refuses_conflicts(
     site: Site, other: Site
 ) -> None:
@@ -108,14 +113,14 @@ def test_an_outdated_directory_file_does_not_unblock_a_blocked_client(site: Site
     ):
         other.directory.write_text(old)
         if is_lost:
-            site.api.delete("queues", site.own_vhost, names.DIRECTORY)
+            lose_directory(site)
         assert any(line.startswith(f"{A} stays blocked: ") for line in other.done(*map(str, command))), command
         assert in_force(site, A).blocked and site.rights("login") == rights
         assert [each.blocked for each in read_directory(other.directory)] == [True, False]
 
     site.directory.write_text(old)
     assert "no longer has its version" in site.refused("topology", "apply", "--take")
-    site.api.delete("queues", site.own_vhost, names.DIRECTORY)
+    lose_directory(site)
     site.done("clients", "unblock", A)
     assert not in_force(site, A).blocked and site.rights("login") != rights
 

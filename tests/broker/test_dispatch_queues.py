@@ -73,7 +73,8 @@ def test_the_dispatch_queue_of_a_partner_hub_is_four_times_as_large(make_hub: Ca
 
     usual = policy_in_force(plain)
     assert usual["max-length-bytes"] == DEFAULT_DISPATCH_MAX_BYTES
-    assert policy_in_force(partner) == usual | {"max-length-bytes": 4 * DEFAULT_DISPATCH_MAX_BYTES}
+    larger = {"max-length-bytes": 4 * DEFAULT_DISPATCH_MAX_BYTES, "max-length": 4 * 262_144}
+    assert policy_in_force(partner) == usual | larger
 
 
 def test_a_missing_dispatch_queue_delays_only_its_own_client(make_hub: Callable[..., Hub]) -> None:

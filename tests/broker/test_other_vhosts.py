@@ -225,7 +225,7 @@ def test_the_fire_service_gets_no_vehicle_status_from_a_past_or_cancelled_missio
 def test_a_vehicle_list_that_would_expand_to_100_mb_is_refused_and_a_normal_one_passes(hub: Hub) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     bloated, honest = (holding(sdis, new, rc_ri(300)) for _ in range(2))
-    inner(bloated)["sender"]["name"] = "x" * 400_000
+    inner(bloated)["recipient"] = [{"name": "x" * 1000, "URI": "hubex:x"}] * 400
     sdis.send(bloated)
     sdis.send(honest)
     error = taken(sdis, "info")[1]["error"]

@@ -93,7 +93,8 @@ def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any]
     assert forwarded["queue"] == recipient.client.inbox(kind)
     assert taken["body"] == encoded(body).decode() and not taken["redelivered"]
     # The one that has no room goes no further, nor does a time that no calendar has.
-    assert "traceparent" in taken["headers"] and "baggage" not in taken["headers"]
+    assert "baggage" not in taken["headers"]
+    assert ("traceparent" in taken["headers"]) is recipient.client.is_health, "no header leaves the health force"
     assert taken.get("timestamp") is None
 
 

@@ -39,9 +39,11 @@ def make_as_release_2_0(hub: Hub) -> None:
         change.perform(api, config)
 
     version = msgspec.to_builtins(version_in_force(config, api))
-    del version["has_client_queues"], version["shared_queues"]
+    del version["has_client_queues"], version["shared_queues"], version["first_number"]
     version["content"]["shards"] = len(SHARED_QUEUES)
     version["content"]["client"][0]["budget_bytes"] = 2**34
+    api.delete("queues", config.hub.vhost, names.DIRECTORY_COPY)
+    api.delete("queues", vhost, names.CASES_COPY)
     cluster = hub.cluster
     with Amqp(
         cluster.address, cluster.amqp_port, config.hub.vhost, cluster.admin_user, cluster.admin_password

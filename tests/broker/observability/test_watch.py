@@ -170,9 +170,6 @@ def test_after_lost_events_the_watch_stops_waiting_for_messages_that_left_their_
     assert "events were lost" in hub.output.read_text()
 
 
-# A new stream means lost data to the watch, so this test comes last.
-
-
 def test_workers_buffer_events_until_their_deleted_stream_is_recreated(hub: Hub, watch: Watch) -> None:
     hub.management.delete("queues", load_config(hub.config, {}).hub.vhost, EVENTS)
     identifier = deliver(hub)

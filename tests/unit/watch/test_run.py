@@ -30,7 +30,8 @@ def test_a_standby_watch_reports_lost_messages_that_the_active_watch_does_not_kn
 ) -> None:
     monkeypatch.setattr(run, "publish_requests", publish := AsyncMock())
     take(store, event("unknown to the other"), event("reported by the other"))
-    store.leave_stream()
+    store.take([], directory_origin=1)
+    store.leave_stream(directory_origin=2)
     store.take([entry(0, event("reported by the other", action="lost"), event("overdue"), number=2)])
 
     def asked_at(hub_time: float) -> list[str]:

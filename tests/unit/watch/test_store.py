@@ -48,14 +48,30 @@ def test_a_failed_write_to_the_watch_store_is_rolled_back_completely(store: Stor
     assert (waiting_ids(store), store.index.following(0, 9).events, store.position().offset) == ([], [], -1)
 
 
-def test_a_recreated_event_stream_marks_pending_messages_lost_unless_answered_or_resent(store: Store) -> None:
+def test_a_directory_that_began_anew_marks_pending_messages_lost_unless_answered_or_resent(
+    store: Store,
+) -> None:
     take(store, *map(event, "1234"), event("1", action="noticed"), event("5", action="parked"), answer("4"))
-    assert store.leave_stream() == 4 and store.position().offset == -1
+    store.take([], directory_origin=1)
+    assert store.leave_stream(directory_origin=2) == 4 and store.position().offset == -1
     store.take([entry(0, answer("2"), event("3"), number=2)])
     found = [(message.id, message.is_lost, message.is_told) for message in store.waiting.all()]
     assert sorted(found) == [("1", True, False), ("3", False, False), ("5", True, False)]
     store.take([entry(1, event("1", action="lost"), event("3", action="lost"), number=3)])
     assert waiting_ids(store) == ["3", "5"]
+
+
+@pytest.mark.parametrize("known_origin", (1, None), ids=("the same directory", "no directory known"))
+def test_a_stream_that_lost_its_end_makes_pending_messages_doubtful_and_not_lost(
+    store: Store, known_origin: int | None
+) -> None:
+    first = entry(0, event("1"))
+    store.take([first, entry(1, event("2"))], directory_origin=known_origin)
+    assert store.leave_stream(directory_origin=1) is None
+    again = store.take([first, entry(1, event("3"), number=3)])
+    assert [each.distribution_id for each in again.events] == ["3"]
+    found = [(message.id, message.is_lost, message.is_doubtful) for message in store.waiting.all()]
+    assert sorted(found) == [("1", False, True), ("2", False, True), ("3", False, False)]
 
 
 @pytest.mark.parametrize("damage", ("header", "version", "foreign"))

@@ -62,10 +62,10 @@ def test_the_inbox_policy_matches_no_queue_other_than_inboxes(desired: DesiredVh
     assert not any(policy.name == "hub-inbox" and re.search(policy.pattern, name) for policy in desired.policies)
 
 
-def test_every_queue_has_reject_publish_a_size_limit_and_a_delivery_limit(desired: DesiredVhost) -> None:
+def test_every_queue_of_messages_has_reject_publish_a_size_limit_and_a_delivery_limit(desired: DesiredVhost) -> None:
     for queue in queues_of(desired):
         definition = policy_of(desired, queue.name).definition
-        assert definition["overflow"] == "reject-publish"
+        assert definition["overflow"] == ("drop-head" if queue.name == names.CASES_COPY else "reject-publish")
         assert int(definition["max-length-bytes"]) > 0
         assert definition["delivery-limit"] == (
             40 if queue.name in names.DEAD_QUEUES else 20 if _loops(queue.name) else 1_000_000
@@ -129,7 +129,8 @@ def test_the_entry_exchange_has_an_alternate_exchange_for_unknown_routing_keys(d
 
 def test_quorum_queues_have_only_queue_type_and_single_active_consumer_as_arguments(desired: DesiredVhost) -> None:
     single = {queue.name for queue in desired.queues if queue.single_active}
-    assert single == {client.dispatch_queue for client in (A, B, ODD)} | {*names.DEAD_QUEUES, names.OVERDUE}
+    own = {*names.DEAD_QUEUES, names.OVERDUE, names.CASES_COPY}
+    assert single == {client.dispatch_queue for client in (A, B, ODD)} | own
     for queue in queues_of(desired):
         assert set(queue.arguments) <= {"x-queue-type", "x-single-active-consumer"}
         assert queue.arguments["x-queue-type"] == "quorum"
@@ -190,7 +191,7 @@ def test_router_permissions_cover_only_the_internal_queues_and_exchanges(desired
     (rights,) = (rights for rights in desired.rights if rights.user == "hubex-router")
     readable = {queue.name for queue in desired.queues if re.search(rights.read, queue.name)}
     own = {names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE, names.PARKED, names.CASES, names.PROBE}
-    assert readable == own | {client.dispatch_queue for client in (A, B, ODD)}
+    assert readable == own | {names.CASES_COPY} | {client.dispatch_queue for client in (A, B, ODD)}
     writable = {exchange.name for exchange in desired.exchanges if re.search(rights.write, exchange.name)}
     assert writable == {exchange.name for exchange in desired.exchanges} - {names.ENTRANCE}
     assert rights.configure == "^$"
@@ -198,21 +199,23 @@ def test_router_permissions_cover_only_the_internal_queues_and_exchanges(desired
 
 def test_the_internal_vhost_has_the_directory_and_event_streams_with_minimal_permissions() -> None:
     own, other = desired_vhosts(config_in(), version(A, B))
-    assert (own.name, [queue.name for queue in own.queues]) == (names.HUB_VHOST, [names.DIRECTORY, names.EVENTS])
+    assert own.name == names.HUB_VHOST
+    assert [queue.name for queue in own.queues] == [names.DIRECTORY, names.DIRECTORY_COPY, names.EVENTS]
     admin, router, watch = own.rights
-    events, directory = names.exactly(names.EVENTS), names.exactly(names.DIRECTORY)
+    events, directory = names.exactly(names.EVENTS), names.exactly(names.DIRECTORY, names.DIRECTORY_COPY)
     assert (admin.user, router.user, watch.user) == ("hubex-admin", "hubex-router", "hubex-watch")
     assert (router.configure, router.write, router.read) == ("^$", events, directory)
     assert (watch.configure, watch.write, watch.read) == (
         r"^hub\.events\.lock$",
         events,
-        r"^(hub\.events|hub\.directory)$",
+        r"^(hub\.events|hub\.directory|hub\.directory\.copy)$",
     )
     (elsewhere,) = (rights for rights in other.rights if rights.user == watch.user)
     assert (elsewhere.configure, elsewhere.write, elsewhere.read) == ("^$", r"^hub\.overdue$", "^$")
-    stream = own.queues[1].arguments
+    stream = own.queues[2].arguments
     assert (stream["x-queue-type"], stream["x-max-length-bytes"], stream["x-max-age"]) == ("stream", 256 << 20, "1D")
-    assert own.policies == ()
+    (copy,) = own.policies
+    assert (copy.definition["max-length"], copy.definition["overflow"]) == (1, "drop-head")
 
 
 LONGEST_ID = "fr.health." + "x" * (names.NAME_MAX_BYTES - len("fr.health." + ".out.message"))

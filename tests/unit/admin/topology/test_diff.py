@@ -29,6 +29,7 @@ from admin.topology.operations import (
 from admin.topology.rights import login_rights
 from router import names
 from router.broker.objects import Binding, Policy, Queue, Rights, UserLimits
+from router.broker.queues import directory_copy_policy
 from router.core.clients import Client, Naming
 from router.core.version import Version
 from router.settings.config import Config
@@ -77,10 +78,10 @@ def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_
     actual = Actual(missing, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
     result = plan(config, version(A, B), None, actual)
     assert not result.faults and not result.lock_out and not result.take_away
-    own = [type(each).__name__ for each in result.make[:9]]
-    assert own[:6] == ["CreateVhost", "SetRights", "CreateExchange", "CreateQueue", "CreateQueue", "Bind"]
-    assert own[6:] == ["CreateUser", "CreateUser", "SetRights"] and names.DIRECTORY in str(result.make[3])
-    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[9:]))
+    own = [type(each).__name__ for each in result.make[:11]]
+    assert own[:8] == ["CreateVhost", "SetRights", "PutPolicy", "CreateExchange", *["CreateQueue"] * 3, "Bind"]
+    assert own[8:] == ["CreateUser", "CreateUser", "SetRights"] and names.DIRECTORY in str(result.make[4])
+    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[11:]))
     assert order[:2] == ["CreateVhost", "SetRights"]  # without rights of its own the administrator declares nothing
     assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind"]
     # Before the version is written nobody publishes whom it does not name.
@@ -111,7 +112,7 @@ def with_own(config: Config, *queues: ActualQueue, **parts: Any) -> Actual:
 def test_the_topology_plan_replaces_an_old_events_quorum_queue_with_a_stream(config: Config) -> None:
     old = ActualQueue(names.EVENTS, arguments=Queue(names.EVENTS, True).arguments, messages=7, consumers=1)
     policy = Policy("hub-events", names.exactly(names.EVENTS), "queues", 100, {"overflow": "drop-head"})
-    result = repaired(config, with_own(config, old, policies=(policy,)), A)
+    result = repaired(config, with_own(config, old, policies=(policy, directory_copy_policy())), A)
     assert not result.faults
     assert [text.replace(f" [{config.hub.vhost}]", "") for text in texts(result.operations)] == [
         "- queue hub.events (events, no messages): a stream replaces it",

@@ -276,7 +276,7 @@ def test_trace_output_fits_80_columns_without_breaking_ids() -> None:
     assert max(map(len, text.splitlines())) <= 80 and f"ack-of-{identifier}" in text and f"case {case}" in text
 
 
-@pytest.mark.parametrize("reason", [reason for reason in Reason if reason is not Reason.LOST])
+@pytest.mark.parametrize("reason", [reason for reason in Reason if reason not in (Reason.LOST, Reason.ACK_REFUSED)])
 def test_the_status_text_of_an_overdue_client_fits_80_columns(reason: Reason) -> None:
     verdict = Verdict(SAMU, reason, ("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"), 90, None, 12345, 12345, "15", True)
     assert max(map(len, verdict_text(verdict).splitlines())) <= 80 and "(test client)" in verdict_text(verdict)

@@ -9,7 +9,7 @@ from msgspec import Raw
 from router.conversions.context import own_id
 from router.core.decide import decide
 from router.core.decisions import Forward
-from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, read_reference, redact
+from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, read_references, redact
 from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, reference, rules
 
 ABOUT = "fr.fire.nexsis.sdis-50_1"
@@ -21,22 +21,22 @@ def content(message: object) -> Raw:
 
 def test_the_referenced_id_is_read_from_acknowledgements_and_error_reports() -> None:
     received = content({"messageId": "m", "reference": {"distributionID": "a_1", "step": "RECU"}})
-    assert read_reference(received) == Reference("a_1", False, "RECU")
-    assert read_reference(content({"error": {"referencedDistributionID": "a_2:hub-3"}})) == Reference("a_2")
+    assert read_references(received) == [Reference("a_1", False, "RECU")]
+    assert read_references(content({"error": {"referencedDistributionID": "a_2:hub-3"}})) == [Reference("a_2")]
 
 
 def test_the_refused_flag_of_an_acknowledgement_is_read_and_an_unknown_step_is_dropped() -> None:
     refused = content({"reference": {"distributionID": "a_1", "refused": True, "step": "ERREUR"}})
-    assert read_reference(refused) == Reference("a_1", True, "ERREUR")
-    assert read_reference(content({"reference": {"distributionID": "a_1", "step": "M. X, 3 rue Y"}})).step == ""
+    assert read_references(refused) == [Reference("a_1", True, "ERREUR")]
+    assert read_references(content({"reference": {"distributionID": "a_1", "step": "M. X, 3 rue Y"}}))[0].step == ""
 
 
 @pytest.mark.parametrize(
     "found",
     [content({}), content({"reference": {}}), content({"reference": {"distributionID": 3}}), Raw(b"[{}]"), Raw(b"[")],
 )
-def test_content_that_references_no_message_gives_an_empty_reference(found: Raw) -> None:
-    assert read_reference(found) == Reference()
+def test_content_that_references_no_message_gives_no_reference(found: Raw) -> None:
+    assert not any(each.about for each in read_references(found))
 
 
 def test_the_routing_decision_carries_the_reference_and_step_of_an_acknowledgement() -> None:
@@ -65,7 +65,8 @@ def test_redaction_keeps_ids_and_replaces_free_text_with_a_hash() -> None:
     assert redact("a" * 300) == "a" * 256
     sentence = "fr.health.samu050_M. Dupont"
     assert redact(sentence) == "sha256:" + sha256(sentence.encode()).hexdigest()[:16] == redact(redact(sentence))
-    assert redact("fr.health.samu050_Dupont\n") != redact("fr.health.samu050_Dupont")
+    assert redact("fr.health.samu050_Dupont\nJean").startswith("sha256:")
+    assert redact("fr.health.samu050_1\n") == "fr.health.samu050_1", "as a recipient of XML reads it"
     assert redact("\ud800").startswith("sha256:"), "from a command line that is no UTF-8"
 
 

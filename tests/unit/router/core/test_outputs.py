@@ -25,7 +25,7 @@ from tests.unit.router.core.making import (
     FLAT,
     NOW,
     SAMU,
-    SDIS,
+    SAMU2,
     EasyPack,
     body,
     decoded,
@@ -77,9 +77,9 @@ def forwarded(given: Delivery) -> Output:
 
 
 def test_a_forwarded_message_reaches_the_inbox_with_its_body_and_ids_unchanged() -> None:
-    payload = orjson.dumps(envelope(), option=orjson.OPT_INDENT_2)
+    payload = orjson.dumps(envelope(SAMU, SAMU2), option=orjson.OPT_INDENT_2)
     output = forwarded(delivery(payload, headers=FORGED, user_id="u", expiration="5", reply_to="r", **CLIENTS_OWN))
-    assert (output.kind, output.exchange, output.queue) == (OutputKind.FORWARD, names.INBOX_EXCHANGE, SDIS.inboxes[0])
+    assert (output.kind, output.exchange, output.queue) == (OutputKind.FORWARD, names.INBOX_EXCHANGE, SAMU2.inboxes[0])
     assert output.body is payload
     read = decoded(output.first, output.last)
     assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN
@@ -89,7 +89,7 @@ def test_a_forwarded_message_reaches_the_inbox_with_its_body_and_ids_unchanged()
 
 def test_a_forwarded_message_keeps_only_the_text_headers_on_the_allow_list() -> None:
     sent = {"traceparent": "p", "tracestate": 7, "x-request-id": "é", "__TypeId__": "fr.Case", "elapsed": 40_000}
-    given = delivery(body(), headers=sent, content_type="application/JSON; charset=utf-8")
+    given = delivery(body(SAMU, SAMU2), headers=sent, content_type="application/JSON; charset=utf-8")
     listing = rules(EasyPack(), forwarded_headers=(*names.TRACE_HEADERS, "x-request-id", "elapsed"))
     for in_use, wanted in ((RULES, {"traceparent": "p"}), (listing, {"traceparent": "p", "x-request-id": "é"})):
         output = outputs.forward(given, decide(given, in_use, NOW), in_use, NOW)

@@ -66,7 +66,7 @@ IN_ORDER = {
         distributionKind="Report",
     ),
     "error kind": Case(300, cause("error_kind", use_case="RC-REF"), key=SAMU.publish_keys[2], distributionKind="Error"),
-    "expiry": Case(400, cause("expired"), dateTimeExpires=when(-1)),
+    "expiry": Case(400, cause("expired", now="2025-06-15 15:06:40 UTC"), dateTimeExpires=when(-1)),
 }
 
 

@@ -3,7 +3,18 @@
 import pytest
 from msgspec.structs import replace
 
-from router.status.health import Health, HubStatus, Layout, Part, PartKind, Phase, WorkerStatus, hub_parts, report
+from router.status.health import (
+    STREAMS_SILENT,
+    Health,
+    HubStatus,
+    Layout,
+    Part,
+    PartKind,
+    Phase,
+    WorkerStatus,
+    hub_parts,
+    report,
+)
 
 UP, DEGRADED, DOWN = Health.UP, Health.DEGRADED, Health.DOWN
 HUB = Part(PartKind.HUB, "hubex", UP)
@@ -67,3 +78,11 @@ def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() 
     assert of_directory(older, newer) == [(UP, "version 7")]
     assert of_directory(newer, lacking, lacking) == [(DEGRADED, "vhost w lacks its pack")]
     assert report(hub_parts(HubStatus(0.0, Phase.RUNNING, (newer, lacking)), 1.0)).health is DEGRADED
+
+
+def test_health_names_the_streams_and_their_ports_when_they_confirm_nothing() -> None:
+    worker = WorkerStatus(0, 1, True, True, "", 0.0, {}, Layout(7), (STREAMS_SILENT,))
+    found = report(hub_parts(HubStatus(0.0, Phase.RUNNING, (worker,)), 0.0))
+    (why,) = found.why
+    assert found.health is Health.DEGRADED and why.startswith("queues streams: ")
+    assert "hub.cases" in why and "6000-6500" in why

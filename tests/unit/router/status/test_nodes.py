@@ -12,6 +12,7 @@ from router.status.nodes import (
     CUT_SECONDS,
     IN_CLEAR,
     NO_GUARD,
+    STARTING,
     UNREACHED,
     Nodes,
     administrator_parts,
@@ -95,3 +96,9 @@ def test_health_reports_hub_queues_whose_raft_log_cannot_be_truncated() -> None:
         ("x.in.ack", Health.DEGRADED, f"{keeps} a message that is not acknowledged"),
         ("y.info", Health.DEGRADED, f"{keeps} a dead letter that has not left"),
     ]
+
+
+def test_a_node_that_the_others_reach_and_that_does_not_run_is_said_to_start() -> None:
+    nodes = [node("a", "bc"), Node("b"), node("c", "ab")]
+    assert said(nodes, CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED), "its peers may not have noticed its end yet"
+    assert said(nodes, CUT_SECONDS)[1] == (Health.DOWN, STARTING)

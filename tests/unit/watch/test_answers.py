@@ -1,0 +1,65 @@
+"""A room that has answered is not called silent, and nobody is left uninformed (docs/delivery.md#overdue)."""
+
+import pytest
+from msgspec.structs import replace
+
+from router.core.message_ids import Reference
+from router.core.overdue import Reason, overdue_cause
+from router.names import REASON_REPORT_FAILED
+from tests.unit.watch.making import HUB, SAMU, answer, event, take, waiting_ids
+from tests.unit.watch.test_verdict import ABSENT, READS, judged, message, of_samu
+from watch.state import State, statuses
+from watch.store import Store
+
+OF_THREE = answer("1", more_references=(Reference("2"), Reference("3", refused=True)))
+
+
+def test_an_envelope_with_several_acknowledgements_ends_the_wait_of_each_message(store: Store) -> None:
+    take(store, *map(event, "1234"), OF_THREE)
+    assert waiting_ids(store) == ["4"]
+    assert [each[0] for each in store.waiting.failed()] == ["3"]
+
+
+def test_a_trace_shows_each_message_that_one_envelope_answers(store: Store) -> None:
+    take(store, *map(event, "123"), OF_THREE)
+    for identifier, state in (("2", State.ACKNOWLEDGED), ("3", State.FAILED)):
+        found = [each.event for each in store.index.find({identifier}).events]
+        assert statuses(found)[0].state is state
+
+
+def test_only_a_refused_acknowledgement_of_the_recipient_is_noted(store: Store) -> None:
+    refused = {"action": "refused", "status_code": 300}
+    take(store, *map(event, "123"), answer("1", **refused), answer("2", client="fr.health.other", **refused))
+    take(store, answer("3", action="retried", reason=REASON_REPORT_FAILED))
+    assert {each.id: each.ack_refusal_code for each in store.waiting.all()} == {"1": 300, "2": 0, "3": 0}
+
+
+def test_the_notice_about_a_refused_acknowledgement_says_so_and_blames_nobody() -> None:
+    assert judged(READS, message(59, ack_refusal_code=300)).requests == []
+    found = judged(READS, message(60, ack_refusal_code=300))
+    ((_, request),) = found.requests
+    assert "the hub refused its acknowledgement (code 300)" in overdue_cause(request, "")
+    assert (of_samu(found).reason, of_samu(found).waiting) == (Reason.SERVED, 0)
+
+
+@pytest.mark.parametrize("setting", ("reports", "notices"))
+@pytest.mark.parametrize("is_blocked", (True, False))
+def test_a_sender_that_cannot_be_told_gets_a_record_only_if_nobody_else_is_paged(
+    setting: str, is_blocked: bool
+) -> None:
+    found = judged(
+        ABSENT, message(60), client=replace(SAMU, blocked=is_blocked), sender=replace(HUB, **{setting: False})
+    )
+    assert [request.reason for _, request in found.requests] == [Reason.BLOCKED] * is_blocked
+
+
+def test_a_refused_acknowledgement_is_recorded_for_a_sender_that_reads_no_reports() -> None:
+    found = judged(READS, message(60, ack_refusal_code=300), sender=replace(HUB, reports=False))
+    assert [request.reason for _, request in found.requests] == [Reason.ACK_REFUSED]
+
+
+def test_beyond_the_rate_limit_only_the_references_to_waiting_messages_are_followed(store: Store) -> None:
+    take(store, *map(event, "12"))
+    flood = answer("1", more_references=(*(Reference(f"x{number}") for number in range(1000)), Reference("2")))
+    (kept,) = store.waiting.take([flood], 0.0, admit=lambda _: False).kept
+    assert (waiting_ids(store), kept.more_references) == ([], (Reference("2"),))
