@@ -215,8 +215,8 @@ def chaos(
     nodes: Nodes = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Kill, freeze and cut off each part of the hub under load, one after the other, and account for every message that
-    was confirmed to its sender.
+    """Kill, freeze and cut off each part of the hub under load, one after the other, cut the power of all, and account
+    for every message that was confirmed to its sender.
 
     Exit code 1 when one was lost or came twice without a mark, when the hub did not recover, or when it did not go on
     without a frozen or cut-off node. Exit code 3 when nothing was broken, but a kind of fault was left out or never met

@@ -16,6 +16,7 @@ class Act(StrEnum):
     KILL = "kill -9"
     FREEZE = "SIGSTOP"
     CUT = "partition"
+    POWER = "power cut"
 
 
 class Victim(StrEnum):
@@ -30,6 +31,8 @@ class Victim(StrEnum):
     NODE_LINK = "one node from one other"
     LINK = "router from broker"
     """The router's connections to the balancer, or to the only node."""
+    EVERYTHING = "of all nodes"
+    """The router and the watch stop too."""
 
 
 def victims_among(nodes: int) -> frozenset[Victim]:
@@ -82,6 +85,7 @@ KINDS: Final = (
     FaultKind(Act.CUT, Victim.NODES, NODE_LIMIT_SECONDS + BEYOND_SECONDS, NODE_LIMIT_SECONDS),
     FaultKind(Act.CUT, Victim.NODE_LINK, LINK_LIMIT_SECONDS + BEYOND_SECONDS, LINK_LIMIT_SECONDS),
     FaultKind(Act.CUT, Victim.LINK, CUT_SECONDS),
+    FaultKind(Act.POWER, Victim.EVERYTHING, RESTART_SECONDS),
 )
 
 

@@ -64,6 +64,8 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
     kinds: tuple[FaultKind, ...]
     strikes: tuple[Strike, ...]
     verdict: Verdict
+    untrue: tuple[str, ...] = ()
+    """What the hub got wrong after a power cut."""
 
     @property
     def faults(self) -> tuple[str, ...]:
@@ -71,6 +73,7 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
         stalled = (each for each in self.strikes if each.late and each.kind.outlasts_limit)
         return (
             *self.verdict.faults,
+            *self.untrue,
             *(f"{each.kind.name}: the hub did not go on" for each in stalled),
             *(f"{each.kind.name}: no recovery" for each in self.strikes if each.recovery_seconds is None),
         )

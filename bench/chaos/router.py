@@ -8,6 +8,7 @@ from bench.hub import BenchHub
 from bench.processes import ChildProcess, LoadError, wait_until
 from bench.procstat import tree
 from deploy.local.hubex_process import HubexProcess
+from router.status.health import Health, PartKind
 
 RELAY_SECONDS: Final = 10.0
 
@@ -53,6 +54,12 @@ class RouterUnderTest:
         """Return the numbers of unacknowledged inputs and unconfirmed outputs, from the router's metrics."""
         unsettled, unconfirmed = self.running.gauge("hubex_unsettled_inputs", "hubex_unconfirmed_outputs")
         return int(unsettled), int(unconfirmed)
+
+    def directory_number(self) -> int:
+        """Return the version of the directory that the router's health names; 0 if it names none."""
+        report = self.running.health()
+        parts = (part for part in report.parts if part.kind is PartKind.DIRECTORY) if report else ()
+        return next((int(part.why.removeprefix("version ")) for part in parts if part.health is Health.UP), 0)
 
     @property
     def relay_pid(self) -> int:

@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from bench.chaos.evidence import keep
 from bench.chaos.faults import Fault, FaultKind, schedule
+from bench.chaos.power import PowerCuts
 from bench.chaos.result import IN_HAND_MIN, Chaos, Strike
 from bench.chaos.router import RouterUnderTest
 from bench.chaos.tail import FLUSH_SECONDS, NANOSECONDS, Tail
@@ -87,10 +88,14 @@ class ChaosRun:
         hub.remove()
         try:
             hub.apply()
-            with RouterUnderTest(hub, self._folder) as router:
+            with (
+                RouterUnderTest(hub, self._folder) as router,
+                PowerCuts(self._cluster, hub, router, self._folder) as power,
+            ):
                 router.start()
                 router.running.wait_ready(READY_SECONDS)
-                strikes, verdict, offered_rate, seconds = self._break_all(router, options.rate, struck)
+                strikes, verdict, offered_rate, seconds = self._break_all(router, power, struck)
+                power.check_reports()
                 router.running.stop()
             machine = describe_machine(hub.versions())
         finally:
@@ -99,6 +104,7 @@ class ChaosRun:
             command="chaos", started=started, seed=options.seed, nodes=len(self._cluster.nodes),
             clients=options.clients, workers=options.workers, offered_rate=offered_rate, seconds=seconds,
             machine=machine, load_before=load_before, kinds=options.kinds, strikes=strikes, verdict=verdict,
+            untrue=tuple(power.untrue),
         )  # fmt: skip
 
     def keep_evidence(self, results: Path) -> Path:
@@ -106,9 +112,10 @@ class ChaosRun:
         return keep(self._cluster, self._folder, results, self._pairs)
 
     def _break_all(
-        self, router: RouterUnderTest, rate: float, struck: Callable[[Strike], None]
+        self, router: RouterUnderTest, power: PowerCuts, struck: Callable[[Strike], None]
     ) -> tuple[tuple[Strike, ...], Verdict, float, float]:
         """Run the load under faults. Return the strikes, the verdict, the rate actually offered, and the duration."""
+        rate, victims = self._options.rate, Victims(self._cluster, self._hub, router, power)
         burst = max(BURST_MIN, int(rate * BURST_OF_SECONDS))
         folder, seed = self._folder / "load", self._options.seed
         with LoadRun(self._hub.target, self._pairs, folder, rate=rate, burst=burst, seed=seed) as load:
@@ -116,7 +123,7 @@ class ChaosRun:
             begun = time.monotonic()
             load.wait_received(self._options.clients * RUN_UP_MESSAGES)
             strikes = []
-            for strike in self._strikes(Striker(load, router, Victims(self._cluster, self._hub, router), rate)):
+            for strike in self._strikes(Striker(load, router, victims, rate)):
                 strikes.append(strike)
                 struck(strike)
             offered = load.progress()
@@ -171,6 +178,8 @@ class Striker:
         tail.forget_before(began)
         recovered = wait_until(lambda: self._has_recovered(mended), RECOVERY_SECONDS, LOOK_SECONDS)
         ended = time.monotonic_ns()
+        if recovered:
+            aim.check()
         by_itself = wait_until(self._victims.whole, WHOLE_SECONDS, 1.0)
         if not by_itself:
             self._victims.make_whole()

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from bench.chaos.faults import Act, Fault, Victim, victims_among
+from bench.chaos.power import PowerCuts
 from bench.chaos.router import RouterUnderTest
 from bench.hub import BenchHub
 from deploy.local import LocalCluster
@@ -21,11 +22,12 @@ from router.names import HUB_PREFIXES
 
 
 class Aim(NamedTuple):
-    """A fault that is ready: `strike` injects it and `mend` undoes it."""
+    """A fault that is ready: `strike` injects it and `mend` undoes it. `check` follows when the hub has recovered."""
 
     who: str
     strike: Callable[[], None]
     mend: Callable[[], None]
+    check: Callable[[], None] = lambda: None
 
 
 def victims_of(cluster: LocalCluster) -> frozenset[Victim]:
@@ -37,8 +39,8 @@ def victims_of(cluster: LocalCluster) -> frozenset[Victim]:
 class Victims:
     """Finds victims among the processes of a router and its broker."""
 
-    def __init__(self, cluster: LocalCluster, hub: BenchHub, router: RouterUnderTest) -> None:
-        self._cluster, self._hub, self._router = cluster, hub, router
+    def __init__(self, cluster: LocalCluster, hub: BenchHub, router: RouterUnderTest, power: PowerCuts) -> None:
+        self._cluster, self._hub, self._router, self._power = cluster, hub, router, power
 
     def whole(self) -> bool:
         """Return whether every node runs and sees the others, and the balancer uses all of them."""
@@ -70,6 +72,9 @@ class Victims:
                 return _signalled(act, router.running.pid, router.start)
             case Victim.LINK:
                 return _signalled(Act.FREEZE, router.relay_pid)
+            case Victim.EVERYTHING:
+                self._power.prepare()
+                return Aim("the site", self._power.cut, self._power.restore, self._power.check_directory)
             case Victim.NODES | Victim.NODE_LINK:
                 return self._cut(fault)
             case Victim.BALANCER:

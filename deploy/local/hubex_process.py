@@ -9,8 +9,11 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final, Self
 
+import msgspec
+
 from deploy.local.processes import LocalClusterError
 from router.settings.http_client import opener
+from router.status.health import HealthReport
 
 STOP_SECONDS: Final = 40.0
 POLL_SECONDS: Final = 0.05
@@ -85,6 +88,11 @@ class HubexProcess:
 
     def ready(self) -> bool:
         return self._page(self._ready_page) is not None
+
+    def health(self) -> HealthReport | None:
+        """Return the report of /health, or None if there is no answer or the hub is DOWN."""
+        page = self._page("/health")
+        return None if page is None else msgspec.json.decode(page, type=HealthReport)
 
     def metrics(self) -> bytes:
         """Return the text of /metrics, or nothing if there is no answer."""

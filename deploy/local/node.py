@@ -192,6 +192,25 @@ class Node(Service):
             processes.send(left, self._tag, signal.SIGKILL)
         processes.wait_gone(found, self._tag, self.stop_seconds)
 
+    def stream_sizes(self) -> dict[Path, int]:
+        """Return the bytes that each file of the node's streams has now."""
+        sizes = {}
+        for file in (self.folder / "data").glob("**/stream/*/*"):
+            with contextlib.suppress(FileNotFoundError):  # retention has just deleted it
+                sizes[file] = file.stat().st_size
+        return sizes
+
+    def cut_streams_back(self, sizes: Mapping[Path, int]) -> None:
+        """Leave a killed node's streams as a power cut would, if the kernel last wrote them when they had these sizes.
+
+        RabbitMQ syncs all its other files before it confirms, so a kill leaves those as a power cut does.
+        """
+        for file, size_bytes in self.stream_sizes().items():
+            if file not in sizes:
+                file.unlink()
+            elif sizes[file] < size_bytes:
+                os.truncate(file, sizes[file])
+
     def signal(self, number: signal.Signals) -> None:
         """Send a signal to the Erlang VM, if it is running."""
         for machine in self.processes()[:1]:

@@ -185,6 +185,28 @@ def test_notices_and_traces_about_unresponsive_clients_agree_with_the_model(make
     wait_until("a trace shows the loss", lambda: world.ask_hub() or world.outcomes["traced as lost"])
 
 
+@pytest.mark.covers("watch", "router/core", "router/broker", "tests/support/model")
+def test_a_one_way_rule_and_acknowledgements_of_several_messages_hold_through_a_power_cut(
+    make_world: MakeWorld,
+) -> None:
+    world = make_world()
+    world.begin()
+    world.change_policy("north-only-listens")  # B may write to nobody
+    world.stop_reading(B)
+    world.send(*[Message(C, "v3", B, "RS-DR", acknowledged_by=B)] * 5, Message(E, "v3", SDIS, "RS-RI", vehicles=2))
+    world.resume_reading(B)
+    world.expect_due()
+    world.ask_hub()
+    assert world.outcomes["several acknowledged at once"] and world.outcomes["traced as acknowledged"] >= 5
+    world.stop_reading(A)
+    world.send(Message(C, "v3", A, "RS-DR"))
+    world.expect_notices()
+    world.cut_power()
+    world.send(Message(B, "v3", C, "RS-DR"), Message(C, "v3", SDIS, "RS-DR"), Message(B, "v3", C, "RS-ERROR", "Error"))
+    world.end()
+    assert world.outcomes["501"] == 1 and not world.outcomes["loss reported"]
+
+
 @pytest.mark.covers("tests/support/model")
 @pytest.mark.parametrize(
     ("sabotage", "invariants"),

@@ -66,7 +66,8 @@ def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault
     """
     kinds = kinds_of(victims_of(trio))
     if not nightly:
-        kinds = kinds_of(victims_of(trio) - {Victim.NODES, Victim.NODE_LINK}, freeze_seconds=5, cut_seconds=25)
+        victims = victims_of(trio) - {Victim.NODES, Victim.NODE_LINK}
+        kinds = kinds_of(victims, freeze_seconds=5, cut_seconds=25)
     plan = ChaosOptions(seed=1, seconds=scale(1, 600), kinds=kinds, clients=CLIENTS)
     run = ChaosRun(trio, tmp_path, plan, lambda *_: None)
     found = run.run(lambda strike: print(*timeline_row(strike), sep="  "))

@@ -75,6 +75,9 @@ def write(message: Message, identifier: str, story: str, number: int) -> tuple[b
     times = _add_vehicles(message, body, number)
     inner.clear()
     inner.update((header if case.header else {}) | {case.root: body})
+    for about in message.also_about:
+        further = inner | {case.root: {"distributionID": about}}
+        whole["content"].append({"jsonContent": {"embeddedJsonContent": {"message": further}}})
     written = messages.encoded(messages.to_the_second(whole))  # as XML has it, or that would look older than JSON
     if message.xml:
         written = _pack(pack).xml.write_message(written)

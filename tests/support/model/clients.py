@@ -4,6 +4,7 @@ import contextlib
 import time
 from collections import Counter
 from collections.abc import Iterator
+from dataclasses import replace
 
 from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties
 from tests.support.model import bodies
@@ -154,6 +155,7 @@ class Clients:
 
     def acknowledge(self) -> None:
         """Publish the acknowledgements of what was read. Call it only while the workers have the ledger's directory."""
+        envelopes: dict[Message, list[str]] = {}
         for sent, inbox in [self._to_acknowledge.popitem() for _ in range(len(self._to_acknowledge))]:
             party, to = sent.message.acknowledged_by, sent.message.sender
             client = inbox.client if party == sent.message.to else party
@@ -162,7 +164,19 @@ class Clients:
                 vhost, speaks_as = inbox.vhost if inbox.vhost in vhosts else vhosts[0], party * (party != client)
                 if party == sent.message.to:
                     self._words.acknowledged(sent)
-                self.send(Message(client, vhost, to, "RC-REF", "Ack", speaks_as=speaks_as, about=sent.id))
+                answer = Message(client, vhost, to, "RC-REF", "Ack", speaks_as=speaks_as)
+                envelopes.setdefault(answer, []).append(sent.id)
+        for answer, ids in envelopes.items():
+            self._send_acknowledgements(answer, ids)
+
+    def _send_acknowledgements(self, answer: Message, ids: list[str]) -> None:
+        """Answer several messages in one envelope, unless a conversion would make several of it."""
+        inbox = self._directory.verdict(answer, is_announced=None).inbox
+        if len(ids) > 1 and inbox is not None and inbox.vhost == answer.vhost:
+            self._outcomes["several acknowledged at once"] += 1
+            self.send(replace(answer, about=ids[0], also_about=tuple(ids[1:])))
+        else:
+            self.send(*(replace(answer, about=each) for each in ids))
 
     def send_again(self, sent: Sent, *, must_be_marked: bool) -> None:
         _expect_confirm(self._publish(sent.message, sent.id), sent.id)
@@ -217,15 +231,15 @@ class Clients:
         self._outcomes["marked" if is_marked(arrived) else "delivered"] += 1
         text, may_be_copy = f"{read.text} {arrived.headers}", is_marked(arrived) or arrived.redelivered
         self._ledger.read(sent, inbox, int(part or 1) - 1, read.use_case, text, is_marked=may_be_copy)
-        if sent.message.about:
-            self._words.answered(sent.message.about, inbox.client)
+        for about in filter(None, (sent.message.about, *sent.message.also_about)):
+            self._words.answered(about, inbox.client)
         if sent.message.acknowledged_by and not sent.message.rejected:
             self._to_acknowledge[sent] = inbox
         return not sent.message.rejected
 
     def _receive_report(self, sent: Sent, inbox: Inbox, read: bodies.Read, *, is_final: bool) -> None:
         code, cause = read.body["errorCode"]["statusCode"], read.body["errorCause"]
-        if "may still arrive" in cause or "no longer in the inbox" in cause:
+        if any(words in cause for words in ("may still arrive", "no longer in the inbox", "refused its acknowledge")):
             self._outcomes[f"notice in {VHOSTS[inbox.vhost].pack} {'XML' if read.is_xml else 'JSON'}"] += 1
             self._ledger.noticed(sent, inbox, read.id, cause, is_final=is_final)
             self._words.check_notice(sent, cause)

@@ -17,6 +17,7 @@ from tests.support.model.oracle import (
     KIB,
     LOG,
     NO_INBOX,
+    NOBODY_TO_TELL,
     NOT_CONVERTED,
     PARKING,
     QUOTA_BYTES,
@@ -209,6 +210,8 @@ class Ledger:
         wants_notices = member is not None and member.notices and member.reports
         sent.may_be_noticed |= wants_notices and sent.is_timed and bool(sent.inboxes)
         sent.may_lack_notice |= not wants_notices
+        if member is not None and not member.notices:  # if its recipient is blocked, the operator must learn of it
+            sent.untold.add(NOBODY_TO_TELL)
         sent.met_unread_inbox |= any(inbox.client in self._not_reading for inbox in sent.inboxes)
         sent.is_held_up |= self._finds_no_room(sent) or self._waits(sent)
 

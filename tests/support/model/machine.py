@@ -43,7 +43,7 @@ from tests.support.party import KINDS
 
 STORIES, STORY_RULES = 3, 20
 SHRINK_SECONDS = 180.0
-SLOW = ("restore_broker", "add_vhost", "stop_router", "kill_worker", "flood", "poison", "ask_hub")
+SLOW = ("restore_broker", "cut_power", "add_vhost", "stop_router", "kill_worker", "flood", "poison", "ask_hub")
 """Shrinking tries early whether a story fails without these steps."""
 USUAL = {
     HEALTH: ("RS-EDA", "RS-RI", "RS-SR", "RC-REF", "RS-DR", "RS-ERROR"),
@@ -141,7 +141,7 @@ class Story(RuleBasedStateMachine):
         to = self._pick(data, PARTIES)
         for client, vhost in self._ways:
             by = self._pick(data, (to, to, self._pick(data, self._clients)))
-            self._do("send", Message(client, vhost, to, "RS-DR", acknowledged_by=by))
+            self._do("send", *[Message(client, vhost, to, "RS-DR", acknowledged_by=by)] * self._pick(data, (1, 3)))
             self._do("expect_due")
         self._do("ask_hub")
 
@@ -310,6 +310,14 @@ class Story(RuleBasedStateMachine):
         self._tell_of_vehicles(data, party)
         self._do("restore_broker")
         self._tell_of_vehicles(data, party)
+        self._talk(data, party)
+
+    @_at_most(1, "cut_power")
+    @rule(data=st.data())
+    def the_power_fails(self, data: Any) -> None:
+        party = self._pick(data, PARTIES)
+        self._tell_of_vehicles(data, party)
+        self._do("cut_power")
         self._talk(data, party)
 
     # ---- choosing --------------------------------------------------------------------------------

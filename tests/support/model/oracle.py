@@ -24,6 +24,7 @@ BETWEEN_VERSIONS = (
     *("GEO-REQ", "GEO-POS", "GEO-RES"),
 )
 """The use cases with rules between v2 and v3. Another one passes if it is valid in the other version."""
+ANSWERS = ("RC-REF", "RS-ERROR")
 ABOUT_VEHICLES = ("RS-RI", "RS-SR", "RC-RI")
 INBOX_OF_KIND = {"Report": "message", "Update": "message", "Cancel": "message", "Ack": "ack", "Error": "info"}
 WITH_DEADLINE = ("RS-EDA", "RC-EDA", "RS-DR")
@@ -75,6 +76,7 @@ POLICIES: dict[str, dict[str, Any]] = {
             {"name": "b", "allow": False, "from": [f"group:{GROUP}"]},
         ]
     },
+    "north-only-listens": {"rule": [{"name": "a", "allow": False, "from": [f"group:{GROUP}"]}]},
     "little-to-fire": {"rule": [{"name": "a", "allow": False, "to": ["fr.fire.*"], "use_cases": ["RC-EDA", "RC-RI"]}]},
     "exercises-in-north": {"exercise": [f"group:{GROUP}"]},
 }
@@ -89,7 +91,7 @@ class Inbox(NamedTuple):
 
 LOG, PARKING = Inbox("the hub's", "", "log"), Inbox("the hub's", "", "parking")
 """The hub records a report for a client that reads none, and parks an error report that it refuses."""
-INBOX_FULL, READS_NO_REPORTS, NO_INBOX = "inbox_full", "reads_no_reports", "no_inbox"
+INBOX_FULL, READS_NO_REPORTS, NO_INBOX, NOBODY_TO_TELL = "inbox_full", "reads_no_reports", "no_inbox", "nobody"
 """Why the hub may record a report instead of sending it."""
 
 
@@ -122,6 +124,8 @@ class Message:
     """Who acknowledges it once it was read. Only its recipient's acknowledgement counts."""
     about: str = ""
     """The id that an RC-REF acknowledges."""
+    also_about: tuple[str, ...] = ()
+    """The ids that further RC-REF in the same envelope acknowledge."""
 
     @property
     def sender(self) -> str:
@@ -282,7 +286,17 @@ class Directory:
         confined = policy.get("exercise") if message.exercise else None
         if not (self._fits(senders, confined) and self._fits(recipients, confined)):
             return True
-        for rule in policy.get("rule", ()):
+        is_answer = INBOX_OF_KIND[message.kind] != "message" and use_case in ANSWERS
+        is_anyone_blocked = any(
+            each in self.members and self.members[each].blocked for each in (message.client, reader)
+        )
+        # No policy here forbids RS-DR alone, so it stands for "any use case".
+        if is_answer and not is_anyone_blocked and not self._denies(recipients, senders, "RS-DR"):
+            return False
+        return self._denies(senders, recipients, use_case)
+
+    def _denies(self, senders: tuple[str, ...], recipients: tuple[str, ...], use_case: str) -> bool:
+        for rule in POLICIES[self.policy].get("rule", ()):
             if (
                 self._fits(senders, rule.get("from"))
                 and self._fits(recipients, rule.get("to"))

@@ -8,7 +8,7 @@ from router.broker.monitor import Monitor
 from router.broker.queue_consumers import group_by_queue
 from router.core.assignment import NOBODY, readers
 from router.names import client_of_dispatch_queue
-from tests.support.amqp import Amqp
+from tests.support.amqp import Amqp, Properties
 from tests.support.hub import Hub
 from tests.support.model.oracle import DEADLINE_SECONDS, FIRST, GROUP, PARTIES, VHOSTS, WITH_DEADLINE
 from tests.support.sabotage import POISON
@@ -114,6 +114,31 @@ class Site:
                 admin.ack(each)
         admin.depth("hub.parked")  # the broker answers after the settlements
         return [each.body for each in reports], len(others)
+
+    def lose_ends_of_streams(self, vhosts: tuple[str, ...]) -> None:
+        """Leave the streams as a power cut long after the kernel's last write would: the directory has only its oldest
+        version, and the others are empty. The broker runs on, because other tests share it."""
+        own, cluster = self._hub.bench.config.hub.vhost, self._hub.cluster
+        with Amqp(cluster.address, cluster.amqp_port, own, cluster.admin_user, cluster.admin_password) as admin:
+            consumer = admin.consume("hub.directory", arguments={"x-stream-offset": "first"})
+            oldest = admin.next()
+            assert oldest is not None
+            admin.cancel(consumer)
+            self._empty_stream(own, "hub.directory", is_bound=False)
+            admin.publish("", "hub.directory", oldest.body, Properties(delivery_mode=2))
+            assert admin.confirm()
+        self._empty_stream(own, "hub.events")
+        for vhost in vhosts:
+            self._empty_stream(self.name(vhost), "hub.cases")
+
+    def _empty_stream(self, vhost: str, name: str, *, is_bound: bool = True) -> None:
+        api, cluster = self._hub.management, self._hub.cluster
+        arguments = api.get("queues", vhost, name)["arguments"]
+        with Amqp(cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password) as admin:
+            admin.call("queue_delete", queue=name)
+            admin.call("queue_declare", queue=name, durable=True, arguments=arguments)
+            if is_bound:
+                admin.call("queue_bind", queue=name, exchange=name, routing_key="")
 
     def wipe(self) -> None:
         """Delete the hub's vhosts and clients."""

@@ -166,6 +166,7 @@ class Words:
             f"{to} is connected": lambda: self._was_connected(places, since),
             f"{to} is connected and does not read its messages": lambda: self._was_not_reading(places, since),
             f"The hub has no record of an acknowledgement(?: by {to})?": lambda: True,
+            f"{to} has answered this message, but the hub refused its .*": lambda: life.is_acknowledged,
             "The message may still arrive": lambda: True,
             "The message may still arrive, but only if .*: it has expired": lambda: sent.message.short_lived,
             "The message is no longer in the inbox, and only an acknowledgement .*": lambda: life.may_have_left,

@@ -318,6 +318,19 @@ class World(Stage):
             self._watch.remove_file()
         self._watch.spawn()
 
+    def cut_power(self) -> None:
+        """Stop the router and the watch, and let the streams lose their ends. No rule and no vehicle is forgotten."""
+        was_running = self.hub.process is not None
+        self.stop_router()
+        self._watch.kill()
+        self.site.lose_ends_of_streams(self.directory.vhosts)
+        self.ledger.worker_killed()
+        self.words.worker_died()
+        self._old_files.clear()  # the versions that they were made from are gone
+        self._watch.spawn()
+        if was_running:
+            self.start_router()
+
     def restore_broker(self) -> None:
         """Lose all that the broker has, and make it again from clients.toml. The router and the watch run on."""
         self.ask_hub()  # a watch that has not built its file again cannot tell what is lost

@@ -21,7 +21,7 @@ def test_the_chaos_schedule_injects_each_kind_of_fault_once_per_round() -> None:
 
 def test_every_chaos_target_that_can_be_killed_can_also_be_frozen() -> None:
     killed, frozen = ({kind.victim for kind in KINDS if kind.act is act} for act in (Act.KILL, Act.FREEZE))
-    assert killed == frozen == set(Victim) - {Victim.NODES, Victim.NODE_LINK, Victim.LINK}
+    assert killed == frozen == set(Victim) - {Victim.NODES, Victim.NODE_LINK, Victim.LINK, Victim.EVERYTHING}
 
 
 def test_chaos_node_freezes_and_partitions_last_longer_than_the_allowed_delivery_gap() -> None:

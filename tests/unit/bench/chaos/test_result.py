@@ -98,7 +98,7 @@ def test_the_chaos_report_names_a_node_that_did_not_recover_by_itself() -> None:
 
 def test_a_single_node_chaos_run_is_complete_without_the_cluster_faults() -> None:
     kinds = kinds_of(victims_among(1))
-    assert len(kinds) == 7
+    assert len(kinds) == 8
     assert chaos(nodes=1, kinds=kinds, strikes=tuple(map(strike, kinds))).unshown == ()
 
 

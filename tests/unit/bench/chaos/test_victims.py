@@ -13,4 +13,5 @@ def test_chaos_ranks_nodes_by_the_number_of_hub_queues_they_lead() -> None:
     hub: Any = SimpleNamespace(vhost="v")
     cluster: Any = SimpleNamespace(nodes=NODES, leaders=lambda vhost: LEADERS)
     router: Any = None
-    assert [node.name for node in Victims(cluster, hub, router)._ranked()] == ["second", "first"]
+    power: Any = None
+    assert [node.name for node in Victims(cluster, hub, router, power)._ranked()] == ["second", "first"]
