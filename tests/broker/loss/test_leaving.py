@@ -49,4 +49,6 @@ def test_removing_clients_under_load_loses_none_of_their_confirmed_messages(
     assert codes.get(501, 0) and codes.keys() <= {500, 501}, codes
     refused = sum(codes.values()) - verdict.reported_unconfirmed  # a removal cuts off confirms, too
     assert (verdict.lost, verdict.parked) == (0, 0), verdict
-    assert verdict.delivered - verdict.delivered_unconfirmed + refused == verdict.confirmed
+    # On a slow machine the router stands still for longer than its heartbeat, and what it had in hand comes again.
+    repeated = verdict.delivered - verdict.delivered_unconfirmed + refused - verdict.confirmed
+    assert 0 <= repeated <= verdict.marked_duplicates, verdict

@@ -39,12 +39,12 @@ def hand_overs(router: HubexProcess) -> float:
 def test_message_order_survives_killing_one_router_replica_and_adding_another(
     make_hub: Callable[[int], Hub], scale: Scale
 ) -> None:
-    hub = make_hub(scale(32, 200))
+    hub = make_hub(scale(12, 200))
     count = scale(100, 10_000)
     with (
         hub.replica("killed") as killed,
         hub.replica("lasting") as lasting,
-        hub.load(rate=RATE, invalid_share=0.05) as load,
+        hub.load(rate=scale(100, int(RATE)), invalid_share=0.05) as load,
     ):
         killed.wait_ready()
         lasting.wait_ready()

@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from router.core.error_codes import Code
-from router.core.report import report_body, report_id
+from router.core.report import report_body, report_faults, report_id
 from router.names import DEFAULT_HUB_ID, NO_REFERENCE
 from tests.unit.router.core.making import NOW, SAMU, pack
 
@@ -93,3 +93,7 @@ def test_error_report_ids_stay_distinct_for_long_routing_keys(length: int) -> No
 def test_an_error_report_id_can_be_made_for_a_non_utf8_routing_key() -> None:
     key = b"fr.\xff.out.message".decode("utf-8", "surrogateescape")
     assert report_id(DEFAULT_HUB_ID, b"body", key, NOW).startswith(DEFAULT_HUB_ID)
+
+
+def test_the_shipped_pack_finds_no_fault_in_the_reports_of_the_hub() -> None:
+    assert report_faults(pack()) == ()
