@@ -36,7 +36,7 @@ ENTRIES = [
     (1, whole('{"customContent": {"x": NaN}}'), True, "json"),
     (1, whole('{"customContent": {"x": -Infinity}}'), True, "json"),
     (2, whole('{"customContent": {"x": 1e999}}'), True, "json"),
-    (3, noreq(r'"optionalStringField": "\ud800"'), True, "json"),
+    (3, noreq(r'"optionalStringField": "\ud800"'), True, "surrogate"),
     (4, b"\xef\xbb\xbf" + noreq(""), True, "json"),
     (5, whole(f'{{"customContent": {{"x": {DEEP}}}}}'), IS_DEEP_READ, "json"),
     (5, whole(f'{{"customContent": {{"x": {"[" * 700 + "]" * 700}}}}}'), True, TAKEN),

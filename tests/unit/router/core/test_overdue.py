@@ -29,7 +29,7 @@ from tests.unit.router.core.making import (
 )
 
 SENDER, RECIPIENT = "fr.fire.sdis", "fr.health.samu"
-VERDICTS = [reason for reason in Reason if reason not in (Reason.SERVED, Reason.LOST)]
+VERDICTS = [reason for reason in Reason if reason not in (Reason.SERVED, Reason.LOST, Reason.ACK_REFUSED)]
 
 
 def test_configured_acknowledgement_deadlines_override_the_defaults() -> None:

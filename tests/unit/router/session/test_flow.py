@@ -160,7 +160,7 @@ def test_a_return_is_matched_to_the_right_publish_when_two_share_a_message_id(st
     pipeline = stage.pipelines[0]
     stage.consumed(
         [
-            stage.content(pipeline, message("there"), message_id="the-same"),
+            stage.content(pipeline, message("there", recipient="fr.health.samu76"), message_id="the-same"),
             stage.content(pipeline, message("nowhere", recipient="fr.health.nowhere"), message_id="the-same"),
         ]
     )
