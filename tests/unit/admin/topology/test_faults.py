@@ -48,7 +48,7 @@ def test_the_disk_budget_must_have_room_for_one_full_inbox() -> None:
 
 
 def test_a_budget_is_refused_if_a_dispatch_queue_could_not_hold_the_largest_message() -> None:
-    least = int(11.75 * MIB) + 33 * MIB + OWN_VHOST
+    least = int(11.75 * MIB) + 37 * MIB + OWN_VHOST
     assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least), None) == []
     assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least - 1), 1 << 50) == ["topology"]
 
