@@ -38,7 +38,7 @@ def test(
         fail("there are no tests here: hubex was installed from a wheel; use the ./hubex of a checkout")
     if full + nightly + deployed + bool(since) > 1:
         fail("choose one of --full, --since, --nightly and --deployed")
-    # The tests of --full mostly wait for the hub's timers, so three share two cores. The long ones are loads and floods.
+    # The tests of --full often wait for timers, so three share two cores. The long ones are loads and floods.
     processes = "3" if full else "2"
     # The tests of a file share a lane, and starting two takes longer than most files.
     lanes = () if deployed or any(".py" in word for word in context.args) else ("-n", processes, *LANES)

@@ -15,7 +15,7 @@ from zlib import crc32
 from msgspec import convert, msgpack
 from msgspec.structs import asdict, astuple
 
-from router.core.message_ids import Reference
+from router.core.reference import Reference
 from router.observe.events import Action, MessageEvent
 from watch.api import MOST_EVENTS, Events, IndexedEvent, Query
 

@@ -18,13 +18,13 @@ from router.core.message_ids import (
     ABOUT_NONE,
     CASE_ID,
     MESSAGE_ID,
-    Reference,
     first_id,
     look_like_ids,
     redact,
 )
 from router.core.overdue import Deadline
 from router.core.quota import QueueLimits
+from router.core.reference import Reference
 from router.core.sharing import Sharing
 from router.names import TRACE_HEADERS
 from validators import Fault, Pack

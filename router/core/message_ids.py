@@ -14,6 +14,7 @@ from msgspec import Raw, Struct
 
 from router.conversions.context import MARK, own_id
 from router.core.error_codes import MAX_ID_CHARACTERS, cut
+from router.core.reference import Reference
 from router.names import ACK, INFO, KIND_OF_DISTRIBUTION
 from validators.xml.lexical import BLANKS
 
@@ -78,16 +79,6 @@ STEPS: Final = frozenset(("RECU", ERROR_STEP, "INTEGRE", "CONSULTE", "SUPPRIME")
 """The known steps of an acknowledgement. Other values are not logged."""
 ABOUT_ANOTHER: Final = frozenset(kind for kind, inbox in KIND_OF_DISTRIBUTION.items() if inbox in (ACK, INFO))
 """The distributionKinds of messages about another message."""
-
-
-class Reference(Struct, frozen=True, gc=False, array_like=True, order=True):
-    """The distributionID that a message is `about`, as logs may show it. `refused` and `step` come from an
-    acknowledgement, `code` from an error report."""
-
-    about: str = ""
-    refused: bool = False
-    step: str = ""
-    code: int = 0
 
 
 class _Reference(Struct, gc=False):

@@ -15,7 +15,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from router.core.message_ids import Reference
+from router.core.reference import Reference
 
 ECS_VERSION: Final = "8.11.0"
 SERVICE: Final = "hubex"

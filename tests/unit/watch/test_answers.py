@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from router.core.message_ids import Reference
 from router.core.overdue import Reason, overdue_cause
+from router.core.reference import Reference
 from router.names import REASON_REPORT_FAILED
 from tests.unit.watch.making import HUB, SAMU, answer, event, take, waiting_ids
 from tests.unit.watch.test_verdict import ABSENT, READS, judged, message, of_samu

@@ -9,7 +9,8 @@ from msgspec import Raw
 from router.conversions.context import own_id
 from router.core.decide import decide
 from router.core.decisions import Forward
-from router.core.message_ids import CASE_ID, MESSAGE_ID, Reference, first_id, read_references, redact
+from router.core.message_ids import CASE_ID, MESSAGE_ID, first_id, read_references, redact
+from router.core.reference import Reference
 from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, reference, rules
 
 ABOUT = "fr.fire.nexsis.sdis-50_1"
