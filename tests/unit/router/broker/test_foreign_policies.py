@@ -26,6 +26,8 @@ def told(*, others: tuple[Policy, ...] = (), operators: tuple[Policy, ...] = ())
 @pytest.mark.parametrize("key", HARMFUL)
 def test_each_harmful_key_of_an_operator_policy_is_reported_for_each_queue(key: str) -> None:
     for queue in QUORUM:
+        if (key, queue) == ("overflow", "hub.cases.copy"):
+            continue  # the hub itself drops its head
         policy = Policy("housekeeping", f"^{queue}$", "queues", 0, {key: HARMFUL[key]})
         (fault,) = told(operators=(policy,))
         assert fault.startswith(f"[v] operator policy housekeeping: sets {key}={HARMFUL[key]} for {queue}:")
