@@ -96,7 +96,7 @@ def test_each_kind_of_health_component_has_a_french_and_an_english_text(kind: st
 
 def test_each_client_problem_and_refusal_code_has_a_text_in_the_web_ui() -> None:
     names = [
-        *(f"call {reason}" for reason in Reason if reason is not Reason.LOST),
+        *(f"call {reason}" for reason in Reason if reason not in (Reason.LOST, Reason.ACK_REFUSED)),
         *(f"refusal {cause}" for cause in (*Code, BY_POLICY, BY_QUOTA, UNREAD_ANSWERS)),
     ]
     names += [

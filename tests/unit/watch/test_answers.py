@@ -1,13 +1,8 @@
-"""A room that has answered is not called silent, and nobody is left uninformed (docs/delivery.md#overdue)."""
+"""A room that has answered is not called silent (docs/delivery.md#overdue)."""
 
-import pytest
-from msgspec.structs import replace
-
-from router.core.overdue import Reason, overdue_cause
 from router.core.reference import Reference
 from router.names import REASON_REPORT_FAILED
-from tests.unit.watch.making import HUB, SAMU, answer, event, take, waiting_ids
-from tests.unit.watch.test_verdict import ABSENT, READS, judged, message, of_samu
+from tests.unit.watch.making import answer, event, take, waiting_ids
 from watch.state import State, statuses
 from watch.store import Store
 
@@ -32,30 +27,6 @@ def test_only_a_refused_acknowledgement_of_the_recipient_is_noted(store: Store) 
     take(store, *map(event, "123"), answer("1", **refused), answer("2", client="fr.health.other", **refused))
     take(store, answer("3", action="retried", reason=REASON_REPORT_FAILED))
     assert {each.id: each.ack_refusal_code for each in store.waiting.all()} == {"1": 300, "2": 0, "3": 0}
-
-
-def test_the_notice_about_a_refused_acknowledgement_says_so_and_blames_nobody() -> None:
-    assert judged(READS, message(59, ack_refusal_code=300)).requests == []
-    found = judged(READS, message(60, ack_refusal_code=300))
-    ((_, request),) = found.requests
-    assert "the hub refused its acknowledgement (code 300)" in overdue_cause(request, "")
-    assert (of_samu(found).reason, of_samu(found).waiting) == (Reason.SERVED, 0)
-
-
-@pytest.mark.parametrize("setting", ("reports", "notices"))
-@pytest.mark.parametrize("is_blocked", (True, False))
-def test_a_sender_that_cannot_be_told_gets_a_record_only_if_nobody_else_is_paged(
-    setting: str, is_blocked: bool
-) -> None:
-    found = judged(
-        ABSENT, message(60), client=replace(SAMU, blocked=is_blocked), sender=replace(HUB, **{setting: False})
-    )
-    assert [request.reason for _, request in found.requests] == [Reason.BLOCKED] * is_blocked
-
-
-def test_a_refused_acknowledgement_is_recorded_for_a_sender_that_reads_no_reports() -> None:
-    found = judged(READS, message(60, ack_refusal_code=300), sender=replace(HUB, reports=False))
-    assert [request.reason for _, request in found.requests] == [Reason.ACK_REFUSED]
 
 
 def test_beyond_the_rate_limit_only_the_references_to_waiting_messages_are_followed(store: Store) -> None:

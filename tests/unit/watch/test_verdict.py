@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from router.broker.monitor import Channel, Connection, Consumer, Named
 from router.core.clients import Client
-from router.core.overdue import Deadline, Overdue, Reason
+from router.core.overdue import Deadline, Overdue, Reason, overdue_cause
 from router.core.version import Content
 from router.core.vhosts import Vhost
 from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, SDIS
@@ -222,3 +222,27 @@ def test_the_watch_expects_no_acknowledgement_for_a_message_of_a_removed_sender(
     orphan = message(70, client="fr.health.removed")
     assert of_samu(judged(READS, orphan)).reason is Reason.SERVED
     assert of_samu(judged(ABSENT, orphan)).waiting == 1
+
+
+def test_the_notice_about_a_refused_acknowledgement_says_so_and_blames_nobody() -> None:
+    assert judged(READS, message(59, ack_refusal_code=300)).requests == []
+    found = judged(READS, message(60, ack_refusal_code=300))
+    ((_, request),) = found.requests
+    assert "the hub refused its acknowledgement (code 300)" in overdue_cause(request, "")
+    assert (of_samu(found).reason, of_samu(found).waiting) == (Reason.SERVED, 0)
+
+
+@pytest.mark.parametrize("setting", ("reports", "notices"))
+@pytest.mark.parametrize("is_blocked", (True, False))
+def test_a_sender_that_cannot_be_told_gets_a_record_only_if_nobody_else_is_paged(
+    setting: str, is_blocked: bool
+) -> None:
+    found = judged(
+        ABSENT, message(60), client=replace(SAMU, blocked=is_blocked), sender=replace(HUB, **{setting: False})
+    )
+    assert [request.reason for _, request in found.requests] == [Reason.BLOCKED] * is_blocked
+
+
+def test_a_refused_acknowledgement_is_recorded_for_a_sender_that_reads_no_reports() -> None:
+    found = judged(READS, message(60, ack_refusal_code=300), sender=replace(HUB, reports=False))
+    assert [request.reason for _, request in found.requests] == [Reason.ACK_REFUSED]

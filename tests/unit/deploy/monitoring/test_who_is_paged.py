@@ -51,7 +51,7 @@ def ever_paged(*alerts: str) -> dict[str, Any]:
 
 
 def test_each_reason_for_a_waiting_client_has_an_expected_alert_text() -> None:
-    assert WORDS.keys() == set(Reason) - {Reason.SERVED, Reason.BLOCKED, Reason.LOST}
+    assert WORDS.keys() == set(Reason) - {Reason.SERVED, Reason.BLOCKED, Reason.LOST, Reason.ACK_REFUSED}
 
 
 @pytest.mark.parametrize("reason", WORDS)

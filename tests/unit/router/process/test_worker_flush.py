@@ -5,6 +5,7 @@ import json
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -28,7 +29,7 @@ def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
         return log.exists() and line in log.read_text()
 
     async def live() -> None:
-        flusher = asyncio.create_task(worker._flush_often())
+        flusher = asyncio.create_task(worker._flush_often(Mock(unanswered_seconds=0.0)))
         for line in ("first", "second"):
             worker._log.event(Notice(at=datetime.now(UTC), text=line))
             await asyncio.to_thread(wait_until, line, partial(written, line))
