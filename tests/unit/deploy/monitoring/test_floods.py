@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.deploy.monitoring.cases import BYTES, CONSUMERS, HUB, QUOTA, SENT, VHOST
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
-from tests.unit.deploy.monitoring.test_who_is_paged import Series, run
+from tests.unit.deploy.monitoring.stories import Series, run
 
 pytestmark = needs_monitoring
 SCRAPE_SECONDS: Final = 15

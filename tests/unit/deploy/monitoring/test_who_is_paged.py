@@ -1,6 +1,5 @@
 """Which client wakes somebody, when and in which words: promtool runs all shipped rules at the shipped interval."""
 
-import json
 from pathlib import Path
 from typing import Any, Final
 
@@ -8,14 +7,11 @@ import pytest
 
 from router.core.overdue import Reason
 from tests.unit.deploy.monitoring.cases import BEHIND, CONSUMERS, HUB, PARKED, QUOTA, READY, SENT, SHARD, VHOST, verdict
-from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, PROMETHEUS, RULE_FILES, load, needs_monitoring, tool
+from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, needs_monitoring, tool
+from tests.unit.deploy.monitoring.stories import Series, run
 
 pytestmark = needs_monitoring
-Series = dict[str, str]
-"""Series -> values in promtool's notation, four in a minute."""
 CLIENT: Final = "fr.health.essai"
-WELL: Final = {f"hubex_workers_ready{{{HUB}}}": "2x200", f"up{{{HUB}}}": "1x200", BEHIND: "0x200"}
-WELL['up{job="rabbitmq"}'] = "1x200"
 PAGING: Final = 'ALERTS{alertstate="firing",severity="critical"}'
 END: Final = " on 15-18. Telephone: 02 33 00 00 15"
 WORDS: Final = {
@@ -25,16 +21,6 @@ WORDS: Final = {
     Reason.NOT_ACKNOWLEDGING: "is connected and does not acknowledge its messages",
     Reason.UNKNOWN: "is late, and the broker does not say why",
 }
-
-
-def run(folder: Path, series: Series, **checks: list[dict[str, Any]]) -> None:
-    """Run promtool's checks on a hub that is well but for `series`."""
-    interval = load(PROMETHEUS / "prometheus.yml")["global"]["evaluation_interval"]
-    given = [{"series": name, "values": values} for name, values in (WELL | series).items()]
-    story = {"interval": interval, "input_series": given} | checks
-    whole = {"rule_files": list(map(str, RULE_FILES)), "evaluation_interval": interval, "tests": [story]}
-    (folder / "story.yml").write_text(json.dumps(whole))
-    tool("promtool", "test", "rules", folder / "story.yml")
 
 
 def pages(seconds: int, summary: str) -> dict[str, Any]:
