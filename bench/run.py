@@ -23,6 +23,7 @@ from bench.procstat import cpu_seconds, describe_machine, load_average, yardstic
 from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
 from deploy.local import LocalCluster
 from router.core.clients import Format
+from router.core.quota import CASE_QUOTA_SHARE
 from router.settings.sections import MIB
 
 DRAIN_SECONDS: Final = 600.0
@@ -34,8 +35,8 @@ RUN_UP_SHARE: Final = 0.1
 """The run-up of a load lasts this share of the measured time."""
 BYTES_PER_MESSAGE: Final = 8 * 1024
 """Room in a dispatch queue for each message, besides twice the size asked for."""
-QUOTAS_PER_INBOX: Final = 8
-"""One sender may leave an eighth of an inbox unread, and nobody reads a backlog before it is drained."""
+QUOTAS_PER_INBOX: Final = round(1 / CASE_QUOTA_SHARE)
+"""A backlog must fit into its sender's quota, because nobody reads it before it is drained."""
 ARRIVALS: Final = (RecordKind.RECEIVED, RecordKind.REPORTED)
 
 Say = Callable[[str, float], None]

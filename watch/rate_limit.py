@@ -16,16 +16,15 @@ from msgspec import Struct
 
 from router.core.clients import Client
 from router.core.message_ids import ABOUT_ANOTHER
-from router.core.quota import TRAFFIC_OF_USE_CASE
-from router.core.quota import Traffic as QuotaTraffic
+from router.core.quota import TRAFFIC_OF_USE_CASE, Traffic
 from router.observe.events import Action, MessageEvent
 
 ClientOf = Callable[[str], str]
 """Returns the id of the client that receives for a party: the party itself, or a partner hub. "" if there is none."""
 
 
-class Traffic(Enum):
-    """Each kind of traffic has its own buckets, so positions and statuses never displace cases."""
+class RateClass(Enum):
+    """A class of events with its own token buckets, so that positions and statuses never displace cases."""
 
     POSITIONS = auto()
     STATUSES = auto()
@@ -35,10 +34,10 @@ class Traffic(Enum):
 
 
 EVENTS_PER_HOUR: Final = {
-    Traffic.POSITIONS: 12_000,
-    Traffic.STATUSES: 48_000,
-    Traffic.ANSWERS: 48_000,
-    Traffic.CASES: 48_000,
+    RateClass.POSITIONS: 12_000,
+    RateClass.STATUSES: 48_000,
+    RateClass.ANSWERS: 48_000,
+    RateClass.CASES: 48_000,
 }
 """The rate of a client's bucket, and also its size. Most messages have two events."""
 PAIR_SHARE: Final = 0.5
@@ -51,17 +50,18 @@ PRUNE_SECONDS: Final = 60.0
 """So often the full buckets are removed. A client can invent recipients, but only a kept event creates a bucket."""
 
 _HOUR_SECONDS: Final = 3600.0
-_OF_QUOTA: Final = {
-    QuotaTraffic.CASE: Traffic.CASES,
-    QuotaTraffic.STATUS: Traffic.STATUSES,
-    QuotaTraffic.POSITION: Traffic.POSITIONS,
+_RATE_CLASS_OF_TRAFFIC: Final = {
+    Traffic.CASE: RateClass.CASES,
+    Traffic.STATUS: RateClass.STATUSES,
+    Traffic.POSITION: RateClass.POSITIONS,
 }
 
 
-def traffic_of(event: MessageEvent) -> Traffic:
+def rate_class_of(event: MessageEvent) -> RateClass:
+    """Return the class of an event. Unlike the quota, the rate limit counts answers apart from cases."""
     if event.kind in ABOUT_ANOTHER:
-        return Traffic.ANSWERS
-    return _OF_QUOTA[TRAFFIC_OF_USE_CASE.get(event.use_case, QuotaTraffic.CASE)]
+        return RateClass.ANSWERS
+    return _RATE_CLASS_OF_TRAFFIC[TRAFFIC_OF_USE_CASE.get(event.use_case, Traffic.CASE)]
 
 
 def client_finder(clients: Iterable[Client]) -> ClientOf:
@@ -106,13 +106,13 @@ class RateLimiter:
 
     def admit(self, event: MessageEvent, client_of: ClientOf) -> bool:
         """Return whether an event is within the limits, and take its tokens if it is."""
-        now, traffic = event.at.timestamp(), traffic_of(event)
+        now, rate_class = event.at.timestamp(), rate_class_of(event)
         if abs(now - self._pruned_at) > PRUNE_SECONDS:
             self._prune(now)
         reserve = OUTCOME_RESERVE if event.action == Action.RECEIVED else 0.0
         buckets = {}
-        for key, share in _bucket_shares(event, traffic, client_of):
-            size = share * EVENTS_PER_HOUR[traffic]
+        for key, share in _bucket_shares(event, rate_class, client_of):
+            size = share * EVENTS_PER_HOUR[rate_class]
             bucket = buckets[key] = self._buckets.get(key) or _Bucket(size, size, now)
             bucket.refill(now)
             if bucket.tokens < 1 + reserve * size:
@@ -130,13 +130,15 @@ class RateLimiter:
 
 
 def _bucket_shares(
-    event: MessageEvent, traffic: Traffic, client_of: ClientOf
+    event: MessageEvent, rate_class: RateClass, client_of: ClientOf
 ) -> tuple[tuple[tuple[object, ...], float], ...]:
     """Return the key of each bucket that an event takes a token from, and that bucket's share of a client's rate."""
-    from_client = (traffic, "from", event.client), 1.0
-    if traffic is not Traffic.ANSWERS:
-        return ((traffic, "pair", event.client, event.sender, event.recipient), PAIR_SHARE), from_client
+    from_client = (rate_class, "from", event.client), 1.0
+    if rate_class is not RateClass.ANSWERS:
+        return ((rate_class, "pair", event.client, event.sender, event.recipient), PAIR_SHARE), from_client
     # A flood to a hundred recipients comes back as their answers, so answers also count against the client that gets
     # them. Their pair is one of clients: a partner hub cannot exhaust a SAMU's bucket by inventing parties.
     reader = client_of(event.recipient)
-    return ((traffic, "pair", event.client, reader), PAIR_SHARE), from_client, ((traffic, "to", reader), 1.0)
+    between_clients = (rate_class, "pair", event.client, reader), PAIR_SHARE
+    to_reader = (rate_class, "to", reader), 1.0
+    return between_clients, from_client, to_reader

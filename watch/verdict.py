@@ -117,10 +117,13 @@ def judge(
 
 
 def _is_wanted(message: Waiting, clients: Mapping[str, Client]) -> bool:
-    """Return whether to ask for a report. After a restore its sender may not be in the directory yet: then it waits.
+    """Return whether to ask a worker to send a report about an overdue or lost message.
 
-    No verdict pages for a blocked recipient, nor for one whose acknowledgement was refused. So a sender that takes no
-    notice gets one all the same: the worker records it, and that pages the operator (docs/delivery.md#overdue).
+    After a restore, the sender may not be in the directory yet. The report then waits.
+
+    No client status pages the operator if the recipient is blocked, or if its acknowledgement was refused. In these
+    cases the report is requested even for a sender that takes no notices: the worker logs it as undeliverable, and that
+    pages the operator (docs/delivery.md#overdue).
     """
     sender, reader = clients.get(message.client), clients.get(message.reader)
     if sender is None or message.is_told:

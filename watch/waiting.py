@@ -19,7 +19,7 @@ from router import names
 from router.conversions.context import own_id
 from router.core.message_ids import ABOUT_ANOTHER, ACK_KIND
 from router.observe.events import Action, MessageEvent
-from watch.rate_limit import Traffic, traffic_of
+from watch.rate_limit import RateClass, rate_class_of
 from watch.state import State, ending_after, is_answer
 
 WAITING_SECONDS: Final = 86_400.0
@@ -141,7 +141,7 @@ class WaitingTable:
                         self._note_refused_acknowledgement(answer)
             elif event.action != Action.RECEIVED and event.distribution_id:
                 followed.waits += self._step(event, now, may_wait=is_kept)
-                if not is_kept and event.action == Action.FORWARDED and traffic_of(event) is not Traffic.POSITIONS:
+                if not is_kept and event.action == Action.FORWARDED and rate_class_of(event) is not RateClass.POSITIONS:
                     followed.untracked += 1
             if is_kept:
                 followed.kept.append(event)
@@ -237,7 +237,10 @@ class WaitingTable:
         return bool(rows)
 
     def _note_refused_acknowledgement(self, refusal: MessageEvent) -> None:
-        """Note that the recipient of a message has answered in vain. A dead letter was accepted, and is no refusal."""
+        """Note that the hub refused the recipient's acknowledgement of a message.
+
+        A dead-lettered acknowledgement does not count, because the hub had accepted it.
+        """
         if not refusal.dead_in:
             query = "UPDATE waiting SET ack_refusal_code = ? WHERE key = ? AND reader = ?"
             self._execute(query, (refusal.status_code, refusal.references, refusal.client))

@@ -318,13 +318,16 @@ def _planned(
         first_number=int(at.timestamp()),
     )
     version = replace(version, pack_digests=digests, shared_queues=undrained_queues(before, actual, at))
-    if before is not None and before == replace(
-        version, number=before.number, by=before.by, at=before.at, changes=before.changes
-    ):
+    if before is not None and _says_the_same(version, before):
         version = before
     routes = changed_routes(now.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
     return Planned(before, wanted, version, todo, kept, leaving, tuple(routes), notes)
+
+
+def _says_the_same(version: Version, before: Version) -> bool:
+    """Return whether two versions differ only in their number, author, time and list of changes."""
+    return before == replace(version, number=before.number, by=before.by, at=before.at, changes=before.changes)
 
 
 def _lock_and_read(config: Config, api: Management, writer: Writer) -> Version | None:

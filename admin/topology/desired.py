@@ -133,7 +133,7 @@ def _hub_bindings(dispatch_queues: tuple[str, ...]) -> Iterable[Binding]:
     for name in FANOUT_QUEUES:
         yield Binding(name, name, "")
     yield Binding(names.CASES, names.CASES_COPY, "")
-    # Retry queues dead-letter each message back to the queue that it came from.
+    # Retries and replays reach a queue by its name. A client's retries return through `dispatch.unknown`.
     for name in (*dispatch_queues, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE):
         yield Binding(names.SHARD_EXCHANGE, name, name)
 

@@ -286,16 +286,16 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
             yield operations.DeletePolicy(desired.name, policy.name)
     # Unbind before deleting a queue, so that a publish to it is returned instead of being deleted with it.
     for binding in sorted(actual.bindings - {*desired.bindings}, key=lambda each: (each.source, each.queue, each.key)):
-        if _is_hubs(binding):
+        if _is_hub_binding(binding):
             yield operations.Unbind(desired.name, binding)
     for queue in _unwanted_queues(desired, actual):
         if not _in_use(queue):
             yield operations.DeleteQueue(desired.name, queue.name)
 
 
-def _is_hubs(binding: Binding) -> bool:
+def _is_hub_binding(binding: Binding) -> bool:
     """Return whether a binding is one that the hub makes. Foreign queues may be bound to `hubsante`."""
-    if upgrade.is_upgrades(binding):
+    if upgrade.manages_binding(binding):
         return False
     is_dispatching = binding.source == names.ENTRANCE and binding.queue.startswith(names.DISPATCH_PREFIX)
     return is_dispatching or binding.source.startswith("hub.")

@@ -69,7 +69,7 @@ def clean_up(actual: ActualVhost, version: Version) -> Iterable[Operation]:
             yield operations.DeleteSharedQueue(actual.name, queue)
 
 
-def is_upgrades(binding: Binding) -> bool:
+def manages_binding(binding: Binding) -> bool:
     """Return whether the upgrade takes care of a binding, so that the ordinary plan must leave it alone."""
     is_for_old_retries = binding.source == names.SHARD_EXCHANGE and names.is_shared_dispatch_queue(binding.key)
     return is_for_old_retries or binding.source == names.UPGRADE_EXCHANGE or _leads_to_shared_queue(binding)

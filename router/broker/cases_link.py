@@ -46,30 +46,30 @@ class CasesLink(PersistentLink):
         self._fleets, self._tell_failure = fleets, failed
         self._channel: AbstractChannel | None = None
         self._open = asyncio.Event()
-        self._marks: dict[bytes, asyncio.Event] = {}
+        self._barriers: dict[bytes, asyncio.Event] = {}
         self._streamed: set[int] | None = None
         """The hashes of the stream's messages, until they have been compared with the copy."""
 
     async def catch_up(self, timeout_seconds: float) -> bool:
-        """Write a mark into the stream and read up to it. Return whether that was possible in time."""
+        """Write a barrier into the stream and read up to it. Return whether that was possible in time."""
         try:
             async with asyncio.timeout(timeout_seconds):
                 await self._open.wait()
                 if self._channel is None:
                     return False  # the connection closed right after it opened
                 async with broker_errors():
-                    await self._read_up_to(self._channel, _new_mark())
+                    await self._read_up_to(self._channel, _new_barrier())
         except (TimeoutError, BrokerError):
             return False
         return True
 
-    async def _read_up_to(self, channel: AbstractChannel, mark: bytes) -> None:
-        read = self._marks[mark] = asyncio.Event()
+    async def _read_up_to(self, channel: AbstractChannel, barrier: bytes) -> None:
+        read = self._barriers[barrier] = asyncio.Event()
         try:
-            await _publish(channel, mark)
+            await _publish(channel, barrier)
             await read.wait()
         finally:
-            del self._marks[mark]
+            del self._barriers[barrier]
 
     async def _opened(self, link: Link) -> AbstractChannel:
         channel = await link.plain_channel()
@@ -91,13 +91,13 @@ class CasesLink(PersistentLink):
         return channel
 
     async def _read_copy(self, copy_channel: AbstractChannel, stream_channel: AbstractChannel) -> list[bytes]:
-        """Read the stream and its copy up to the same mark, and return the messages of the copy."""
-        bodies, mark, has_mark = list[bytes](), _new_mark(), asyncio.Event()
+        """Read the stream and its copy up to the same barrier, and return the messages of the copy."""
+        bodies, barrier, has_barrier = list[bytes](), _new_barrier(), asyncio.Event()
 
         async def collect(message: DeliveredMessage) -> None:
-            if message.body == mark:
-                has_mark.set()
-            elif not has_mark.is_set():
+            if message.body == barrier:
+                has_barrier.set()
+            elif not has_barrier.is_set():
                 bodies.append(message.body)
 
         try:
@@ -106,20 +106,20 @@ class CasesLink(PersistentLink):
         except (ChannelNotFoundEntity, ChannelAccessRefused):
             return []  # the hub has not been upgraded from release 2.0 yet
 
-        async def give_back() -> None:
-            await has_mark.wait()
+        async def release_copy() -> None:
+            await has_barrier.wait()
             await copy_channel.close()
 
-        giving_back = asyncio.create_task(give_back())  # the next worker need not wait until the stream is read
+        releasing = asyncio.create_task(release_copy())  # the next worker need not wait until the stream is read
         try:
-            await self._read_up_to(stream_channel, mark)
-            await giving_back
+            await self._read_up_to(stream_channel, barrier)
+            await releasing
         finally:
-            await cancel_all(giving_back)
+            await cancel_all(releasing)
         return bodies
 
     def _take(self, body: bytes) -> bool:
-        """Remember the records of a message. Return False for a mark, which has none."""
+        """Remember the records of a message. Return False for a barrier, which has none."""
         try:
             self._fleets.take(body)
         except msgspec.DecodeError:
@@ -127,8 +127,8 @@ class CasesLink(PersistentLink):
         return True
 
     async def _taken(self, message: DeliveredMessage) -> None:
-        if message.body in self._marks:
-            self._marks[message.body].set()
+        if message.body in self._barriers:
+            self._barriers[message.body].set()
         if self._streamed is not None:
             self._streamed.add(hash(message.body))
         self._take(message.body)
@@ -143,7 +143,8 @@ class CasesLink(PersistentLink):
         self._open.clear()
 
 
-def _new_mark() -> bytes:
+def _new_barrier() -> bytes:
+    """Return a unique body. A reader that gets it back has read everything that was published before it."""
     return uuid.uuid4().hex.encode()
 
 

@@ -163,12 +163,14 @@ class DirectoryLink(PersistentLink):
         super().__init__(url, tls)
         self._take, self._tell_failure = take, failed
         self._lowest_number = 0
-        self._has_taken = False
+        """The number of the version in the copy. An older version in the stream is left over from a power cut."""
+        self._stream_is_current = False
+        """Whether the stream has delivered a version on this connection that makes the copy unnecessary."""
 
     async def _opened(self, link: Link) -> AbstractChannel:
         async with broker_errors():
             copied = await copied_version(await link.plain_channel())
-        self._lowest_number, self._has_taken = copied.number if copied else 0, False
+        self._lowest_number, self._stream_is_current = copied.number if copied else 0, False
         channel = await link.plain_channel()
         channel.on_consumer_cancel_callbacks.add(lambda _: self._lost.set())
         async with broker_errors():
@@ -176,7 +178,7 @@ class DirectoryLink(PersistentLink):
                 await subscribe(channel, self._received)
             except ChannelNotFoundEntity:
                 raise BrokerError(MISSING) from None
-        if copied is not None and not self._has_taken:
+        if copied is not None and not self._stream_is_current:
             self._take(copied)
         return channel
 
@@ -187,9 +189,9 @@ class DirectoryLink(PersistentLink):
         try:
             version = decode(body)
         except msgspec.DecodeError:
-            self._has_taken = True  # or the copy would hide the fault
+            self._stream_is_current = True  # falling back to the copy would hide the unreadable version
             self._tell_failure(UNREADABLE)
             return
         if version.number >= self._lowest_number:
-            self._has_taken = True
+            self._stream_is_current = True
             self._take(version)

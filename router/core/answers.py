@@ -1,7 +1,8 @@
 """Acknowledgements and error reports that go against a one-way rule of the sharing policy.
 
-Law (docs/reference/configuration.md#sharing-policy): who may be sent a message may answer it. An answer that passes for
-that reason alone is written anew, with nothing but ids, times and codes, so that it is no way around the rule.
+Invariant (docs/reference/configuration.md#sharing-policy): a client may answer every message that it may receive. If
+the policy otherwise forbids it to write to the sender, the hub rewrites the answer with nothing but ids, times and
+codes, so that the answer cannot carry free text past the rule.
 """
 
 from typing import Final

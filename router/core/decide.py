@@ -68,19 +68,22 @@ def decide(delivery: Delivery, rules: Rules, now: float) -> Decision:
 
 def unroutable(forward: Forward | Relay) -> Refuse:
     """Refuse a message whose mandatory publish was returned because the recipient's inbox does not exist."""
-    text, facts = cause("no_inbox", queue=forward.queue), forward.facts
-    client = None if facts.kind == ERROR_KIND else forward.client
-    reference = facts.reference or names.NO_REFERENCE
-    return Refuse(Code.UNROUTABLE_MESSAGE, text, reference, client, forward.client_id, facts)
+    return _refuse_routed(forward, cause("no_inbox", queue=forward.queue), is_over_quota=False)
 
 
 def over_quota(decision: Forward | Convert) -> Refuse:
     """Refuse a message because its client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
-    facts = decision.facts
     text = cause("over_quota", reader=names.reader_of(decision.queue), queue=decision.queue)
+    return _refuse_routed(decision, text, is_over_quota=True)
+
+
+def _refuse_routed(decision: Forward | Relay | Convert, text: str, *, is_over_quota: bool) -> Refuse:
+    """Refuse a valid message that cannot enter its inbox. Its client gets a report, unless it is a report itself."""
+    facts = decision.facts
     client = None if facts.kind == ERROR_KIND else decision.client
     reference = facts.reference or names.NO_REFERENCE
-    return Refuse(Code.UNROUTABLE_MESSAGE, text, reference, client, decision.client_id, facts, is_over_quota=True)
+    code = Code.UNROUTABLE_MESSAGE
+    return Refuse(code, text, reference, client, decision.client_id, facts, is_over_quota=is_over_quota)
 
 
 def _refuse_unread(code: Code, text: str, reference: str, client: Client, delivery: Delivery, facts: Facts) -> Refuse:

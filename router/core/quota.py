@@ -67,6 +67,8 @@ _SHARES: Final = {
     Traffic.STATUS: _Shares(unread=1 / 8, unread_if_crowded=1 / 512, of_free_room=0, full_at=1 / 2, shared=1 / 64),
     Traffic.POSITION: _Shares(unread=1 / 8, unread_if_crowded=1 / 1024, of_free_room=0, full_at=1 / 2, shared=1 / 64),
 }
+CASE_QUOTA_SHARE: Final = _SHARES[Traffic.CASE].unread
+"""The share of an inbox that the unread cases of one sender may take, unless the inbox is crowded."""
 CROWDED_SHARE: Final = 1 / 2
 ALL_UPDATES_SHARE: Final = 1 / 16
 """The share of a retry queue, or of the parking queue, for all statuses and positions that one worker publishes."""
@@ -198,7 +200,7 @@ class InboxAccount:
     @property
     def is_beyond_half_quota(self) -> bool:
         """Whether the unread messages would use half of a quota, if nobody read the inbox."""
-        return 2 * self.unread_bytes >= self._inbox_bytes * _SHARES[Traffic.CASE].unread
+        return 2 * self.unread_bytes >= self._inbox_bytes * CASE_QUOTA_SHARE
 
     @property
     def is_in_doubt(self) -> bool:
@@ -391,7 +393,7 @@ class Quotas:
 
     def accounts_to_measure(self, limits: QueueLimits) -> list[InboxAccount]:
         """Return the accounts with enough unread bytes to be measured periodically, so that the gauge stays true."""
-        least_share = SHOWN_RATIO * _SHARES[Traffic.CASE].unread
+        least_share = SHOWN_RATIO * CASE_QUOTA_SHARE
         return [
             account
             for account in self._inboxes.values()

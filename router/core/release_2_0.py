@@ -1,4 +1,4 @@
-"""Reads what release 2.0 wrote, and tells when its dispatch queues are drained (docs/delivery.md#upgrade-from-20).
+"""Reads what release 2.0 wrote, and holds the constants of the upgrade (docs/delivery.md#upgrade-from-20).
 
 In 2.0, clients shared numbered dispatch queues (`shards`) and had a daily budget (`budget_bytes`). Both keys may still
 be in a directory's file, and in the versions on the broker.

@@ -86,7 +86,7 @@ metadata:
 spec:
   scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: router}
   minReplicas: 2
-  maxReplicas: 8 # every worker subscribes to every client's dispatch queue, which costs the broker memory
+  maxReplicas: 8
   metrics:
     # A worker uses one core at most.
     - type: Resource

@@ -1,9 +1,9 @@
 %% Keeps a flood from what all clients share: the node's write-ahead log, and the queue of dead letters. Also keeps a
 %% client's own order whatever low priorities it gives. See docs/concepts/broker.md#publishes.
 %%
-%% Law: only a flooder's own channels wait, and only a flood of outsized properties is refused. Only the decoded properties
-%% change. The queue takes priority and expiration from these once, at the publish, and stores the client's bytes, which the
-%% workers get.
+%% Invariant: only a flooder's own channels wait, and only a flood of outsized properties is refused. Only the decoded
+%% properties change. The queue takes priority and expiration from these once, at the publish, and stores the client's
+%% bytes, which the workers get.
 -module(hubex_publishes).
 -behaviour(rabbit_channel_interceptor).
 -export([run/0, channels_by_user/0, delay_new_channels/1]).

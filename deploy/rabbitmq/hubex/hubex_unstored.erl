@@ -4,8 +4,8 @@
 %% RabbitMQ stops reading a channel when 432 of its publishes are not stored yet. It does not add up a user's channels, so
 %% a hundred of them could hold 42 GiB.
 %%
-%% Law: a user's fullest channel does not count. So one that publishes on one channel is never closed, however long its
-%% queue has no leader.
+%% Invariant: a user's fullest channel does not count. So a user that publishes on one channel is never disconnected,
+%% however long its queue has no leader.
 -module(hubex_unstored).
 -export([run/0]).
 

@@ -8,7 +8,7 @@ from router.core.clients import Client
 from router.observe.events import MessageEvent
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch.index import EVENTS_MAX
-from watch.rate_limit import EVENTS_PER_HOUR, PRUNE_SECONDS, RateLimiter, Traffic, client_finder
+from watch.rate_limit import EVENTS_PER_HOUR, PRUNE_SECONDS, RateClass, RateLimiter, client_finder
 from watch.store import Store
 
 FROM_SAMU = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("message")}
@@ -17,8 +17,8 @@ FROM_SAMU = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": H
 @pytest.fixture
 def small_limits(monkeypatch: pytest.MonkeyPatch) -> None:
     """Allow 20 events an hour for each client, and so 10 for each pair."""
-    for traffic in Traffic:
-        monkeypatch.setitem(EVENTS_PER_HOUR, traffic, 20)
+    for rate_class in RateClass:
+        monkeypatch.setitem(EVENTS_PER_HOUR, rate_class, 20)
 
 
 def admitted(limiter: RateLimiter, events: Iterable[MessageEvent]) -> int:
@@ -27,7 +27,7 @@ def admitted(limiter: RateLimiter, events: Iterable[MessageEvent]) -> int:
 
 
 def test_one_client_and_the_answers_to_it_fill_less_than_half_of_the_index_in_a_day() -> None:
-    assert 24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[Traffic.ANSWERS]) < EVENTS_MAX / 2
+    assert 24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[RateClass.ANSWERS]) < EVENTS_MAX / 2
 
 
 def test_a_large_samu_and_a_national_partner_hub_keep_every_event_of_their_cases() -> None:
@@ -42,7 +42,7 @@ def test_a_large_samu_and_a_national_partner_hub_keep_every_event_of_their_cases
                 case = event("case", at, action, sender=f"fr.fire.sdis{number}")
                 cases += [case, event("status", at, action, sender=case.sender, use_case="RS-SR")]
             assert admitted(limiter, cases) == len(cases)
-    busy = [bucket for key, bucket in limiter._buckets.items() if key[0] is not Traffic.POSITIONS]
+    busy = [bucket for key, bucket in limiter._buckets.items() if key[0] is not RateClass.POSITIONS]
     assert all(bucket.tokens > 0.99 * bucket.size for bucket in busy), "they could go on for ever"
 
 

@@ -211,7 +211,7 @@ def test_no_user_limits_are_planned_on_a_broker_that_does_not_support_them(confi
     assert not any(isinstance(each, SetUserLimits) for each in planned(config, version(A), A, C).operations)
 
 
-# ---- dispatch queues------------------------------------------------------------------------------
+# ---- dispatch queues -----------------------------------------------------------------------------
 
 
 def test_a_surplus_dispatch_queue_is_deleted_only_once_it_is_empty(config: Config) -> None:
