@@ -18,6 +18,7 @@ from bench.job import ReadJob
 from bench.journal import NOWHERE, JournalWriter, RecordKind
 from bench.processes import END, FENCE, STATUS_SECONDS, Commands, main, report
 from bench.reading import read
+from router.broker.connection import cancel_all
 from router.errors import BrokerError
 from router.names import INBOX_EXCHANGE, PARKED
 
@@ -61,9 +62,7 @@ class Recipients:
                     break
                 await commands.wait(STATUS_SECONDS)
         finally:
-            for task in (*tasks, *fencing):
-                task.cancel()
-            await asyncio.gather(*tasks, *fencing, return_exceptions=True)
+            await cancel_all(*tasks, *fencing)
             self._journal.close()
         self._report(done=complete)
 

@@ -20,6 +20,7 @@ from bench.journal import NOWHERE, JournalWriter, RecordKind
 from bench.processes import BURST, END, STATUS_SECONDS, STOP, Commands, main, report
 from clientlib.send import CONFIRM_TIMEOUT_SECONDS
 from router.broker.backoff import Backoff
+from router.broker.connection import cancel_all
 from router.errors import BrokerError
 from router.names import ENTRANCE
 
@@ -193,9 +194,7 @@ class Load:
                     sender.give_up_on_silence()
                 await commands.wait(STATUS_SECONDS)
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await cancel_all(*tasks)
             self.journal.close()
         self._report(done=True)
 

@@ -11,6 +11,7 @@ from router.conversions.vehicles import Fleet
 from router.core.clients import Client, Format
 from router.core.decide import decide
 from router.core.decisions import Convert, Decision, Rules
+from router.core.id_lengths import CONTENT_ID_MAX_CHARACTERS, ENVELOPE_ID_MAX_CHARACTERS
 from router.core.relay import convert_for_reader
 from router.core.version import Content, completed, next_version
 from router.core.vhosts import Vhost
@@ -34,6 +35,8 @@ CLIENTS = {
 V1, V2, V3, FIRE = "fr.health.v1-json", "fr.health.v2-json", "fr.health.v3-json", "fr.fire.fire-json"
 V2_XML, V3_XML, FIRE_XML = "fr.health.v2-xml", "fr.health.v3-xml", "fr.fire.fire-xml"
 LONG = "x" * 400_000
+MANY_VEHICLES = 2000
+"""With short ids, a list of so many is converted."""
 
 
 class Sent(NamedTuple):
@@ -66,6 +69,15 @@ def send(sender: str, recipient: str, content: Json, /, **envelope: Any) -> Sent
 def alone(sender: str, recipient: str, content: Json) -> Sent:
     """Build a message without a header."""
     return send(sender, recipient, {}, content=[{"jsonContent": {"embeddedJsonContent": {"message": content}}}])
+
+
+def _longest_id(prefix: str, filler: str = "x") -> str:
+    """Return the longest id that the hub allows in the content of a message."""
+    return prefix + filler * ((CONTENT_ID_MAX_CHARACTERS - len(prefix)) // len(filler))
+
+
+def _longest_envelope_id(sender: str) -> str:
+    return f"{sender}_".ljust(ENVELOPE_ID_MAX_CHARACTERS, "x")
 
 
 def vehicles(count: int, **more: Any) -> list[Json]:
@@ -116,17 +128,21 @@ def _open_fields() -> Sent:
 
 
 _PARTY = {"name": "a", "URI": "b"}
-_ADDRESS = {"explicitAddressScheme": LONG, "explicitAddressValue": V3}
+_ADDRESS = {"explicitAddressScheme": _longest_id(""), "explicitAddressValue": V3}
 TOO_LARGE: dict[str, Callable[[], Sent]] = {
-    "sender's name in each RS-SR": lambda: send(FIRE, V3, rc_ri(300) | {"sender": _PARTY | {"name": LONG}}),
-    "recipients in each RS-SR": lambda: send(FIRE, V3, rc_ri(300) | {"recipient": [_PARTY] * 9000}),
-    "id in each RS-SR": lambda: send(FIRE, V3, rc_ri(300), distributionID=f"{FIRE}_{LONG}"),
-    "address in each RS-SR": lambda: send(
-        FIRE, V3, rc_ri(300), descriptor={"language": "fr-FR", "explicitAddress": _ADDRESS}
+    "sender's name in each RS-SR": lambda: send(
+        FIRE, V3, rc_ri(MANY_VEHICLES) | {"sender": _PARTY | {"name": _longest_id("")}}
     ),
-    "caseId in each RS-SR": lambda: send(FIRE, V3, rc_ri(300, f"fr.fire.f.{LONG}")),
-    "folded caseId in each RS-SR": lambda: send(FIRE, V2, rc_ri(300, "_" * 400_000)),
-    "escaped name in each RS-SR": lambda: send(FIRE, V3_XML, rc_ri(300) | {"sender": _PARTY | {"name": "&" * 5000}}),
+    "recipients in each RS-SR": lambda: send(FIRE, V3, rc_ri(300) | {"recipient": [_PARTY] * 9000}),
+    "id in each RS-SR": lambda: send(FIRE, V3, rc_ri(MANY_VEHICLES), distributionID=_longest_envelope_id(FIRE)),
+    "address in each RS-SR": lambda: send(
+        FIRE, V3, rc_ri(MANY_VEHICLES), descriptor={"language": "fr-FR", "explicitAddress": _ADDRESS}
+    ),
+    "caseId in each RS-SR": lambda: send(FIRE, V3, rc_ri(MANY_VEHICLES, _longest_id("fr.fire.f."))),
+    "folded caseId in each RS-SR": lambda: send(FIRE, V2, rc_ri(MANY_VEHICLES // 2, _longest_id("", "_"))),
+    "escaped name in each RS-SR": lambda: send(
+        FIRE, V3_XML, rc_ri(MANY_VEHICLES // 4) | {"sender": _PARTY | {"name": _longest_id("", "&")}}
+    ),
     "thousands of vehicles": lambda: send(FIRE, V3, rc_ri(4500)),
     "owner in each note": lambda: send(V3, V2, _decisions(f"fr.health.{LONG[:100_000]}")),
     "patient in each note": lambda: send(V1, V2, _diagnoses()),
@@ -136,16 +152,15 @@ TOO_LARGE: dict[str, Callable[[], Sent]] = {
     ),
     "long numbers in XML": lambda: alone(V3, V3_XML, {"customContent": {"😀": [1e308] * 30_000}}),
     "escapes in XML": lambda: alone(V3, V3_XML, {"customContent": {"a": "😀" + "&" * 1_000_000}}),
-    "escapes in a folded id": lambda: send(FIRE, V2, rc_ri(1, "_" * 1_000_000)),
 }
 """Their results are larger than the hub allows."""
 COSTLY: dict[str, Callable[[], Sent]] = {
-    "id hashed for each note": lambda: send(V3, V2, _decisions(), distributionID=f"{V3}_{LONG}"),
-    "id to unfold": lambda: send(FIRE, V2, rc_ri(1, f"fr.hub.id-_-.x{'_5f_' * 250_000}")),
+    "id hashed for each note": lambda: send(V3, V2, _decisions(), distributionID=_longest_envelope_id(V3)),
+    "id to unfold": lambda: send(FIRE, V2, rc_ri(300, _longest_id("fr.hub.id-_-.x", "_5f_"))),
     "paths of repaired fields": _open_fields,
     "paths of warnings": _deep_xml,
     "unknown fields of a header": lambda: send(FIRE, V3_XML, rc_ri(300) | {f"a{n}": 0 for n in range(30_000)}),
     "one vehicle many times": lambda: send(V3, FIRE_XML, rs_ri(vehicles(1) * 4000)),
-    "as many vehicles as pass": lambda: send(FIRE, V2, rc_ri(2000)),
+    "as many vehicles as pass": lambda: send(FIRE, V2, rc_ri(MANY_VEHICLES)),
 }
 """The work on them could be much larger than their results."""
