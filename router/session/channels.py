@@ -24,6 +24,9 @@ RESTART_SECONDS: Final = 1.0
 UNDELIVERABLE_RESTART_SECONDS: Final = 0.05
 """The pause after an unreadable message. It is short because the queue is blocked until that message reaches the
 delivery limit."""
+OPENING_AT_ONCE: Final = 16
+"""The most pipelines that wait for the broker to open them. With hundreds, the last requests would time out behind
+the first ones, although the broker answers."""
 DRAIN_CHECK_SECONDS: Final = 0.01
 COUNT_TIMEOUT_SECONDS: Final = 2.0
 """How long a session waits for the count of workers. It is short, because the assignment is not followed meanwhile."""
@@ -51,6 +54,7 @@ class Channels:
         self._scope, self._flow, self._worker = scope, flow, worker
         self._publishing, self._consuming, self._new_link = publishing, consuming, new_link
         self._isolated = flow.shared.outbox.isolated
+        self._opening = asyncio.Semaphore(OPENING_AT_ONCE)
         self._counting: AbstractChannel | None = None
         """The channel on which this worker is subscribed to `hub.probe`."""
         self._count_request: asyncio.Task[None] | None = None
@@ -63,13 +67,17 @@ class Channels:
 
     async def open(self, pipeline: Pipeline) -> None:
         """Open both channels of a pipeline and subscribe. Raises BrokerError."""
-        if pipeline.publishing is None:
-            opening = self._publishing.channel(confirms=True, timeout_seconds=None)
-            channel = await self._scope.answer(opening, RPC_TIMEOUT_SECONDS, "the broker opens no channel")
-            pipeline.publish_on(channel)
-            self._flow.by_publish[channel.number] = pipeline
-            channel.closing.add_done_callback(lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED))
-        await self._subscribe(pipeline)
+        async with self._opening:
+            if pipeline.publishing is None:
+                await self._open_publishing(pipeline)
+            await self._subscribe(pipeline)
+
+    async def _open_publishing(self, pipeline: Pipeline) -> None:
+        opening = self._publishing.channel(confirms=True, timeout_seconds=None)
+        channel = await self._scope.answer(opening, RPC_TIMEOUT_SECONDS, "the broker opens no channel")
+        pipeline.publish_on(channel)
+        self._flow.by_publish[channel.number] = pipeline
+        channel.closing.add_done_callback(lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED))
 
     async def open_or_restart(self, pipeline: Pipeline) -> None:
         """Open a pipeline. If a client's own queue fails, try it again by itself. For others, raise BrokerError."""

@@ -129,7 +129,7 @@ class Queues:
             pipeline = Pipeline(source, flow.shared, prefetch, self.windows[queue], channels.isolates)
             flow.pipelines[queue] = pipeline
             coming.append(pipeline)
-        # All at once: one by one, each answer of the broker would wait behind the messages of the queues before.
+        # Side by side: one by one, each answer of the broker would wait behind the messages of the queues before.
         later = [pipeline for pipeline in coming if pipeline.source.queue in DEAD_QUEUES]
         await asyncio.gather(*[scope.spawn(channels.open_or_restart(each)) for each in coming if each not in later])
         if later and len(later) < len(coming):
