@@ -317,12 +317,26 @@ def _planned(
         # Start from the clock, so that a file of another hub or of a lost directory matches no version of this one.
         first_number=int(at.timestamp()),
     )
-    version = replace(version, pack_digests=digests, shared_queues=undrained_queues(before, actual, at))
+    shared_queues = {**_shared_queues_with_ready_messages(writer, before), **undrained_queues(before, actual, at)}
+    version = replace(version, pack_digests=digests, shared_queues=shared_queues)
     if before is not None and _says_the_same(version, before):
         version = before
     routes = changed_routes(now.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
     return Planned(before, wanted, version, todo, kept, leaving, tuple(routes), notes)
+
+
+def _shared_queues_with_ready_messages(writer: Writer, before: Version | None) -> dict[str, tuple[str, ...]]:
+    """Return the shared dispatch queues of each vhost in which one of them holds a message right now.
+
+    The management API's counts stand still while a node is overloaded, so its 0 alone must not delete a queue.
+    """
+    found = {}
+    for vhost, queues in before.shared_queues.items() if before else ():
+        depths = (writer.depth(vhost, queue) for queue in queues)
+        if any(depth is not None and depth.ready for depth in depths):
+            found[vhost] = tuple(queues)
+    return found
 
 
 def _says_the_same(version: Version, before: Version) -> bool:

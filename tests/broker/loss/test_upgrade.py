@@ -88,6 +88,20 @@ def test_an_upgrade_under_traffic_delivers_every_message_once_and_in_order(make_
     assert upgrade(hub) == ["nothing to change"]
 
 
+def test_an_upgrade_keeps_shared_queues_with_messages_although_the_management_api_counts_none(
+    make_hub: Callable[..., Hub], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("admin.topology.apply.undrained_queues", lambda *_: {})
+    hub = make_hub((Client(A), Client(FENCE)))
+    make_as_release_2_0(hub)
+    sender, recipient = hub.party(A), hub.party(FENCE)
+    body = sender.send(sender.message(recipient))
+    upgrade(hub)
+    assert shared_queues(hub) == list(SHARED_QUEUES)
+    hub.start()
+    assert [each.body for each in recipient.take_many("message", 1)] == [body]
+
+
 def test_an_upgrade_without_routers_delivers_older_and_retried_messages_when_they_start(
     make_hub: Callable[..., Hub], monkeypatch: pytest.MonkeyPatch
 ) -> None:
