@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
-from router.core.message_ids import ABOUT_ANOTHER, ACK_KIND
+from router.core.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 from watch.rate_limit import RateClass, rate_class_of
 from watch.state import State, ending_after, is_answer
@@ -36,7 +36,7 @@ so more of them would delay the notices of other clients."""
 SCHEMA: Final = """
 CREATE TABLE waiting (
     key, id, recipient, sender, client, vhost, inbox_vhost, reader, use_case, case_id, at, stamp, life_seconds,
-    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, ack_refusal_code DEFAULT 0,
+    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, ack_refusal_code DEFAULT 0, resent_at DEFAULT 0,
     rowid INTEGER PRIMARY KEY AUTOINCREMENT,
     UNIQUE (key, recipient, sender)
 );
@@ -45,9 +45,10 @@ CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != rec
 CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, UNIQUE (key, recipient, sender));
 CREATE TABLE acknowledged (vhost, reader, stamp, PRIMARY KEY (vhost, reader)) WITHOUT ROWID;
 """
-"""`key` is the id by which answers refer to a message. In `ended`, `id` is NULL until the message itself is heard."""
+"""`key` is the id by which answers refer to a message. `resent_at` is when a later copy of it reached the inbox, or 0.
+In `ended`, `id` is NULL until the message itself is heard."""
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
-_WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, NULL)"
+_WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, 0, NULL)"
 _ENDS: Final = """
 INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excluded.stamp
@@ -94,7 +95,7 @@ class Waiting(Struct, frozen=True, gc=False):
     is_lost: bool
     """The broker has lost its data; `stamp` is when the watch noticed."""
     ack_refusal_code: int = 0
-    """The code with which the hub refused its recipient's acknowledgement; 0 if it has refused none."""
+    """The code with which the hub refused its recipient's answer; 0 if it has refused none."""
 
 
 class Wait(Struct, frozen=True, gc=False):
@@ -137,12 +138,12 @@ class WaitingTable:
                 for answer in event.per_reference():
                     if _is_accepted_answer(answer):
                         is_kept |= self._answer(answer, now, followed.waits)
-                    elif answer.references and answer.kind == ACK_KIND and answer.action == Action.REFUSED:
-                        self._note_refused_acknowledgement(answer)
             elif event.action != Action.RECEIVED and event.distribution_id:
                 followed.waits += self._step(event, now, may_wait=is_kept)
                 if not is_kept and event.action == Action.FORWARDED and rate_class_of(event) is not RateClass.POSITIONS:
                     followed.untracked += 1
+            if event.references and event.action == Action.REFUSED and not _is_accepted_answer(event):
+                self._note_refused_answer(event)
             if is_kept:
                 followed.kept.append(event)
         places = {(wait.vhost, wait.reader, now) for wait in followed.waits}
@@ -170,6 +171,8 @@ class WaitingTable:
                 self._execute(f"UPDATE waiting SET is_told = 1 WHERE {_KEY} AND NOT is_lost", key)  # noqa: S608
             case Action.LOST:
                 self._execute(f"DELETE FROM waiting WHERE {_KEY} AND is_lost", key)  # noqa: S608
+            case _ if event.dead_in and event.recipient and self._follow_later_copy(key, event):
+                pass
             case _ if event.dead_in and event.recipient:
                 query = f"DELETE FROM waiting WHERE {_KEY} RETURNING id, client, use_case"  # noqa: S608
                 self._end(key, event, now, self._execute(query, key).fetchone())
@@ -196,7 +199,9 @@ class WaitingTable:
             if has_ended or (ended_at >= at and now - stamp < OVERTAKEN_SECONDS):
                 return []
             self._execute(f"DELETE FROM ended WHERE {_KEY}", key)  # noqa: S608
-        if self._execute(f"SELECT 1 FROM waiting WHERE {_KEY} AND inbox_vhost != ''", key).fetchone():  # noqa: S608
+        resent_at = at if is_delivered and not event.redelivered else 0
+        query = f"UPDATE waiting SET resent_at = max(resent_at, ?) WHERE {_KEY} AND inbox_vhost != ''"  # noqa: S608
+        if self._execute(query, (resent_at, *key)).rowcount:
             return []
         by_partner = reader != event.recipient and self._ended((key[0], reader, key[2]))  # see `_answer`
         is_told = bool(by_partner and by_partner[0] == State.FAILED)
@@ -204,6 +209,17 @@ class WaitingTable:
         facts = event.use_case, event.case_id, at, now, event.life_ms / 1000, is_told
         self._execute(_WAITS, (key[0], event.distribution_id, *route, *facts))
         return []
+
+    def _follow_later_copy(self, key: tuple[str, str, str], death: MessageEvent) -> bool:
+        """Let a copy that was delivered after this death wait in the place of the dead one. Return whether one was.
+
+        The sender may send the message again as soon as it is told, and two workers' events can come in any order.
+        """
+        query = f"""
+            UPDATE waiting SET stamp = stamp + resent_at - at, at = resent_at, resent_at = 0, is_told = 0
+            WHERE {_KEY} AND resent_at > ?
+        """  # noqa: S608
+        return self._execute(query, (*key, death.at.timestamp())).rowcount > 0
 
     def _ended(self, key: tuple[str, str, str]) -> Any:
         return self._execute(f"SELECT state, at, stamp, id IS NULL FROM ended WHERE {_KEY}", key).fetchone()  # noqa: S608
@@ -236,14 +252,14 @@ class WaitingTable:
             self._execute(query, (key, answer.client, answer.recipient))
         return bool(rows)
 
-    def _note_refused_acknowledgement(self, refusal: MessageEvent) -> None:
-        """Note that the hub refused the recipient's acknowledgement of a message.
+    def _note_refused_answer(self, refusal: MessageEvent) -> None:
+        """Note that the hub refused the recipient's acknowledgement of a message, or its error report about it.
 
-        A dead-lettered acknowledgement does not count, because the hub had accepted it.
+        A dead-lettered answer does not count, because the hub had accepted it.
         """
-        if not refusal.dead_in:
-            query = "UPDATE waiting SET ack_refusal_code = ? WHERE key = ? AND reader = ?"
-            self._execute(query, (refusal.status_code, refusal.references, refusal.client))
+        query = "UPDATE waiting SET ack_refusal_code = ? WHERE key = ? AND reader = ?"
+        for answer in () if refusal.dead_in else refusal.per_reference():
+            self._execute(query, (answer.status_code, answer.references, answer.client))
 
     def all(self) -> Iterator[Waiting]:
         """Yield the waiting messages, the newest first. A list of `ROWS_MAX` would take 200 MB."""

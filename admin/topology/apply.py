@@ -20,7 +20,7 @@ from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.directory_faults import declined_faults, directory_faults, kept_faults
 from admin.topology.marks import changing_sides, closing, inboxes_on_broker, shut_out, unblocked
 from admin.topology.members import repair_members
-from admin.topology.operations import DeleteQueue, DeleteSharedQueue, Operation
+from admin.topology.operations import CreateQueue, DeleteQueue, DeleteSharedQueue, Operation
 from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients
 from admin.topology.upgrade import undrained_queues
 from admin.topology.writer import Writer
@@ -531,7 +531,10 @@ def _perform(
         writer.check()
         if show is None:
             say(str(operation))
-        operation.perform(api, config)
+        if isinstance(operation, CreateQueue):
+            writer.declare(operation.vhost, operation.queue)
+        else:
+            operation.perform(api, config)
         if show is not None:
             show(f"{done} of {len(operations)} changes", done / len(operations))
 

@@ -89,6 +89,8 @@ class CreateUpgradeExchange(Operation, frozen=True):
 
 
 class CreateQueue(Operation, frozen=True):
+    """Creates a queue. It has no `perform`, because it needs AMQP: see `Writer.declare`."""
+
     plural = "queues"
     vhost: str
     queue: Queue
@@ -96,9 +98,6 @@ class CreateQueue(Operation, frozen=True):
     def __str__(self) -> str:
         single = ", single active consumer" if self.queue.single_active else ""
         return f"+ [{self.vhost}] queue {self.queue.name} ({self.queue.arguments['x-queue-type']}{single})"
-
-    def perform(self, api: Management, config: Config) -> None:
-        api.put("queues", self.vhost, self.queue.name, body={"durable": True, "arguments": self.queue.arguments})
 
 
 class _Delete(Operation, frozen=True):

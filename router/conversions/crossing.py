@@ -206,8 +206,8 @@ def stays_in_case(root: str, field: str) -> bool:
 
 
 def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
-    """Reduce each error report in a valid message, and remove each case's `customMap`; return the message with the lost
-    and the filled fields. Raises NotConvertible."""
+    """Remove from a valid message the texts of error reports, each case's `customMap`, and the unknown fields around
+    each use case. Return the message with the lost and the filled fields. Raises NotConvertible."""
     envelope, context = orjson.loads(text), Context({}, "", "", "", "", Room(0))
     messages = find_messages(envelope)
     for message in messages:
@@ -215,13 +215,14 @@ def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]
         if isinstance(case, dict) and get(case, _CUSTOM_MAP):
             del case["additionalInformation"]
             context.lost["additionalInformation"] = None
-        if (error := message.pop("error", None)) is not None:
+        use_cases = {root: message.pop(root) for root in BY_ROOT if root in message}
+        if use_cases:  # any other use case must stay visible, so that the message is refused for it
             KEEP_HEADER(message, context)
-            reduce_report(error, context)
-            message["error"] = error
+        if "error" in use_cases:
+            reduce_report(use_cases["error"], context)
+        message.update(use_cases)
     contents = [{"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages]
-    has_report = any("error" in message for message in messages)
-    if has_report and contents != envelope["content"]:  # the models allow fields beside `message`
+    if contents != envelope["content"]:  # the models allow fields beside `message`
         envelope["content"], context.lost["content"] = contents, None
     try:
         return orjson.dumps(envelope), tuple(context.lost), tuple(context.filled)

@@ -5,6 +5,7 @@ the policy otherwise forbids it to write to the sender, the hub rewrites the ans
 codes, so that the answer cannot carry free text past the rule.
 """
 
+import re
 from typing import Final
 
 import orjson
@@ -25,7 +26,11 @@ FREE_TEXTS: Final = ("content",)
 """What the header `x-hub-conversion` of a bare answer names as lost."""
 _HEADER_CODES: Final = ("sentAt", "kind", "status")
 """The fields of a header that the models limit to a time or to a list of codes."""
-_DESCRIPTOR_MAX_CHARACTERS: Final = 16
+_IS_LANGUAGE: Final = re.compile("[a-z]{2}(-[A-Z]{2})?").fullmatch
+_UNDETERMINED_LANGUAGE: Final = "und"  # BCP 47
+_ADDRESS_SCHEME: Final = "hubex"
+_ANY_CLIENT_ERROR: Final = 700
+"""Replaces a status code that the protocol does not know, because a number can spell anything."""
 
 
 def passes_only_as_answer(reading: Reading, client: Client, reader: Client, sharing: Sharing) -> bool:
@@ -50,9 +55,9 @@ def bare_answer(text: bytes) -> bytes:
     messages = [_bare_message(message, envelope) for message in find_messages(envelope)]
     envelope["content"] = [{"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages]
     descriptor = envelope["descriptor"]
-    address = descriptor["explicitAddress"]
-    descriptor["language"] = descriptor["language"][:_DESCRIPTOR_MAX_CHARACTERS]
-    address["explicitAddressScheme"] = address["explicitAddressScheme"][:_DESCRIPTOR_MAX_CHARACTERS]
+    if not _IS_LANGUAGE(descriptor["language"]):
+        descriptor["language"] = _UNDETERMINED_LANGUAGE
+    descriptor["explicitAddress"]["explicitAddressScheme"] = _ADDRESS_SCHEME
     return orjson.dumps(envelope)
 
 
@@ -78,8 +83,6 @@ def _bare_reference(reference: Element) -> Element:
     bare: Element = {"distributionID": redact(reference["distributionID"])}
     if "refused" in reference:
         bare["refused"] = reference["refused"]
-    if "errorDistributionID" in reference and look_like_ids(reference["errorDistributionID"]):
-        bare["errorDistributionID"] = reference["errorDistributionID"]
     if reference.get("step") in STEPS:
         bare["step"] = reference["step"]
     return bare
@@ -87,8 +90,10 @@ def _bare_reference(reference: Element) -> Element:
 
 def _bare_error(error: Element) -> Element:
     code = error["errorCode"]["statusCode"]
+    if code not in STATUS_NAMES:
+        code = _ANY_CLIENT_ERROR
     return {
-        "errorCode": {"statusCode": code, "statusString": STATUS_NAMES.get(code, "ERROR")},
+        "errorCode": {"statusCode": code, "statusString": STATUS_NAMES[code]},
         "errorCause": WITHHELD_CAUSE,
         "referencedDistributionID": redact(error["referencedDistributionID"]),
     }

@@ -40,14 +40,15 @@ from router.core.envelope import (
     read_json,
     read_xml,
     reference_id,
-    scan_acknowledged,
+    scan_answered,
+    scan_kind,
 )
 from router.core.error_codes import Code, cause, cut, utc_text
 from router.core.field_names import mask_unknown_names
 from router.core.formats import CONTENT_TYPE, FORMATS, convert_format, normalize_xml_prolog, written_in
 from router.core.id_lengths import find_long_id
-from router.core.message_ids import ABOUT_ANOTHER, ACK_KIND, read_references, reference_to, within_limit
-from router.core.overdue import most_urgent
+from router.core.message_ids import ABOUT_ANOTHER, read_references, reference_to, within_limit
+from router.core.overdue import ANSWERS, most_urgent
 from router.core.parking import park
 from router.core.perimeter import count_strings, kept_inside, leaves_health, must_reduce, stays_in_health
 from router.core.poison import is_poison
@@ -89,11 +90,20 @@ def _refuse_routed(decision: Forward | Relay | Convert, text: str, *, is_over_qu
 def _refuse_unread(code: Code, text: str, reference: str, client: Client, delivery: Delivery, facts: Facts) -> Refuse:
     """Refuse a message that could not be read. Its client gets a report, unless the message is a report itself."""
     reported_to = None if is_error_report(delivery.body) else client
-    if acknowledged := scan_acknowledged(delivery.body):
-        # Without this, the watch would call the client silent (docs/delivery.md#overdue).
-        first, *more = within_limit(map(reference_to, acknowledged))
-        facts = structs.replace(facts, kind=ACK_KIND, references=first.about, more_references=tuple(more))
-    return Refuse(code, text, reference, reported_to, client.id, facts)
+    return Refuse(code, text, reference, reported_to, client.id, _with_answered(facts, delivery.body))
+
+
+def _with_answered(facts: Facts, body: bytes) -> Facts:
+    """Add to the facts of a refused message which messages it answers.
+
+    Without them, the watch would call the client silent (docs/delivery.md#overdue).
+    """
+    answered = () if facts.references else scan_answered(body)
+    if not answered:
+        return facts
+    first, *more = within_limit(map(reference_to, answered))
+    kind = facts.kind or scan_kind(body)
+    return structs.replace(facts, kind=kind, references=first.about, more_references=tuple(more))
 
 
 # ---- a client's message --------------------------------------------------------------------------
@@ -182,6 +192,8 @@ def _refuse(message: _Message, refusal: Refusal, facts: Facts) -> Refuse:
     client, reading = message.owner.client, message.reading
     reported_to = None if _is_report(reading.envelope, reading.use_cases) else client
     reference = facts.reference or names.NO_REFERENCE
+    if any(use_case in ANSWERS for use_case in reading.use_cases):
+        facts = _with_answered(facts, reading.text)
     return Refuse(refusal.code, refusal.cause, reference, reported_to, client.id, facts, refusal.rule)
 
 

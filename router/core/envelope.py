@@ -8,6 +8,7 @@ The checks of what the envelope says (sender, recipient, `distributionID`, expir
 
 import re
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from itertools import islice
 from typing import Final
 
@@ -80,10 +81,13 @@ _REFERENCE_IN_BYTES: Final = re.compile(
     rb'"distributionID"\s*:\s*"([^"\\\x00-\x1f]{1,1024})"'
     rb"|<(?:\w+:)?distributionID>\s*([^<\s\x00-\x1f][^<\x00-\x1f]{0,1023})"
 )
-_ACKNOWLEDGED_IN_BYTES: Final = re.compile(
-    rb'"reference"\s{0,99}:\s{0,99}\{[^{}]{0,999}?"distributionID"\s{0,99}:\s{0,99}"([^"\\\x00-\x1f]{1,1024})"'
-    rb"|<(?:\w{1,99}:)?reference(?:\s[^<>]{0,999})?>\s{0,99}<(?:\w{1,99}:)?distributionID>([^<]{1,1024})<"
+_ANSWERED_IN_JSON: Final = re.compile(
+    rb'"reference(?:"\s{0,99}:\s{0,99}\{[^{}]{0,999}?"d|dD)istributionID"\s{0,99}:\s{0,99}("[^"\x00-\x1f]{1,2048}")'
 )
+_ANSWERED_IN_XML: Final = re.compile(
+    rb"reference(?:(?:\s[^<>]{0,999})?>\s{0,99}<(?:\w{1,99}:)?d|dD)istributionID>([^<]{1,1024})</"
+)
+"""Both match `reference` with a `distributionID` in it, and `referencedDistributionID`."""
 _SCANNED_REFERENCES_MAX: Final = 256
 """Any bytes can look like references, and each costs the watch a query."""
 _KIND_IN_BYTES: Final = re.compile(
@@ -182,13 +186,24 @@ def scan_reference(body: bytes) -> str:
     return NO_REFERENCE
 
 
-def scan_acknowledged(body: bytes) -> list[str]:
-    """Return the ids that an acknowledgement refers to, from its raw bytes; none if the body is no acknowledgement."""
-    kind = _KIND_IN_BYTES.search(body)
-    if kind is None or b"Ack" not in kind.groups():
-        return []
-    matches = islice(_ACKNOWLEDGED_IN_BYTES.finditer(body), _SCANNED_REFERENCES_MAX)
-    return [(match[1] or match[2]).decode("utf-8", "replace") for match in matches]
+def scan_answered(body: bytes) -> list[str]:
+    """Return the ids that the acknowledgements and error reports in a body refer to, from its raw bytes.
+
+    The distributionKind does not matter, because it may be the very mistake for which the body is refused.
+    """
+    in_xml = islice(_ANSWERED_IN_XML.finditer(body), _SCANNED_REFERENCES_MAX)
+    identifiers = [match[1].decode("utf-8", "replace") for match in in_xml if match[1].strip()]
+    for match in islice(_ANSWERED_IN_JSON.finditer(body), _SCANNED_REFERENCES_MAX):
+        with suppress(orjson.JSONDecodeError):
+            identifiers.append(orjson.loads(match[1]))
+    return identifiers
+
+
+def scan_kind(body: bytes) -> str:
+    """Find the distributionKind in the raw bytes; return "" if there is none that the protocol knows."""
+    match = _KIND_IN_BYTES.search(body)  # the first match is the envelope's; the content may quote another
+    kind = "" if match is None else (match[1] or match[2]).decode("ascii")
+    return kind if kind in KIND_OF_DISTRIBUTION else ""
 
 
 def scan_sender(body: bytes) -> str:
@@ -202,8 +217,7 @@ def is_error_report(body: bytes) -> bool:
 
     Reports are never answered with reports: two hubs that refused each other's would loop for ever.
     """
-    kind = _KIND_IN_BYTES.search(body)  # the first match is the envelope's; the content may quote another
-    return kind is not None and b"Error" in kind.groups() and _HOLDS_ERROR.search(body) is not None
+    return scan_kind(body) == "Error" and _HOLDS_ERROR.search(body) is not None
 
 
 # ---- the whole message ---------------------------------------------------------------------------

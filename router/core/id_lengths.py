@@ -8,10 +8,12 @@ import json
 from typing import Any, Final, NamedTuple
 
 from router.core.envelope import Reading
+from router.core.error_codes import MAX_ID_CHARACTERS
 
-ENVELOPE_ID_MAX_CHARACTERS: Final = 512
-"""Twice the longest possible client id. The ids of the national samples have less than 100 characters."""
-CONTENT_ID_MAX_CHARACTERS: Final = 2 * ENVELOPE_ID_MAX_CHARACTERS
+ENVELOPE_ID_MAX_CHARACTERS: Final = MAX_ID_CHARACTERS
+"""Reports and events hold so much of an id, so no two accepted ids look alike there. The ids of the national samples
+have less than 100 characters."""
+CONTENT_ID_MAX_CHARACTERS: Final = 4 * ENVELOPE_ID_MAX_CHARACTERS
 """Larger, so that an answer can quote any distributionID, even one that a conversion has lengthened."""
 
 _BLOCK_BYTES: Final = CONTENT_ID_MAX_CHARACTERS // 2

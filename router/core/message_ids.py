@@ -73,7 +73,6 @@ def first_id(content: bytes, field: IdField) -> str:
 
 # ---- which message an acknowledgement (RC-REF) or an error report (RS-ERROR) is about ------------
 
-ACK_KIND: Final = "Ack"
 ERROR_STEP: Final = "ERREUR"
 STEPS: Final = frozenset(("RECU", ERROR_STEP, "INTEGRE", "CONSULTE", "SUPPRIME"))
 """The known steps of an acknowledgement. Other values are not logged."""

@@ -14,6 +14,7 @@ from msgspec import Meta, Struct
 from router.cause import Cause
 from router.core.error_codes import utc_text
 from router.core.message_ids import DIGEST
+from router.core.quota import TRAFFIC_OF_USE_CASE, Traffic
 
 DEADLINE_MAX_SECONDS: Final = 3600
 ANSWERS: Final = ("RC-REF", "RS-ERROR")
@@ -38,10 +39,17 @@ def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
 
 
 def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
-    """Return the use case by which a message is logged and timed: the first of those with the shortest deadline."""
+    """Return the use case by which a message is logged and timed: the first of those with the shortest deadline.
+
+    Among equals, a case goes before a status or a position, because the result also chooses the message's quota.
+    """
     if len(use_cases) == 1:
         return use_cases[0]
-    return min(dict.fromkeys(use_cases), key=lambda each: deadline_seconds(own, each) or inf)
+
+    def urgency(use_case: str) -> tuple[float, Traffic]:
+        return deadline_seconds(own, use_case) or inf, TRAFFIC_OF_USE_CASE.get(use_case, Traffic.CASE)
+
+    return min(dict.fromkeys(use_cases), key=urgency)
 
 
 def has_deadlines(own: tuple[Deadline, ...]) -> bool:
@@ -119,10 +127,10 @@ _LOST: Final = (
     "The hub's broker has lost data since it accepted this message.",
 )
 _ACK_REFUSED: Final = (
-    "{recipient} a répondu à ce message, mais le hub a refusé son acquittement (code {code}) : téléphonez pour"
-    " connaître sa réponse.",
-    "{recipient} has answered this message, but the hub refused its acknowledgement (code {code}): telephone to learn"
-    " its answer.",
+    "{recipient} a répondu à ce message, mais le hub a refusé son acquittement ou son rapport d'erreur (code {code}) :"
+    " téléphonez pour connaître sa réponse.",
+    "{recipient} has answered this message, but the hub refused its acknowledgement or error report (code {code}):"
+    " telephone to learn its answer.",
 )
 _SEND_AGAIN: Final = ("Renvoyez le message.", "Send it again.")
 _MAY_ARRIVE: Final = ("Le message peut encore arriver.", "The message may still arrive.")

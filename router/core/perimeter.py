@@ -51,12 +51,15 @@ def leaves_health(client: Client, reader: Client, recipient: str) -> bool:
 
 
 def must_reduce(found: Reading, client: Client, reader: Client) -> bool:
-    """Return whether a health client's error report, or a case that may have a `customMap`, leaves the health force
-    here. On another force's hub, what comes from the health force's hub has left already."""
+    """Return whether a health client's message leaves the health force here with parts that may have to be removed.
+
+    These are the texts of an error report, a case's `customMap`, and fields that the models do not know. On another
+    force's hub, what comes from the health force's hub has left already.
+    """
     use_cases = found.use_cases
     if client.speaks_for or not leaves_health(client, reader, found.envelope.recipient):
         return False
-    if _ERROR_REPORT in use_cases:
+    if _ERROR_REPORT in use_cases or type(use_cases) is not KnownWhole:
         return True
     return CASE[0] in use_cases and (b"customMap" in found.text or _ESCAPED_LETTER(found.text) is not None)
 

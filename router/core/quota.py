@@ -8,7 +8,7 @@ how many messages a queue holds in all. Queues are first in, first out, so at mo
 still there. All times are monotonic seconds.
 """
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable, Iterator
 from enum import Enum, IntEnum, auto
 from math import inf
@@ -70,6 +70,9 @@ _SHARES: Final = {
 CASE_QUOTA_SHARE: Final = _SHARES[Traffic.CASE].unread
 """The share of an inbox that the unread cases of one sender may take, unless the inbox is crowded."""
 CROWDED_SHARE: Final = 1 / 2
+ALL_INBOXES_SHARE: Final = 2
+"""When one sender has so many times an inbox's limit in inboxes that nobody reads, its quota in each of them is the
+smallest one. Otherwise a flood to all absent recipients would fill the broker's disk, and stop every client."""
 ALL_UPDATES_SHARE: Final = 1 / 16
 """The share of a retry queue, or of the parking queue, for all statuses and positions that one worker publishes."""
 WARNING_RATIO: Final = 0.5
@@ -130,7 +133,12 @@ class InboxAccount:
     To measure, call `snapshot`, then ask the broker, then pass both results to `measured`.
     """
 
-    def __init__(self, sender: str, vhost: str, inbox: str, inbox_bytes: int, now: float) -> None:
+    def __init__(
+        self, sender: str, vhost: str, inbox: str, inbox_bytes: int, now: float, abandoned: Counter[str] | None = None
+    ) -> None:
+        """`abandoned` is shared by all accounts. It has, by sender, the bytes in the inboxes that nobody reads."""
+        self._abandoned = Counter() if abandoned is None else abandoned
+        self._abandoned_bytes = 0
         self.sender = sender
         self.vhost = vhost
         self.inbox = inbox
@@ -264,6 +272,10 @@ class InboxAccount:
         self.unread_bytes = sum(unread_bytes)
         self.used_ratio = 0.0
         filled = max(self.unread_bytes, all_senders_bytes) / self._inbox_bytes
+        abandoned_bytes = 0 if self.is_being_read(now) else self.unread_bytes
+        self._abandoned[self.sender] += abandoned_bytes - self._abandoned_bytes
+        self._abandoned_bytes = abandoned_bytes
+        total_ratio = self._abandoned[self.sender] / (ALL_INBOXES_SHARE * self._inbox_bytes)
         for traffic, shares in _SHARES.items():
             own = unread_bytes[traffic] / self._inbox_bytes
             if self.is_being_read(now):
@@ -272,7 +284,8 @@ class InboxAccount:
                 continue
             crowded_quota = max(shares.unread_if_crowded, shares.of_free_room * (1 - filled))
             ratio_if_crowded = min(filled / CROWDED_SHARE, own / crowded_quota)
-            ratio = max(own / shares.unread, ratio_if_crowded)
+            ratio_of_total = min(total_ratio, own / shares.unread_if_crowded)
+            ratio = max(own / shares.unread, ratio_if_crowded, ratio_of_total)
             self._admissions[traffic] = Admission.REFUSE if ratio >= 1 else _PASS
             self.used_ratio = max(self.used_ratio, ratio)
 
@@ -326,12 +339,13 @@ class Quotas:
         self._stored: dict[tuple[str, str, str, Traffic], _Stored] = {}
         """By sender, queue, recipient and kind of traffic."""
         self._parked_messages = inf
+        self._abandoned: Counter[str] = Counter()
 
     def account(self, sender: str, vhost: str, inbox: str, limits: QueueLimits, now: float) -> InboxAccount:
         """Return the account of a sender in an inbox, opening it if this is the first message."""
         account = self._inboxes.get((sender, vhost, inbox))
         if account is None:
-            account = InboxAccount(sender, vhost, inbox, limits.inbox_bytes, now)
+            account = InboxAccount(sender, vhost, inbox, limits.inbox_bytes, now, self._abandoned)
             self._inboxes[sender, vhost, inbox] = account
         return account
 

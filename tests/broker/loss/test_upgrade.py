@@ -29,7 +29,7 @@ def make_as_release_2_0(hub: Hub) -> None:
     config, api, vhost = hub.bench.config, hub.bench.api, hub.vhost
     changes: list[operations.Operation] = []
     for queue in SHARED_QUEUES:
-        changes.append(operations.CreateQueue(vhost, Queue(queue, single_active=True)))
+        api.put("queues", vhost, queue, body={"durable": True, "arguments": Queue(queue, single_active=True).arguments})
         changes.append(operations.Bind(vhost, Binding(names.SHARD_EXCHANGE, queue, queue)))
     for number, client in enumerate(hub.clients):
         changes.append(operations.DeleteQueue(vhost, client.dispatch_queue))

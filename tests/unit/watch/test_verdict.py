@@ -228,7 +228,7 @@ def test_the_notice_about_a_refused_acknowledgement_says_so_and_blames_nobody() 
     assert judged(READS, message(59, ack_refusal_code=300)).requests == []
     found = judged(READS, message(60, ack_refusal_code=300))
     ((_, request),) = found.requests
-    assert "the hub refused its acknowledgement (code 300)" in overdue_cause(request, "")
+    assert "the hub refused its acknowledgement or error report (code 300)" in overdue_cause(request, "")
     assert (of_samu(found).reason, of_samu(found).waiting) == (Reason.SERVED, 0)
 
 

@@ -252,3 +252,16 @@ def test_a_new_pending_message_never_reuses_the_row_id_of_an_overdue_one(store: 
     take(store, answer("late"), event("new"))
     store.waiting.set_told(late)
     assert [(message.id, message.is_told) for message in store.waiting.all()] == [("new", False)]
+
+
+def test_a_resent_message_is_tracked_even_if_the_watch_hears_of_it_before_the_death_of_the_first(store: Store) -> None:
+    take(store, event("1"), event("1", NOW + 2), event("1", NOW + 1, **DEATH))
+    assert [message.at for message in store.waiting.all()] == [NOW + 2]
+    take(store, event("1", NOW + 3, **DEATH))
+    assert waiting_ids(store) == []
+
+
+@pytest.mark.parametrize("kind", ("Ack", "Error", "Report", ""))
+def test_the_watch_notes_a_refused_answer_whatever_its_distribution_kind(store: Store, kind: str) -> None:
+    take(store, event("1"), answer("1", action="refused", kind=kind, status_code=300))
+    assert [message.ack_refusal_code for message in store.waiting.all()] == [300]

@@ -179,3 +179,27 @@ def test_a_refused_acknowledgement_names_the_messages_that_it_answers(right: byt
     decision = decided(written.replace(right, wrong), ruled(), content_type=content_type)
     assert isinstance(decision, Refuse)
     assert (decision.facts.kind, referenced(decision.facts)) == ("Ack", ["a_1", "a_2"])
+
+
+@pytest.mark.parametrize(
+    ("content", "right", "wrong"),
+    (
+        (reference(distributionID="a/1"), b'"Ack"', b'"Report"'),
+        (reference(distributionID="a/1"), b'"Ack"', b'"ACK"'),
+        (reference(distributionID="a/1", step="VU"), b"a/1", rb"a\/1"),
+        (error(referencedDistributionID="a/1"), b"Actual", b"Bogus"),
+    ),
+)
+def test_a_refused_answer_names_its_message_whatever_its_kind_and_its_escapes(
+    content: dict[str, Any], right: bytes, wrong: bytes
+) -> None:
+    decision = decided(answer(SAMU2, content).replace(right, wrong), ruled())
+    assert isinstance(decision, Refuse) and referenced(decision.facts) == ["a/1"]
+
+
+def test_the_descriptor_and_the_status_code_of_an_answer_carry_nothing_past_a_one_way_rule() -> None:
+    content = error(errorCode={"statusCode": 150017512, "statusString": "X"})
+    address = {"explicitAddressScheme": "Dupont", "explicitAddressValue": SAMU2.id}
+    payload = answer(SAMU2, content, kind="Error", descriptor={"language": "Dupont", "explicitAddress": address})
+    decision = decided(payload, ruled(ONE_WAY), "info")
+    assert isinstance(decision, Forward) and b"Dupont" not in decision.body and b"150017512" not in decision.body

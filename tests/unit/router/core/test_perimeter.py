@@ -154,6 +154,14 @@ def test_a_case_sent_by_a_samu_to_a_fire_service_loses_its_custom_map(sender: Cl
     assert orjson.loads(text)["content"] == case_with()
 
 
+def test_unknown_fields_around_a_case_do_not_reach_a_fire_service() -> None:
+    content = case_with()
+    embedded = content[0]["jsonContent"]["embeddedJsonContent"]
+    embedded["victime"] = embedded["message"]["nomPatient"] = "Dupont"
+    made = decided(content, SDIS)
+    assert isinstance(made, Forward) and made.lost and orjson.loads(made.body)["content"] == case_with()
+
+
 def test_a_custom_map_is_removed_for_a_fire_service_however_its_json_is_written() -> None:
     custom = case_with(additionalInformation=CUSTOM)
     plain = body(SAMU, SDIS, content=custom)

@@ -31,14 +31,15 @@ RETRY_QUEUE = names.RETRY_QUEUES[-1]
 class Inbox:
     """One inbox, and the accounts of its senders."""
 
-    def __init__(self, limits: QueueLimits = LIMITS) -> None:
+    def __init__(self, limits: QueueLimits = LIMITS, name: str = "x.message") -> None:
+        self.name = name
         self.now = 100.0
         self.limits = limits
         self.quotas = Quotas()
         self.sizes: deque[int] = deque()
 
     def account(self, sender: str = "a") -> InboxAccount:
-        return self.quotas.account(sender, "v", "x.message", self.limits, self.now)
+        return self.quotas.account(sender, "v", self.name, self.limits, self.now)
 
     def measure(self, sender: str = "a") -> None:
         account = self.account(sender)
@@ -283,3 +284,17 @@ def test_a_sender_is_not_refused_while_its_recipient_reads_more_slowly_than_othe
         inbox.sizes.extend([KIB] * 20)  # of another sender
         assert inbox.send() is Admission.PASS
         inbox.read(19)
+
+
+def test_a_flood_to_many_absent_recipients_is_bounded_in_all_and_leaves_a_small_quota_for_each() -> None:
+    inboxes = [Inbox(name=f"x{number}.message") for number in range(30)]
+    for inbox in inboxes:
+        inbox.quotas = inboxes[0].quotas
+    passed_mib = [inbox.flood() for inbox in inboxes]
+    assert min(passed_mib[:15]) >= QUOTA_MIB and all(8 <= each <= 8 + BATCH_MIB for each in passed_mib[17:])
+
+    for inbox in inboxes[:-1]:
+        inbox.read(len(inbox.sizes))
+        inbox.measure()
+    inboxes[-1].now += 1
+    assert inboxes[-1].flood() > 100
