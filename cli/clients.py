@@ -21,6 +21,7 @@ from admin.topology.blocking import block as block_client
 from admin.topology.blocking import unblock as unblock_client
 from admin.topology.file import first_content, follow
 from cli.app import add_group
+from cli.parts.authority import require_authority_machine
 from cli.parts.fail import fail, failing, tell
 from cli.parts.kit import write_kit
 from cli.parts.settings import ConfigFile, settings_of
@@ -79,6 +80,8 @@ def add(
     """
     with _failing():
         settings = settings_of(config)
+        if kit is not None:
+            require_authority_machine(settings)
         vhosts, logins = tuple(dict.fromkeys(vhost or ())), tuple(dict.fromkeys(login or ()))
         wanted = Wanted(id, vhosts, editor, format, naming, test, logins)
 

@@ -72,6 +72,8 @@ def revoke(
 ) -> None:
     """End all invitations and logins of a name, at once, in every browser.
 
+    If several machines serve the operators' pages, run it on each (docs/how-to/open-the-pages.md).
+
     Also lists the keys that this guest downloaded, even after the invitation has expired: they work until revoked."""
     from ihm.downloads import downloaded_keys
     from router.observe.audit import Audit
@@ -136,10 +138,11 @@ def guests(context: typer.Context, config: ConfigFile = None) -> None:
 @contextmanager
 def _access(context: typer.Context, config: Path | None) -> Iterator[tuple[Config, "Access"]]:
     from ihm.access import Access
+    from ihm.signed_invitations import signing_key
 
     with failing():
         settings = settings_of(config or context.obj)
-        access = Access(settings.ihm.file)
+        access = Access(settings.ihm.file, signing_key(settings))
         try:
             yield settings, access
         finally:

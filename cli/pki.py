@@ -1,19 +1,20 @@
 """`hubex pki`: certificates of a private authority, checks of any certificate, and revocation lists."""
 
+import re
 import stat
 from collections.abc import Iterator
 from contextlib import AbstractContextManager
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Final
 
 import typer
 
 from admin.topology.blocking import NoClient, block, clients_by_login
 from admin.topology.lockout import lock_out
 from cli.app import add_group
-from cli.parts.authority import authority_of
+from cli.parts.authority import local_authority
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
@@ -29,6 +30,9 @@ from router.settings.directory_file import read_directory
 from router.settings.sections import ConfigError
 from router.settings.strict import SettingsError
 from router.settings.tls import PkiError, TlsFiles, read_certificates
+
+LIST_FILE: Final = re.compile(r"\.r[0-9]+$")
+"""The end of the name of a revocation list, as OpenSSL and Erlang look for it."""
 
 Folder = Annotated[
     Path | None,
@@ -55,7 +59,7 @@ def register(app: typer.Typer) -> None:
 def init(folder: Folder = None, config: ConfigFile = None) -> None:
     """Create a private authority. In production, the national PKI issues the certificates."""
     with _failing():
-        authority = authority_of(folder, settings_of(config))
+        authority = local_authority(folder, settings_of(config))
         made = authority.init()
     say(f"{authority.folder}: {'made' if made else 'is there already'}; to be trusted: {authority.bundle}")
 
@@ -70,7 +74,7 @@ def issue(
 ) -> None:
     """Make a certificate and its key, in one file: a client's, or with --host a server's."""
     with _failing():
-        file = authority_of(folder, settings_of(config)).issue(login, tuple(host or ()))
+        file = local_authority(folder, settings_of(config)).issue(login, tuple(host or ()))
     say(str(file))
 
 
@@ -79,16 +83,25 @@ def renew(
     folder: Folder = None,
     ca: Annotated[bool, typer.Option("--ca", help="A new authority, beside the one before it.")] = False,
     lists: Annotated[bool, typer.Option("--lists", help="The authority's revocation lists.")] = False,
+    learn_from: Annotated[
+        Path | None,
+        typer.Option(metavar="DIR", help="With --lists, after a restore: add what the nodes' lists in DIR revoke."),
+    ] = None,
     config: ConfigFile = None,
 ) -> None:
     """Replace a certificate and its key; the one before stays valid to its end. The hub shows the new one from its next
     connection on, the broker within five seconds."""
     if ca + lists + bool(login) != 1:
         fail("give either a client or --ca or --lists")
+    if learn_from is not None and not lists:
+        fail("--learn-from needs --lists")
     with _failing():
-        authority = authority_of(folder, settings_of(config))
+        authority = local_authority(folder, settings_of(config))
         if ca:
             say(f"{authority.renew_authority()} signs from now on; give everybody {authority.bundle}")
+        elif learn_from is not None:
+            node_lists = [file.read_bytes() for file in learn_from.iterdir() if LIST_FILE.search(file.name)]
+            say(f"{authority.learn_revocations(node_lists)} revocations learned from {len(node_lists)} lists")
         elif lists:
             authority.renew_lists()
             say(f"{authority.crl_folder} is new")
@@ -110,13 +123,14 @@ def revoke(
         fail("give either a client or --ca")
     with _failing():
         loaded = settings_of(config)
-        authority = authority_of(folder, loaded)
         if ca:
+            authority = local_authority(folder, loaded)
             gone = authority.retire_authorities()
             say(f"trusted no more: {', '.join(gone) or 'none was left'}; give everybody {authority.bundle}")
             return
         # Blocking comes first: it works on a full disk. The certificates are revoked whatever the broker answers.
         blocked, is_client = _block_clients_of(loaded, login)
+        authority = local_authority(folder, loaded)
         count = authority.revoke(login)
         done = f"{count} certificates revoked" if count else "no certificate was left to revoke"
         say(f"{login}: {done}, {authority.crl_folder} is new")
@@ -155,7 +169,7 @@ def _block_clients_of(config: Config, login: str) -> tuple[bool, bool]:
 def list_(folder: Folder = None, config: ConfigFile = None) -> None:
     """List every issued certificate with the days that it has left."""
     with _failing():
-        issued, now = authority_of(folder, settings_of(config)).issued(), datetime.now(UTC)
+        issued, now = local_authority(folder, settings_of(config)).issued(), datetime.now(UTC)
     print_table([_row(each, now) for each in issued])
 
 

@@ -1,7 +1,8 @@
 # `. commands.sh systemd`, `compose` or `kubernetes`, in bash or zsh: from then on the commands of docs/alerts.md and
 # docs/how-to/ work in this shell. docs/how-to/respond-to-an-alert.md#commands lists them.
 #
-# A PART is router, watch, ihm, broker, prometheus, alertmanager or lists. Kubernetes: the namespace is that of kubectl's
+# A PART is router, watch, ihm, broker, prometheus, alertmanager or lists; on machines also
+# sandbox and backup. Kubernetes: the namespace is that of kubectl's
 # context, and the broker is broker-0, or the pod that BROKER names.
 # Compose: set COMPOSE_FILE as for `docker compose`.
 
@@ -13,6 +14,7 @@ systemd)
         router) echo hubex ;;
         watch) echo hubex-watch ;;
         ihm) echo hubex-ihm ;;
+        sandbox | backup) echo "hubex-$1" ;;
         broker) echo rabbitmq-server ;;
         alertmanager) echo prometheus-alertmanager ;;
         lists) echo hubex-revocation-lists ;;
@@ -102,7 +104,11 @@ fi
 
 # The image has no curl. No proxy of the environment is asked.
 metrics() {
-    on "$1" python3 -P -c 'import sys, urllib.request as r
-port = {"router": 9419, "watch": 9439}[sys.argv[1]]
-print(r.build_opener(r.ProxyHandler({})).open(f"http://127.0.0.1:{port}/metrics").read().decode())' "$1"
+    on "$1" python3 -P -c 'import os, sys, tomllib, urllib.request as r
+section, port = {"router": ("http", 9419), "watch": ("watch", 9439)}[sys.argv[1]]
+file = os.environ.get("HUBEX_CONFIG", "")
+settings = tomllib.load(open(file, "rb")) if os.path.isfile(file) else {}
+host = settings.get(section, {}).get("host", "127.0.0.1")
+host = f"[{host}]" if ":" in host else host
+print(r.build_opener(r.ProxyHandler({})).open(f"http://{host}:{port}/metrics").read().decode())' "$1"
 }

@@ -67,6 +67,7 @@ public class Client {
     static final String STEP = "@STEP@"; // vide pour les modèles v1 et v2
     static final char[] PASSWORD = "changeit".toCharArray();
     static final int CONFIRM_MS = 30_000, REMIND_MS = 30_000, RESUBSCRIBE_MS = 600_000, MAX_PAUSE_MS = 30_000;
+    static final int CONNECT_MS = 4_000;
     static final List<String> ANSWERS = List.of("Ack", "Error");
 
     static final Path BOX = Path.of("boite"), OUTBOX = BOX.resolve("a-envoyer"), RECEIVED = BOX.resolve("recus");
@@ -359,6 +360,7 @@ public class Client {
         ConnectionFactory factory = new ConnectionFactory();
         factory.setHost(HOST);
         factory.setPort(PORT);
+        factory.setConnectionTimeout(CONNECT_MS); // puis l'adresse suivante : la bibliothèque attendrait 60 s
         factory.setVirtualHost(VHOST);
         factory.setSaslConfig(DefaultSaslConfig.EXTERNAL); // l'utilisateur est le CN du certificat
         factory.useSslProtocol(tls);

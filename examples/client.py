@@ -279,13 +279,22 @@ def publish_outbox(channel, end):
     channel.confirm_delivery(confirmed, publish_next)
 
 
+CONNECT_SECONDS = 4  # puis l'adresse suivante du hub
+
+
 def connect_and(work):
     """Donne un canal à `work`, et rend la raison pour laquelle la connexion a fini."""
     tls = ssl.create_default_context(cafile=HERE / "autorite.pem")
     tls.load_cert_chain(HERE / "certificat.pem", HERE / "cle.pem")
     external = pika.credentials.ExternalCredentials()  # l'utilisateur est le CN du certificat
     server = pika.ConnectionParameters(
-        HOST, PORT, VHOST, external, ssl_options=pika.SSLOptions(tls, HOST), heartbeat=30
+        HOST,
+        PORT,
+        VHOST,
+        external,
+        ssl_options=pika.SSLOptions(tls, HOST),
+        heartbeat=30,
+        socket_timeout=CONNECT_SECONDS,
     )
     reasons = []
 

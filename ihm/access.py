@@ -4,6 +4,9 @@ An invitation is a link with a token behind `#`, which no server log and no prox
 before it enters, so that a mail scanner that opens links uses nothing up. Tokens and cookies are kept as digests only.
 
 A browser's session names its invitation by the token, which no later invitation can have. SQLite reuses row numbers.
+
+An operator's invitation is signed, so the other machines of a hub accept it too. It is its own cookie, so the browser
+stays in when its machine is lost.
 """
 
 import secrets
@@ -17,6 +20,7 @@ from msgspec import Struct, json
 from msgspec.structs import replace
 
 from ihm.database import IHM_STEPS, open_database
+from ihm.signed_invitations import SignedInvitation, sign, verify
 from router.observe.person import Person, Source
 from watch.database import transaction
 
@@ -48,8 +52,9 @@ class Guest(Struct, frozen=True):
 class Access:
     """The invitations of one `hubex ihm`. For one thread; a command in another process may use the same file."""
 
-    def __init__(self, file: Path) -> None:
-        """Open the file. Raises SettingsError if it cannot be used."""
+    def __init__(self, file: Path, key: bytes = b"") -> None:
+        """Open the file. Without a `key`, no invitation is signed. Raises SettingsError if the file cannot be used."""
+        self._key = key
         self._database = open_database(file, IHM_STEPS)
 
     def close(self) -> None:
@@ -59,15 +64,43 @@ class Access:
         self, name: str, clients: tuple[str, ...], is_operator: bool, valid_seconds: float = VALID_SECONDS
     ) -> str:
         """Create an invitation and return its token, of which only a digest is stored."""
-        token, now = secrets.token_urlsafe(TOKEN_BYTES), time.time()
-        self._database.execute(
-            "INSERT INTO invitation (token, name, clients, is_operator, ends_at, made_at) VALUES (?, ?, ?, ?, ?, ?)",
-            (_digest(token), name, json.encode(clients).decode(), is_operator, now + valid_seconds, now),
-        )
+        now = time.time()
+        ends_at = now + valid_seconds
+        if self._key and is_operator and not clients:
+            token = sign(SignedInvitation(name, now, ends_at), self._key)
+        else:
+            token = secrets.token_urlsafe(TOKEN_BYTES)
+        self._store(token, Guest(name, clients, is_operator, ends_at), now)
         return token
 
+    def _store(self, token: str, guest: Guest, made_at: float) -> None:
+        clients = json.encode(guest.clients).decode()
+        self._database.execute(
+            "INSERT OR IGNORE INTO invitation (token, name, clients, is_operator, ends_at, made_at)"
+            " VALUES (?, ?, ?, ?, ?, ?)",
+            (_digest(token), guest.name, clients, guest.is_operator, guest.ends_at, made_at),
+        )
+
+    def _accept_signed(self, token: str) -> bool:
+        """Store an invitation that another machine has signed, unless it may have been revoked. Return if it did.
+
+        A new file, as on a replaced machine, does not know earlier revocations. So it accepts no earlier invitation.
+        """
+        signed = verify(token, self._key)
+        if signed is None or signed.ends_at <= time.time():
+            return False
+        (refused_until,) = self._database.execute(
+            "SELECT max(since, coalesce((SELECT at FROM revocation WHERE name = ?), 0)) FROM revocations_known",
+            (signed.name,),
+        ).fetchone()
+        if signed.made_at <= refused_until:
+            return False
+        self._store(token, Guest(signed.name, (), True, signed.ends_at), signed.made_at)
+        return True
+
     def revoke(self, name: str) -> int:
-        """End the invitations of this name with their sessions, and its logins. Return how many there were."""
+        """End the invitations of this name with their sessions, and its logins. Return how many this file had."""
+        self._database.execute("INSERT OR REPLACE INTO revocation VALUES (?, ?)", (name, time.time()))
         logins = self._database.execute("DELETE FROM login WHERE name = ?", (name,)).rowcount
         return logins + self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
 
@@ -99,6 +132,8 @@ class Access:
 
     def enter(self, token: str) -> str | None:
         """Exchange an invitation's token for a session cookie; return None if it is unknown, revoked or expired."""
+        if verify(token, self._key) is not None:
+            return token if self.bearer(token) else None
         cookie = secrets.token_urlsafe(TOKEN_BYTES)
         added = self._database.execute(
             "INSERT INTO session SELECT ?, token FROM invitation WHERE token = ? AND ends_at > ?",
@@ -108,6 +143,8 @@ class Access:
 
     def guest(self, cookie: str) -> Guest | None:
         """Return the guest that a cookie belongs to, or None if the invitation or the login has ended."""
+        if verify(cookie, self._key) is not None:
+            return self.bearer(cookie)
         if login := self._database.execute(f"{_LOGIN} AND cookie = ?", (time.time(), _digest(cookie))).fetchone():
             return _operator(login)
         row = self._database.execute(
@@ -121,6 +158,8 @@ class Access:
         row = self._database.execute(
             f"{_GUEST} WHERE token = ? AND ends_at > ?", (_digest(token), time.time())
         ).fetchone()
+        if row is None and self._accept_signed(token):
+            return self.bearer(token)
         return None if row is None else _guest(row)
 
     def leave(self, cookie: str) -> None:

@@ -63,11 +63,17 @@ CREATE TABLE robot_copy (
 CREATE INDEX robot_copy_at ON robot_copy (at);
 """,
     "ALTER TABLE invitation ADD COLUMN made_at REAL NOT NULL DEFAULT 0",
+    """
+CREATE TABLE revocation (name TEXT PRIMARY KEY, at REAL NOT NULL) WITHOUT ROWID;
+CREATE TABLE revocations_known (since REAL NOT NULL);
+INSERT INTO revocations_known VALUES ((julianday('now') - julianday('1970-01-01')) * 86400);
+""",
 )
 """Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox. It has
 the row as this recipient sees it, because the sender may use the id for other bodies that never arrive. `recent.id` is
 the message that the event is about: the event's own id, or the one that it answers. `robot_copy`: as a robot, in its
-own vhost, read it from this client or wrote it to this client."""
+own vhost, read it from this client or wrote it to this client. `revocations_known` has one row: when this file
+began to note revoked names."""
 
 RECETTE_STEPS: Final = (
     """

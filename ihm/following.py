@@ -60,7 +60,7 @@ class Following:
     async def _take_next(self) -> None:
         after = self._history.heard(SOURCE)
         found = await asyncio.to_thread(self._watch.following, after)
-        if not found.events:
+        if not found.events and found.last == after:
             return
         wanted = await self._wanted()
         events = [each.event for each in found.events]

@@ -42,6 +42,7 @@ from ihm.recette.runner import Runner
 from ihm.recette.store import Store
 from ihm.requests import ApiError
 from ihm.robot.partner import Robots
+from ihm.signed_invitations import signing_key
 from ihm.specs import serving
 from ihm.specs.site import Site
 from ihm.static_files import CompressedFiles
@@ -114,7 +115,8 @@ async def _page(request: Request) -> Response:
 
 def application(config: Config) -> Starlette:
     """Build the web application. Raises SettingsError if the configuration, its packs or its file are unusable."""
-    access, history, parties = Access(config.ihm.file), History(config.ihm.file), Parties(config)
+    access = Access(config.ihm.file, signing_key(config))
+    history, parties = History(config.ihm.file), Parties(config)
     players = Players(config.ihm.file)
     following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
     robots = Robots(parties, history)

@@ -139,12 +139,13 @@ class Index:
 
     def following(self, after: int, most: int) -> Events:
         """Return the events after a number, oldest first; all of them after a number of a younger watch's file."""
-        oldest = self.oldest
-        if after > self.last:
+        oldest, last = self.oldest, self.last
+        if after > last:
             after = oldest - 1
         query = "SELECT number, fields FROM event WHERE number > ? ORDER BY number LIMIT ?"
         found = _decode_rows(self._database.execute(query, (after, most)))
-        return Events(oldest, found[-1].number if found else after, found)
+        # Without events, the caller goes on from `last`. Otherwise its next request would not wait either.
+        return Events(oldest, found[-1].number if found else last, found)
 
     def _first_since(self, when: float) -> int:
         """Return the number of the first event that arrived at or after `when`."""

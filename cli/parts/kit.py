@@ -1,5 +1,6 @@
 """`hubex clients add --kit`: the editor's kit in a folder."""
 
+import sqlite3
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
@@ -16,6 +17,7 @@ from router.process.rules import rules_of
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
 from router.settings.packs import Packs
+from router.settings.strict import SettingsError
 
 _PRIVATE: Final = 0o600
 _PUBLIC: Final = 0o644
@@ -39,9 +41,10 @@ def write_kit(config: Config, version: Version, client_id: str, target: Path) ->
         say(f"The kit of a test client has no key of {login}, which also reads and sends for {named}.")
     elif (identity := _identity(config, login)) and others:
         say(f"The kit has the key of {login}, which also reads and sends for {named}.")
+    elif not identity:
+        say(f"The kit has no certificate, as this machine keeps no authority: order one for {login} from your PKI.")
     if any(each.by_id[client_id].test and each.vhost in config.ihm.vhosts for each in directories):
-        with closing(Players(config.ihm.file)) as players:
-            players.set(client_id, Player.SOFTWARE)
+        _let_software_play(config, client_id)
     for directory in directories:
         folder = target if len(directories) == 1 else target / directory.vhost.replace("/", "_")
         rules = all_rules[directory.vhost]
@@ -52,6 +55,14 @@ def write_kit(config: Config, version: Version, client_id: str, target: Path) ->
             file.touch(_PRIVATE if name in SECRET else _PUBLIC)
             file.write_bytes(content)
         say(f"{folder}: begin with LISEZMOI.md")
+
+
+def _let_software_play(config: Config, client_id: str) -> None:
+    try:
+        with closing(Players(config.ihm.file)) as players:
+            players.set(client_id, Player.SOFTWARE)
+    except (SettingsError, sqlite3.Error):  # the sandbox has another account, and may run on another machine
+        say(f"The test interface still reads the inboxes of {client_id}: its guest must hand them to the software.")
 
 
 def _identity(config: Config, login: str) -> bytes:

@@ -21,6 +21,9 @@ route:
       group_wait: 0s
       group_interval: 1m
       repeat_interval: 1m
+    # An old backup delays no message, so it wakes nobody.
+    - matchers: [alertname = HubUnhealthy, kind = backup]
+      receiver: hub
     - matchers: [severity = critical]
       receiver: pager
       # One page for all vhosts, and for all parts of health that one cause has hit.

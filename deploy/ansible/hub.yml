@@ -11,7 +11,12 @@
     any_errors_fatal: true
   tasks:
     - ansible.builtin.import_role: {name: hubex, tasks_from: look}
+    - ansible.builtin.include_role: {name: hubex, tasks_from: network}
+      loop: [0, 1]
+      loop_control: {loop_var: parity}
     - ansible.builtin.import_role: {name: hubex, tasks_from: program}
+    - ansible.builtin.include_role: {name: hubex, tasks_from: restore}
+      when: has_backup
     - ansible.builtin.import_role: {name: hubex, tasks_from: secrets}
     - ansible.builtin.import_role: {name: hubex, tasks_from: order}
 
@@ -36,4 +41,5 @@
   tasks:
     - ansible.builtin.include_role: {name: hubex, tasks_from: topology}
       vars: {may_move_clients: true}
-      when: inventory_hostname == keeper and ansible_play_hosts_all | length == groups.hubex | length
+      when: inventory_hostname == keeper and is_whole_run
+    - ansible.builtin.import_role: {name: hubex, tasks_from: monitoring}

@@ -11,3 +11,10 @@ hubex:
     hubex_wheel: "{{ inventory_dir }}/hubex-2.0.0-py3-none-any.whl"
     # `pilot` for a private authority, or the folder with the files of your PKI: "{{ inventory_dir }}/certificates".
     hubex_certificates: pilot
+
+    # Without one of these, nobody is paged (docs/how-to/set-up-monitoring.md).
+    hubex_pager_url: ""
+    hubex_mail_address: ""
+    # Without these, no backup is made (docs/how-to/back-up.md). Keep the password outside the hub's machines too.
+    hubex_backup_repository: ""
+    hubex_backup_password: ""

@@ -13,7 +13,7 @@ The folder has (`ca.pem` and `crl` are public, only the owner reads the rest):
 Files are replaced atomically, one process at a time changes the folder, and a change is noted before it is made.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -25,8 +25,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from msgspec import structs
 
 from deploy.pki import making
-from deploy.pki.books import PRIVATE, Books, Issued, read_books, write_books
+from deploy.pki.books import PRIVATE, Books, Issued, Revocation, read_books, write_books
 from deploy.pki.making import Signer, Use
+from deploy.pki.revocation import parse_list
 from router.settings.files import locked, write_atomically
 from router.settings.tls import PkiError, certificate_file
 
@@ -116,6 +117,40 @@ class Authority:
             self._note("pki renew", lists=books.authorities)
             self._publish(books)
 
+    def learn_revocations(self, lists: Sequence[bytes]) -> int:
+        """Add the revocations of the brokers' lists to the books and to the authority's own lists.
+
+        A restored authority does not know what was revoked after its backup, and its next list would let those
+        certificates in again. `lists` are the contents of all lists that the nodes have. Returns how many revocations
+        were new. Raises PkiError, and changes nothing, if the nodes trust other authorities than this backup does.
+        """
+        with self._locked():
+            books = read_books(self._books)
+            # Retired authorities count too: their lists stay on the nodes until the new ones are brought there.
+            names = {self._signer(file.stem).certificate: file.stem for file in (self.folder / "ca").glob("*.pem")}
+            listed: dict[str, list[x509.RevokedCertificate]] = {}
+            for each in (parse_list(content, names) for content in lists):
+                if each.signer is None:
+                    raise PkiError(
+                        f"the nodes have a list of {each.crl.issuer.rfc4514_string()}, whose key is not in"
+                        f" {self.folder}: restore a newer backup"
+                    )
+                listed.setdefault(names[each.signer], []).extend(each.crl)
+            oldest = books.authorities[0]
+            if oldest not in listed and not listed.keys().isdisjoint(books.authorities):
+                raise PkiError(f"the nodes no longer trust {oldest}, which {self.folder} does: restore a newer backup")
+
+            merged = books.with_revocations(
+                Revocation(f"{entry.serial_number:x}", name, entry.revocation_date_utc)
+                for name, entries in listed.items()
+                for entry in entries
+            )
+            learned = [each.serial for each in merged.revocations() if each not in books.revocations()]
+            if learned:
+                self._note("pki revoke", serials=learned)
+                self._publish(merged)
+            return len(learned)
+
     def retire_authorities(self) -> list[str]:
         """Stop trusting all authorities but the newest; return their names.
 
@@ -185,11 +220,7 @@ class Authority:
         """
         signers = [self._signer(name) for name in books.authorities]
         for name, signer in zip(books.authorities, signers, strict=True):
-            revoked = [
-                (int(each.serial, 16), each.revoked)
-                for each in books.issued
-                if each.authority == name and each.revoked is not None
-            ]
+            revoked = [(int(each.serial, 16), each.at) for each in books.revocations() if each.authority == name]
             revocations = making.new_revocation_list(signer, revoked, _now())
             self.crl_folder.mkdir(mode=0o755, exist_ok=True)
             write_atomically(self._list_file(signer), revocations.public_bytes(serialization.Encoding.PEM), PUBLIC)

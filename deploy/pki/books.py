@@ -1,5 +1,6 @@
 """The books of an authority: every certificate that it signed, so that each can be revoked."""
 
+from collections.abc import Iterable
 from datetime import datetime
 from pathlib import Path
 
@@ -29,11 +30,37 @@ class Issued(Struct, frozen=True):
         return self.revoked is None and now < self.expires
 
 
+class Revocation(Struct, frozen=True):
+    """An entry of a revocation list. `serial` is hexadecimal; `authority` is the CN of the list's issuer."""
+
+    serial: str
+    authority: str
+    at: datetime
+
+
 class Books(Struct, frozen=True):
     """The CNs of the authorities and the issued certificates, both oldest first. The last authority signs."""
 
     authorities: tuple[str, ...]
     issued: tuple[Issued, ...] = ()
+    unknown_revoked: tuple[Revocation, ...] = ()
+    """Revoked certificates that `issued` lacks, because they were issued after the backup from which the books came."""
+
+    def revocations(self) -> tuple[Revocation, ...]:
+        """Return every revocation that the lists must have."""
+        known = (Revocation(each.serial, each.authority, each.revoked) for each in self.issued if each.revoked)
+        return (*known, *self.unknown_revoked)
+
+    def with_revocations(self, revocations: Iterable[Revocation]) -> "Books":
+        """Return a copy that also has these revocations. Those that the books already have keep their dates."""
+        present = {each.serial for each in self.revocations()}
+        new = {each.serial: each for each in revocations if each.serial not in present}
+        issued = tuple(
+            structs.replace(each, revoked=new[each.serial].at) if each.serial in new else each for each in self.issued
+        )
+        issued_serials = {each.serial for each in issued}
+        unknown = tuple(each for each in new.values() if each.serial not in issued_serials)
+        return structs.replace(self, issued=issued, unknown_revoked=self.unknown_revoked + unknown)
 
     def latest(self, name: str) -> Issued | None:
         """Return the newest certificate of a name, even if it is revoked or expired."""

@@ -30,6 +30,8 @@ const KINDS = {
   "link": ["Une liaison avec un hub partenaire est coupée.", "", "A link to a partner hub is down.", ""],
   "watch": ["La veille fait défaut : un émetteur risque de ne pas être prévenu d'un retard.", "Vérifiez `hubex watch`.",
     "The watch fails: a sender may not be told of a delay.", "Check `hubex watch`."],
+  "backup": ["Une machine n'a pas été sauvegardée depuis un jour. Les messages n'en dépendent pas.", "Réparez le stockage des sauvegardes (docs/alerts.md).",
+    "A machine has not been backed up for a day. Messages do not depend on it.", "Repair the storage of the backups (docs/alerts.md)."],
   "clock": ["L'horloge d'une machine n'est pas à l'heure du broker.", "Réparez la synchronisation de l'heure (NTP) de cette machine ou du broker.",
     "A machine's clock disagrees with the broker's.", "Repair the time synchronisation (NTP) of this machine or of the broker."],
   "balancer": ["L'adresse du broker fait défaut aux nouvelles connexions.", "Vérifiez le répartiteur et les certificats.",

@@ -6,6 +6,7 @@ Requests carry passwords and API keys, so they go directly to the configured add
 
 import ssl
 import urllib.request
+from http.client import HTTPResponse, HTTPSConnection
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -28,11 +29,23 @@ class _Through(urllib.request.BaseHandler):
     https_request = http_request
 
 
+class _SystemTrust(urllib.request.HTTPSHandler):
+    """Reads the system's authorities only for an HTTPS request.
+
+    Since Python 3.12, urllib's own handler reads them for each opener, which costs far more than a request.
+    """
+
+    def __init__(self) -> None:
+        urllib.request.AbstractHTTPHandler.__init__(self)
+
+    def https_open(self, request: urllib.request.Request) -> HTTPResponse:
+        return self.do_open(HTTPSConnection, request)
+
+
 def opener(*, proxy: str = "", tls: ssl.SSLContext | None = None) -> urllib.request.OpenerDirector:
     """Build an opener. `proxy` is http://host:port or ""; without `tls` it trusts the system's authorities."""
     handlers: list[urllib.request.BaseHandler] = [urllib.request.ProxyHandler({}), _NoRedirect()]
     if proxy:
         handlers.append(_Through(proxy))
-    if tls is not None:
-        handlers.append(urllib.request.HTTPSHandler(context=tls))
+    handlers.append(_SystemTrust() if tls is None else urllib.request.HTTPSHandler(context=tls))
     return urllib.request.build_opener(*handlers)

@@ -1,4 +1,4 @@
-"""The parts of a health report around the hub: balancer, log shipping, files and packs.
+"""The parts of a health report around the hub: balancer, log shipping, files, packs and the backup.
 
 A check waits for `PATIENCE_SECONDS` at most, and changes nothing. What cannot be checked is reported as not known.
 """
@@ -6,6 +6,7 @@ A check waits for `PATIENCE_SECONDS` at most, and changes nothing. What cannot b
 import os
 import socket
 import ssl
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
@@ -24,6 +25,10 @@ from validators.manifest import MANIFEST, ManifestError, read_manifest
 
 LATE_SECONDS: Final = 60.0
 """Log lines that Elasticsearch does not have after this time are late: rsyslog sends within seconds."""
+BACKUP_STAMP: Final = "last-backup"
+"""Each successful backup touches this file beside the configuration (docs/how-to/back-up.md)."""
+BACKUP_OLD_SECONDS: Final = 24 * 3600.0
+"""A backup is made every hour. A day leaves time to repair its storage."""
 PROTOCOL_HEADER: Final = b"AMQP\x00\x00\x09\x01"
 METHOD_FRAME: Final = b"\x01"
 TLS_ALERT: Final = b"\x15"
@@ -44,6 +49,8 @@ def dependency_parts(
     yield balancer_part(config.broker.host, config.broker.port, tls, lists_refuse)
     yield log_part(config, lost_lines, written_at, socket.gethostname())
     yield from file_parts(config, config_file, layout)
+    if config_file is not None:
+        yield from backup_parts(config_file.with_name(BACKUP_STAMP), socket.gethostname(), time.time())
 
 
 # ---- the balancer ----------------------------------------------------------------------------------
@@ -151,6 +158,17 @@ def _file(path: Path, refused: str, read: Callable[[Path], object]) -> Part:
     except SettingsError as error:
         return Part(PartKind.FILE, path.name, Health.DEGRADED, f"{refused}: {error}")
     return Part(PartKind.FILE, path.name, Health.UP)
+
+
+def backup_parts(stamp: Path, host: str, now: float) -> Iterable[Part]:
+    """Yield the age of this machine's last backup, or nothing if it makes none. `now` is epoch seconds."""
+    try:
+        age_seconds = max(0.0, now - stamp.stat().st_mtime)
+    except OSError:
+        return
+    health = Health.DEGRADED if age_seconds > BACKUP_OLD_SECONDS else Health.UP
+    age = f"{age_seconds / 3600:.0f} hours" if age_seconds >= 2 * 3600 else f"{age_seconds / 60:.0f} minutes"
+    yield Part(PartKind.BACKUP, host, health, f"the last one succeeded {age} ago")
 
 
 def _pack(name: str, imported: Path) -> Part:

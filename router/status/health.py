@@ -121,6 +121,7 @@ class PartKind(StrEnum):
     LOG = "log"
     FILE = "file"
     PACK = "pack"
+    BACKUP = "backup"
 
 
 class Part(Struct, frozen=True):

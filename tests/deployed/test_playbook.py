@@ -1,4 +1,4 @@
-"""deploy/ansible on three containers of Debian unstable, with systemd, SSH and RabbitMQ 4.3.
+"""deploy/ansible on three containers of Debian 13, with systemd, SSH and RabbitMQ 4.3.
 
 The tests of a class share their machines, and each leaves the hub UP. They do not need the rig of Kubernetes.
 """
@@ -10,6 +10,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import time
 import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -18,21 +19,42 @@ from typing import Final
 
 import msgspec
 import pytest
+import yaml
 
 from tests.deployed.box import ROOT
 from tests.deployed.documents import NEWER, RECIPIENT, SENDER, VERSION, VHOST, commands
-from tests.deployed.machines import NAMES, PATIENCE_SECONDS, Machines, fresh_machines
+from tests.deployed.machines import BACKUPS, NAMES, OPERATOR, PATIENCE_SECONDS, Machines, fresh_machines
 from tests.deployed.traffic import Outcome
 from tests.support.messages import encoded, message
 from tests.support.waiting import wait_until
 
 ADDRESS: Final = "mq.example.org"
-TOOLS: Final = ("debootstrap", "systemd-nspawn", "tcpdump", "ssh", "ip")
-UNITS: Final = "hubex hubex-watch hubex-ihm haproxy rabbitmq-server"
+TOOLS: Final = ("debootstrap", "systemd-nspawn", "tcpdump", "ssh", "ip", "micromamba")
+UNITS: Final = "hubex hubex-watch hubex-ihm hubex-sandbox haproxy rabbitmq-server"
 NOTHING: Final = dict.fromkeys(NAMES, 0)
 IMPATIENT: Final = "-e hubex_patience_seconds=20"
 NOT_UP: Final = "The hub is not UP"
 BROKEN: Final = f"{NEWER}.dev0"
+STOLEN: Final = "fr.health.hub.samu440"
+"""The client of the guide "Add a client"."""
+PILOT: Final = {
+    "hubex_settings": {"ihm": {"url": "https://hub.example.org"}},
+    "hubex_sandbox_url": "https://essais.example.org",
+    "hubex_pager_url": f"http://{OPERATOR}:8003/pager",
+    "hubex_mail_address": "team@example.org",
+    "hubex_mail_settings": {"smtp_smarthost": f"{OPERATOR}:8025", "smtp_require_tls": False},
+    "hubex_backup_repository": BACKUPS,
+    "hubex_backup_password": "c0rrect h0rse $battery",
+}
+WEBHOOK: Final = f"""
+import http.server
+class Pager(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        print(self.rfile.read(int(self.headers["Content-Length"])).decode().strip(), flush=True)
+        self.send_response(200)
+        self.end_headers()
+http.server.HTTPServer(("{OPERATOR}", 8003), Pager).serve_forever()
+"""
 PORTS: Final = {"distribution": "port 25672", "stream replication": "portrange 6000-6500"}
 
 
@@ -53,8 +75,40 @@ def wheels(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
 
 
 def add_clients(machines: Machines) -> None:
+    """Add two test clients by the guide's command, each on another machine."""
     for name, client in zip(NAMES, (SENDER, RECIPIENT), strict=False):
-        machines.on(name, f"hubex clients add {client} --editor X --format json --naming in-out --vhost {VHOST} --test")
+        machines.on(name, f"{commands(f'hubex clients add {STOLEN}').strip().replace(STOLEN, client)} --test")
+
+
+def pages(machines: Machines, name: str) -> list[dict[str, object]]:
+    """Return what the pager has got about the alerts whose name begins with `name`."""
+    notifications = map(json.loads, (machines.folder / "pager.log").read_text().splitlines())
+    firing = (each for each in notifications if each["status"] == "firing")
+    return [each for each in firing if each["commonLabels"]["alertname"].startswith(name)]
+
+
+def web_page(machines: Machines, name: str, path: str, cookie: str = "", port: int = 9449) -> str:
+    """Return a page of one machine, as the site's proxy would ask for it."""
+    request = f"u.Request('http://127.0.0.1:{port}{path}', headers={{'Cookie': 'hubex={cookie}'}})"
+    ask = f"import urllib.request as u; print(u.urlopen({request}).read().decode())"
+    return machines.on(name, f"python3 -c {shlex.quote(ask)}")
+
+
+def connects(machines: Machines, name: str, certificate: str) -> bool:
+    """Return whether the node of one machine lets a certificate log in. The file is on the operator's machine."""
+    attempt = f"""
+from pathlib import Path
+from tests.support.amqp import Amqp, Closed, Lost
+from tests.support.tls import context
+tls = context(Path.home() / "tls/ca.pem", Path.home() / "{certificate}")
+tls.check_hostname = False
+try:
+    Amqp("{name}", 5673, "{VHOST}", "{STOLEN}", tls).close()
+    print("connected")
+except (OSError, Closed, Lost):
+    pass
+"""
+    return machines.run(f"{sys.executable} -c {shlex.quote(attempt)}") == "connected"
 
 
 def health(machines: Machines, name: str = "mq1") -> str:
@@ -74,7 +128,7 @@ def versions(machines: Machines) -> list[str]:
 @contextmanager
 def ledger(machines: Machines) -> Iterator[None]:
     """Send under the ledger before, during and after the block."""
-    with machines.start(f"exec python -m tests.deployed.traffic {ADDRESS} ~/tls") as process:
+    with machines.start(f"exec {sys.executable} -m tests.deployed.traffic {ADDRESS} ~/tls") as process:
 
         def arrived() -> int:
             assert process.stdin and process.stdout
@@ -91,6 +145,8 @@ def ledger(machines: Machines) -> Iterator[None]:
         outcome = msgspec.json.decode(process.communicate()[0], type=Outcome)
     verdict = outcome.verdict
     print(f"{verdict.confirmed} confirmed, {verdict.lost} lost, longest gap {outcome.longest_gap_seconds:.0f} s")
+    confirm_ms, delivery_ms = 1000 * outcome.median_confirm_seconds, 1000 * outcome.median_delivery_seconds
+    print(f"medians: confirmed after {confirm_ms:.0f} ms, delivered after {delivery_ms:.0f} ms")
     assert verdict.ok, verdict
 
 
@@ -119,6 +175,7 @@ def assert_no_secret_was_printed(machines: Machines) -> None:
     ).split()
     said = machines.log.read_text() + "".join(machines.on_each("journalctl --all"))
     assert len(secrets) == 14 and not [each for each in secrets if each in said]
+    assert "h0rse" not in said
 
 
 class TestPilot:
@@ -126,11 +183,13 @@ class TestPilot:
     @staticmethod
     def hub(wheels: dict[str, str], tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machines]:
         with fresh_machines(tmp_path_factory.mktemp("pilot")) as machines:
-            shutil.copy(wheels[VERSION], machines.site)
-            machines.set(hubex_settings={"ihm": {"url": "https://hub.example.org"}})
-            machines.play()
+            machines.run(f"""{sys.executable} -c {shlex.quote(WEBHOOK)} >~/pager.log 2>/dev/null &
+                {sys.executable} -u -m smtpd --nosetuid --class DebuggingServer {OPERATOR}:8025 &>~/mail.log &""")
+            machines.set(**PILOT)
+            assert "A test page was sent" in machines.play().output.splitlines()[-1]
             add_clients(machines)
-            machines.on("mq1", f"hubex pki issue {SENDER}; hubex pki issue {RECIPIENT}")
+            issue = commands(f"hubex pki issue {STOLEN}")
+            machines.on("mq1", issue + issue.replace(STOLEN, SENDER) + issue.replace(STOLEN, RECIPIENT))
             machines.run("cp -r ~/mq1/root/etc/hubex/tls ~")
             yield machines
 
@@ -139,7 +198,93 @@ class TestPilot:
         assert hub.on("mq1", "rabbitmqctl version").startswith("4.3.")
         made = "".join(hub.on_each("grep -h 'Created user' /var/log/rabbitmq/*.log || true"))
         assert "hubex-admin" in made and "guest" not in made + hub.on("mq1", "rabbitmqctl list_users")
-        assert "https://hub.example.org/" in hub.on("mq1", "hubex ihm invite --operator --for Bob")
+        assert hub.on("mq1", "cat /etc/debian_version").startswith("13.")
+
+    def test_an_upgrade_of_all_packages_leaves_rabbitmq_in_its_series(self, hub: Machines) -> None:
+        assert "4.4.0" in hub.on("mq1", "apt-cache madison rabbitmq-server")
+        assert "rabbitmq-server" not in hub.on("mq1", "apt-get --simulate dist-upgrade")
+
+    def test_the_test_page_reaches_the_pager_and_the_mail_address_once(self, hub: Machines) -> None:
+        assert len(pages(hub, "HubTestPage")) == 1
+        assert "HubTestPage" in (hub.folder / "mail.log").read_text()
+
+    def test_commands_of_the_authority_name_its_machine_on_the_others_and_change_nothing(self, hub: Machines) -> None:
+        kit = f"clients add fr.health.hub.samu610 --vhost {VHOST} --kit /tmp/kit"
+        for command in (f"pki renew {SENDER}", "pki init", "pki list", kit):
+            assert "the machine mq1 keeps" in hub.on("mq2", f"! hubex {command} 2>&1")
+        assert "samu610" not in hub.on("mq2", "hubex clients list")
+        hub.on(
+            "mq1",
+            f"hubex {kit}; grep -q CERTIFICATE /tmp/kit/certificat.pem; hubex clients remove fr.health.hub.samu610",
+        )
+
+    def test_an_operators_invitation_from_any_machine_opens_all_until_it_is_revoked(self, hub: Machines) -> None:
+        address, _, token = hub.on("mq2", "hubex ihm invite --operator --for Bob").partition("#")
+        assert address == "https://hub.example.org/"
+        assert [json.loads(web_page(hub, name, "/api/me", token))["name"] for name in NAMES] == ["Bob"] * 3
+        hub.run(commands("hubex ihm revoke NAME").replace("NAME", "Bob"))
+        assert [web_page(hub, name, "/api/me", token) for name in NAMES] == ["null"] * 3
+
+    def test_the_sandbox_is_a_process_of_its_own_whose_machine_the_others_name(self, hub: Machines) -> None:
+        invite = f"hubex ihm invite {SENDER} --for Marie"
+        assert hub.on("mq1", invite).startswith("https://essais.example.org/#")
+        assert "the machine mq1 serves" in hub.on("mq3", f"! {invite} 2>&1")
+        assert web_page(hub, "mq1", "/livez", port=9450) == "ok"
+
+    def test_health_says_when_the_backup_is_old_until_the_next_one_succeeds(self, hub: Machines) -> None:
+        hub.on("mq2", "touch -d '30 hours ago' /etc/hubex/last-backup")
+        wait_until("health says it", lambda: "succeeded 30 hours ago" in " ".join(health(hub, "mq2").split()))
+        assert health(hub, "mq2").startswith("DEGRADED")
+        hub.on("mq2", ". /usr/local/share/hubex/commands.sh systemd; start backup; metrics router")
+        wait_until("the hub is UP", lambda: health(hub, "mq2").startswith("UP"))
+
+    def test_stopped_routers_page_the_on_call_once(self, hub: Machines) -> None:
+        with ledger(hub):
+            pass
+        hub.on_each("systemctl stop hubex")
+        stopped_at = time.monotonic()
+        wait_until("the pager is called", lambda: pages(hub, "HubDown"), 300)
+        print(f"paged after {time.monotonic() - stopped_at:.0f} s")
+        hub.on_each("systemctl start hubex")
+        wait_until("the hub is UP", lambda: health(hub).startswith("UP"), 120)
+        assert len(pages(hub, "HubDown")) == 1
+
+    @pytest.mark.parametrize("round_trip_ms", [0, 10, 30])
+    def test_messages_pass_between_distant_machines(self, hub: Machines, round_trip_ms: int) -> None:
+        hub.set_round_trip(round_trip_ms)
+        try:
+            with ledger(hub):
+                wait_until("the hub is UP", lambda: all(health(hub, name).startswith("UP") for name in NAMES))
+        finally:
+            hub.set_round_trip(0)
+
+    def test_an_empty_machine_replaces_the_first_from_a_backup_and_a_later_revocation_holds(
+        self, hub: Machines
+    ) -> None:
+        hub.on("mq1", commands(f"hubex clients add {STOLEN}"))
+        hub.on("mq1", "systemctl start hubex-backup; systemctl stop hubex-backup.path hubex-backup.timer")
+        assert connects(hub, "mq2", f"tls/clients/{STOLEN}.pem")
+        hub.on("mq1", f"hubex pki revoke {STOLEN}; hubex pki issue {STOLEN}; hubex clients unblock {STOLEN}")
+        hub.run(f"cp ~/mq1/root/etc/hubex/tls/clients/{STOLEN}.pem ~/reissued.pem")
+        hub.play("--skip-tags backup")
+        token = hub.on("mq1", "hubex ihm invite --operator --for Eve").partition("#")[2]
+
+        hub.set_round_trip(30)
+        with ledger(hub):
+            hub.power_off("mq1")
+        assert json.loads(web_page(hub, "mq2", "/api/me", token))["name"] == "Eve"
+        assert STOLEN in web_page(hub, "mq3", "/annuaire/api/clients") and "status" in web_page(hub, "mq3", "/health")
+        with ledger(hub):
+            hub.on("mq2", commands("forget_cluster_node").replace("mq3", "mq1"))
+            hub.boot_empty("mq1")
+            repair = commands("hubex_repair=mq3").strip().replace("mq3", "mq1")
+            hub.run(f"{repair} &>>{hub.log} || {{ tail -50 {hub.log}; false; }}")
+        hub.set_round_trip(0)
+
+        assert [connects(hub, name, f"tls/clients/{STOLEN}.pem") for name in NAMES] == [False] * 3
+        assert [connects(hub, name, "reissued.pem") for name in NAMES] == [True] * 3
+        (row,) = (line for line in hub.on("mq1", "hubex pki list").splitlines() if STOLEN in line)
+        assert "revoked" in row, "the backup is from before the revocation, and the authority has learned of it"
 
     def test_no_service_or_command_installed_by_the_playbook_runs_as_root(self, hub: Machines) -> None:
         listed = "\n".join(hub.on_each("ps -e -o unit:60=,ruser:20=,euser:20="))
@@ -159,7 +304,7 @@ class TestPilot:
 
     def test_the_watch_and_the_web_ui_can_read_only_their_own_secrets(self, hub: Machines) -> None:
         files = "$(find /etc/hubex /etc/rabbitmq/tls /var/lib/rabbitmq/.erlang.cookie -type f ! -name audit.log)"
-        own = "ca.pem clients.toml hubex-watch.pem hubex.toml monitor.password watch.token"
+        own = "authority-machine ca.pem clients.toml hubex-watch.pem hubex.toml monitor.password watch.token"
         for readable in hub.on_each(f"runuser -u hubex -- grep -ls . {files} || true"):
             assert sorted(Path(each).name for each in readable.split()) == own.split()
 
@@ -167,18 +312,17 @@ class TestPilot:
         pages, router = (processes(hub, unit)[0] for unit in ("hubex-ihm", "hubex"))
         as_pages = f"nsenter --target {pages} --user --mount --setuid $(id -u hubex) --setgid $(id -g hubex)"
         assert "Permission denied" in hub.on("mq1", f"! {as_pages} cat /proc/{router}/environ 2>&1")
-        ask = "import urllib.request as u; print(u.urlopen('http://127.0.0.1:9449/annuaire/api/clients').read())"
         # It lists no test clients. Pages that cannot read the directory answer 503.
-        assert hub.on("mq1", f'python3 -c "{ask}"') == "b'[]'"
+        assert SENDER not in web_page(hub, "mq1", "/annuaire/api/clients")
 
     def test_a_second_playbook_run_changes_nothing_and_keeps_the_clients_file(self, hub: Machines) -> None:
-        hub.on("mq2", 'sed -i \'s/editor = "X"/editor = "not applied yet"/\' /etc/hubex/clients.toml')
+        hub.on("mq2", 'sed -i \'s/editor = "Example SA"/editor = "not applied yet"/\' /etc/hubex/clients.toml')
         before = processes(hub), hub.on_each("cat /etc/hubex/clients.toml")
         with ledger(hub):
             assert hub.play().changed == NOTHING
         assert (processes(hub), hub.on_each("cat /etc/hubex/clients.toml")) == before
-        in_force = tomllib.loads(hub.on("mq3", "hubex topology apply --take >&2; cat /etc/hubex/clients.toml"))
-        assert {each["id"]: each["editor"] for each in in_force["client"]} == {SENDER: "X", RECIPIENT: "X"}
+        in_force = tomllib.loads(hub.on("mq3", "hubex topology export"))
+        assert {each["editor"] for each in in_force["client"]} == {"Example SA"}
 
     def test_an_interrupted_playbook_upgrade_resumes_without_message_loss(
         self, hub: Machines, wheels: dict[str, str]
@@ -223,11 +367,37 @@ class TestFilesOfASite:
                 mkdir -p site/certificates/sources
                 cp tls/*.pem tls/servers/broker.pem site/certificates
                 echo http://10.0.0.1:8000/$(ls tls/crl) >site/certificates/sources/list
-                python -m http.server --directory tls/crl &>/dev/null &""")
+                python3 -m http.server --directory tls/crl &>/dev/null &""")
             hub.set(hubex_wheel=wheels[VERSION], hubex_certificates="{{ inventory_dir }}/certificates")
-            hub.play()
+            hub.set(hubex_rabbitmq="4.2.*", hubex_prometheus_folder="{{ inventory_dir }}/prometheus")
+            assert "Nobody will be paged" in hub.play().output.splitlines()[-1]
             add_clients(hub)
             yield hub
+
+    def test_rabbitmq_is_upgraded_node_by_node_under_traffic_without_loss(self, hub: Machines) -> None:
+        assert hub.on_each("rabbitmqctl status | grep 'RabbitMQ version'") == ["RabbitMQ version: 4.2.5"] * 3
+        hub.set(hubex_rabbitmq="4.3.*")
+        with ledger(hub):
+            hub.play()
+        assert all("version: 4.3." in each for each in hub.on_each("rabbitmqctl status | grep 'RabbitMQ version'"))
+
+    def test_a_sites_own_prometheus_gets_rules_and_targets_that_answer(self, hub: Machines) -> None:
+        folder = hub.site / "prometheus"
+        assert (folder / "alerts" / "router.yml").exists() and (folder / "recording.yml").exists()
+        jobs = yaml.safe_load((folder / "scrape.yml").read_text())["scrape_configs"]
+        targets = {each["targets"][0] for job in jobs for each in job["static_configs"]}
+        assert len(targets) == 9
+        for target in targets:
+            hub.run(f"""python3 -c 'import urllib.request as u; u.urlopen("http://{target}/metrics").read()'""")
+
+    def test_a_firewall_before_the_streams_stops_the_playbook_before_any_change(self, hub: Machines) -> None:
+        rule = "prohibit ipproto tcp dport 6400-6500"
+        hub.run(f"ip -n mq2 rule add {rule}")
+        try:
+            run = hub.play(fails=True)
+        finally:
+            hub.run(f"ip -n mq2 rule delete {rule}")
+        assert "cannot be reached on TCP 6400 to 6500" in run.output and run.changed == NOTHING
 
     def test_each_node_fetches_crls_on_a_timer_and_holds_no_local_ca(self, hub: Machines) -> None:
         hub.on_each("systemctl is-active hubex-revocation-lists.timer; test ! -e /etc/hubex/tls/books.json")

@@ -6,6 +6,7 @@ Each line on standard input is answered by the number of messages that have arri
 import itertools
 import json
 import secrets
+import statistics
 import sys
 import threading
 import time
@@ -24,8 +25,9 @@ from tests.support.party import is_marked
 from tests.support.tls import context
 
 PAUSE_SECONDS: Final = 0.1
-SILENCE_SECONDS: Final = 30.0
-"""After so long a client opens a new connection (docs/protocol.md)."""
+SILENCE_SECONDS: Final = 20.0
+CONNECT_SECONDS: Final = 4.0
+"""A client gives up a silent connection, and a silent address, as docs/how-to/three-sites.md advises."""
 SETTLE_SECONDS: Final = 180.0
 INBOX: Final = f"{RECIPIENT}.in.message"
 
@@ -33,6 +35,8 @@ INBOX: Final = f"{RECIPIENT}.in.message"
 class Outcome(msgspec.Struct):
     verdict: Verdict
     longest_gap_seconds: float
+    median_confirm_seconds: float
+    median_delivery_seconds: float
 
 
 class Traffic:
@@ -44,6 +48,8 @@ class Traffic:
         self._stop = threading.Event()
         self.arrived: dict[int, float] = {}
         """Number -> when it first came."""
+        self._published_at: dict[int, float] = {}
+        self._confirm_seconds: list[float] = []
         self._sender = self._keep(SENDER, self._send, self._stop)
         self._keep(RECIPIENT, self._read, threading.Event())
 
@@ -55,14 +61,19 @@ class Traffic:
             with self._lock:
                 if not self._ledger.missing() or time.monotonic() > deadline:
                     gaps = (later - earlier for earlier, later in itertools.pairwise(self.arrived.values()))
-                    return Outcome(self._ledger.verdict(), max(gaps, default=0.0))
+                    deliveries = [at - self._published_at[number] for number, at in self.arrived.items()]
+                    medians = map(statistics.median, (self._confirm_seconds, deliveries))
+                    return Outcome(self._ledger.verdict(), max(gaps, default=0.0), *medians)
             time.sleep(1)
 
     def _keep(self, client: str, work: Callable[[Amqp], None], stop: threading.Event) -> threading.Thread:
         def run() -> None:
             secret = context(self._tls / "ca.pem", self._tls / "clients" / f"{client}.pem")
             while not stop.wait(0.5):
-                with suppress(OSError, Lost, Closed), Amqp(self._host, 5671, VHOST, client, secret) as amqp:
+                with (
+                    suppress(OSError, Lost, Closed),
+                    Amqp(self._host, 5671, VHOST, client, secret, connect_seconds=CONNECT_SECONDS) as amqp,
+                ):
                     work(amqp)
 
         thread = threading.Thread(target=run, daemon=True)
@@ -76,10 +87,12 @@ class Traffic:
             body = encoded(message(SENDER, RECIPIENT, identifier=f"{self._prefix}_{number}"))
             with self._lock:
                 self._ledger.published(self._prefix, number, INBOX)
+                self._published_at[number] = time.monotonic()
             amqp.publish("hubsante", f"{SENDER}.out.message", body, properties)
             if amqp.confirm(SILENCE_SECONDS):
                 with self._lock:
                     self._ledger.confirmed(self._prefix, number)
+                    self._confirm_seconds.append(time.monotonic() - self._published_at[number])
 
     def _read(self, amqp: Amqp) -> None:
         amqp.consume(INBOX, prefetch=50)

@@ -123,9 +123,20 @@ class Amqp:
     """
 
     def __init__(
-        self, host: str, port: int, vhost: str, user: str, secret: str | ssl.SSLContext, *, password: str | None = None
+        self,
+        host: str,
+        port: int,
+        vhost: str,
+        user: str,
+        secret: str | ssl.SSLContext,
+        *,
+        password: str | None = None,
+        connect_seconds: float | None = None,
     ) -> None:
-        """`secret`: a password, or a context with the user's certificate. `password`: one to try behind that."""
+        """`secret`: a password, or a context with the user's certificate. `password`: one to try behind that.
+
+        After `connect_seconds` without an answer, the next address of `host` is tried.
+        """
         self.unconfirmed: set[int] = set()
         self.nacked: set[int] = set()
         self.returned: list[bytes] = []
@@ -139,7 +150,7 @@ class Amqp:
             pika.credentials.ExternalCredentials() if password is None else _Password(user, password),
             ssl_options=None if isinstance(secret, str) else pika.SSLOptions(secret, host),
             heartbeat=0,
-            socket_timeout=None,
+            socket_timeout=connect_seconds,
             stack_timeout=PATIENCE_SECONDS,
             # The plainest client: the broker tells it of no cancelled consumer and of no alarm.
             client_properties={"capabilities": {"authentication_failure_close": True}},

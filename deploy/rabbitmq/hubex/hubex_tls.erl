@@ -2,7 +2,7 @@
 %% advanced.config), and tells `hubex health` of them and of the node's certificates. docs/how-to/fetch-revocation-lists.md
 %%
 %% Law: this node's own TLS is the judge. A list is in force only when a handshake with it has passed; until then the one
-%% before it stays. A certificate that no list covers is refused.
+%% before it stays. An older list never replaces a newer one. A certificate that no list covers is refused.
 -module(hubex_tls).
 -export([run/0, lookup/3, select/2, fresh_crl/2, verify/3]).
 
@@ -185,7 +185,8 @@ decide(Files, Trusted, Sources) ->
     Samples = [sample(Client, Chain) || Client <- Clients, [Issuer | _] = Chain <- Chains, has_signed(Issuer, Client),
                                         can_try(fun() -> sample(Client, Chain) end)],
     Judged = fun(File) -> List = list(File, Known), List#{refusal => refusal(List, Samples, Chains)} end,
-    {Taken, Refused} = lists:partition(fun is_taken/1, lists:map(Judged, Files)),
+    Before = [list(File, Known) || File <- remembered()],
+    {Taken, Refused} = lists:partition(fun is_taken/1, [unless_older(Judged(File), Before) || File <- Files]),
     Former = [File || File <- remembered(), lists:any(fun(#{origin := New}) -> follows(New, File) end, Refused)],
     remember(lists:usort([File || #{origin := File} <- Taken] ++ Former)),
     InForce = Taken ++ lists:filter(fun is_taken/1, lists:map(Judged, Former)),
@@ -206,6 +207,18 @@ decide(Files, Trusted, Sources) ->
         by_another_key => Names([Need || Need <- Served, goes_by_another_key(Need, InForce)])}}.
 
 is_taken(#{refusal := Why}) -> Why =:= <<>>.
+
+%% Refuse a list that is older than the last good one of its key and place. A restored backup brings such a list, and
+%% it would let revoked certificates in again.
+unless_older(#{refusal := <<>>, origin := File, issued := Issued, keys := [_ | _] = Keys} = List, Before) ->
+    Newer = [Each || #{origin := Origin, issued := At, ends := Ends, keys := Signers} = Each <- Before,
+                     At > Issued, Ends > now_seconds(), Signers =:= Keys, follows(File, Origin)],
+    case Newer of
+        [] -> List;
+        _ -> List#{refusal => <<"it is older than the list in force">>}
+    end;
+unless_older(List, _) ->
+    List.
 
 %% Return why a list is not taken, or <<>>. It is tried for the sources that name it, or else for its authority. That of an
 %% authority which only clients show cannot be tried: their handshakes judge it, and health says so.

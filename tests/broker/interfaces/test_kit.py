@@ -4,6 +4,7 @@ import io
 import json
 import re
 import shutil
+import socket
 import time
 import zipfile
 from collections import Counter
@@ -130,6 +131,28 @@ def test_an_example_client_gets_each_sample_of_the_kit_delivered_and_acknowledge
         program.wait(f"reçu Error {kit.id}")
         program.wait("reçu Ack", len(samples) - 1)
         wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
+
+
+@LONG
+def test_the_java_client_tries_the_next_address_within_5_s_when_the_first_is_silent(hub: Hub) -> None:
+    folder = written(hub, "fr.health.two-addresses", "--test")
+    program, *arguments = java(folder, False)
+    source, live, dead = folder / "Client.java", hub.cluster.address, "127.0.99.1"
+    source.write_text(re.sub('HOST = "[^"]*"', 'HOST = "localhost"', source.read_text(), count=1))
+    sample = str(min((folder / "exemples").glob("*EDA*")))
+
+    def seconds_to_send(*addresses: str) -> float:
+        (folder / "hosts").write_text("".join(f"{address} localhost\n" for address in addresses))
+        began = time.monotonic()
+        with running(folder, program, "-Djdk.net.hosts.file=hosts", *arguments, sample) as client:
+            client.wait("envoyé")
+            return time.monotonic() - began
+
+    # The kernel drops further connection attempts while the queue of a listening socket is full.
+    with socket.create_server((dead, hub.cluster.amqp_port), backlog=0) as silent:
+        with socket.create_connection(silent.getsockname()):
+            delay_seconds = seconds_to_send(dead, live) - seconds_to_send(live)
+    assert delay_seconds < 2 * 5 + 3, "the client makes two connections, and the JVM's start varies"
 
 
 def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_errors_whole(hub: Hub, kit: Kit) -> None:

@@ -242,6 +242,17 @@ def test_the_crl_with_the_newest_date_applies_and_survives_file_damage_and_a_res
     assert site.gets_in(good) and not site.gets_in(stolen)
 
 
+def test_an_older_crl_copied_over_a_newer_one_does_not_let_a_revoked_client_in(site: Site) -> None:
+    authority = signed(None, "CN=restored")
+    site.trust(authority)
+    good, stolen = (signed(authority, "CN=client") for _ in range(2))
+    site.put(authority, 0, made_list(authority, -1, 99, revoked=[stolen]))
+    site.wait_in(good)
+    site.put(authority, 0, made_list(authority, -9, 99))
+    site.wait_health("DEGRADED", "older than the list in force")
+    assert site.gets_in(good) and not site.gets_in(stolen)
+
+
 @long
 def test_an_expired_crl_turns_health_down_until_a_fresh_one_is_fetched(
     site: Site, make_hub: Callable[..., Hub]
@@ -256,7 +267,7 @@ def test_an_expired_crl_turns_health_down_until_a_fresh_one_is_fetched(
         )
 
     hub.wait_metric("hubex_revocation_list_ends_seconds", ends_of(signer))
-    site.answers |= {"/old": (old := made_list(signer, -144, 10 / 3600)), "/new": made_list(signer, -1, 167)}
+    site.answers |= {"/old": (old := made_list(signer, 0, 10 / 3600)), "/new": made_list(signer, 0, 168)}
     site.put(signer, 0, old)
     wait_until("the broker refuses", lambda: balancer() == ("UP", "it answers; see the revocation list"))
     site.wait_health("DOWN", "it has ended")

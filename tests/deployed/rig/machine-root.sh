@@ -1,34 +1,114 @@
 #!/bin/bash
-# machine-root.sh CACHE: makes CACHE/machines/root, a Debian unstable with systemd, SSH and no broker, and Ansible beside
-# it. The machines reach no network, so their root has a mirror of what the playbook installs.
+# machine-root.sh CACHE RABBITMQ_4_2: makes CACHE/machines, which has what the test machines need without a network.
+#
+#   root      Debian 13 with systemd, SSH and no broker. It holds a mirror of the packages that the playbook installs.
+#   source    a signed package source with RabbitMQ 4.2 and 4.3, in the place of that of RabbitMQ's makers
+#   tools     Debian 13 with the server of the backups
+#   wheels    what the guide's own commands install on the operator's machine
+#
+# RABBITMQ_4_2 is the folder of that release as its makers build it, with `plugins` and `escript`.
 set -euo pipefail
-checkout=$(realpath "$(dirname "$0")/../../..") cache=$1/machines
-root=$cache/root
-inside() { DEBIAN_FRONTEND=noninteractive unshare --mount --root "$root" --mount-proc sh -euc "$1"; }
+checkout=$(realpath "$(dirname "$0")/../../..")
+cache=$1/machines
+rabbitmq_4_2=$2
+mkdir -p "$cache"
+cd "$cache"
 
-if [ ! -e "$cache/complete" ]; then
-    sh "$checkout/tests/support/unstable.sh" "$1/unstable"
-    rm -rf "$cache" && mkdir -p "$cache"
-    cp -ax "$1/unstable" "$root"
-    inside 'apt-get purge --yes rabbitmq-server
-        ! id rabbitmq || userdel rabbitmq
-        apt-get install --yes --no-install-recommends systemd-sysv dbus openssh-server sudo python3-apt apt-utils procps
+# inside ROOT SCRIPT
+inside() { DEBIAN_FRONTEND=noninteractive LANG=C.UTF-8 unshare --mount --root "$1" --mount-proc sh -euc "$2"; }
+
+base() {
+    debootstrap --variant=minbase trixie base
+    # No package may start its service. The cache is thrown away after a crash, so dpkg need not sync.
+    printf '#!/bin/sh\nexit 101\n' | install /dev/stdin base/usr/sbin/policy-rc.d
+    echo force-unsafe-io >base/etc/dpkg/dpkg.cfg.d/unsafe
+    echo 'APT::Install-Recommends false;' >base/etc/apt/apt.conf.d/no-recommends
+}
+
+# A mirror may be a snapshot, whose list of unstable is still signed but past its date.
+tools() {
+    cp -a base tools
+    inside tools 'apt-get update
+        apt-get install --yes apt-utils gpg gpg-agent restic-rest-server
+        sed -n "s/^deb \(.*\) trixie main/deb [check-valid-until=no] \1 sid main/p" /etc/apt/sources.list \
+            >/etc/apt/sources.list.d/unstable.list
+        apt-get update
+        cd /srv
+        apt-get download "rabbitmq-server/sid"
+        dpkg-deb --raw-extract rabbitmq-server_4.3.*_all.deb unpacked'
+}
+
+# All three packages have the scripts and the unit of Debian unstable's, and depend on Debian 13's Erlang.
+source() {
+    local srv=$cache/tools/srv part
+    rm -rf "$srv"/{source,4.*}
+    mkdir -p "$srv"/source/{pool,dists/trixie/main/binary-amd64} "$srv/4.4/DEBIAN"
+    cp -a "$srv/unpacked" "$srv/4.3"
+    rm "$srv/4.3/DEBIAN/md5sums"
+    sed -i -E '/^Depends:/ { s/ \(>= [^)]*\)//g; s/ rabbitmqadmin-ng,// }' "$srv/4.3/DEBIAN/control"
+
+    cp -a "$srv/4.3" "$srv/4.2"
+    sed -i 's/^Version: .*/Version: 4.2.5-1/' "$srv/4.2/DEBIAN/control"
+    for part in "$srv"/4.2/usr/lib/rabbitmq/lib/rabbitmq_server-*/{plugins,escript}; do
+        rm -r "$part"
+        cp -rL "$rabbitmq_4_2/$(basename "$part")" "$part"
+    done
+
+    # Unstable compiles 4.3 for a newer Erlang than Debian 13 has, so this package brings that Erlang with it.
+    local erlang=/usr/lib/rabbitmq/erlang
+    micromamba create --yes --quiet --override-channels --channel conda-forge --always-copy \
+        --prefix "$srv/4.3$erlang" --relocate-prefix $erlang erlang=29
+    rm -rf "$srv/4.3$erlang"/{include,share,man,conda-meta,lib/perl5,bin/perl*,bin/openssl}
+    echo "PATH=$erlang/lib/erlang/bin:\$PATH" | tee -a "$srv"/4.3/usr/lib/rabbitmq/lib/*/sbin/rabbitmq-defaults
+
+    # A package that only has a higher number shows that `apt upgrade` stays in the series.
+    sed 's/^Version: .*/Version: 4.4.0-1/' "$srv/4.3/DEBIAN/control" >"$srv/4.4/DEBIAN/control"
+
+    inside tools 'cd /srv/source
+        for series in ../4.*; do dpkg-deb -Znone --build $series pool; done
+        apt-ftparchive packages pool >dists/trixie/main/binary-amd64/Packages
+        export GNUPGHOME=$(mktemp -d)
+        gpg --batch --passphrase "" --quick-generate-key "hubex test source" rsa3072 sign never
+        gpg --armor --export >key.asc
+        cd dists/trixie
+        apt-ftparchive -o APT::FTPArchive::Release::Codename=trixie -o APT::FTPArchive::Release::Components=main \
+            release . >/tmp/Release
+        gpg --clearsign --output InRelease /tmp/Release
+        gpgconf --kill all'
+    mv "$srv/source" source
+}
+
+root() {
+    cp -a base root
+    cp source/pool/rabbitmq-server_4.3.* root/tmp/rabbitmq.deb
+    inside root 'apt-get update
+        apt-get install --yes systemd-sysv dbus openssh-server sudo python3-apt apt-utils procps
         apt-get clean
-        apt-get install --yes --no-install-recommends --download-only rabbitmq-server haproxy python3-venv logrotate
-        mkdir /srv/debs && cd /srv/debs && mv /var/cache/apt/archives/*.deb . && apt-ftparchive packages . >Packages
+        apt-get install --yes --download-only /tmp/rabbitmq.deb haproxy python3-venv logrotate ca-certificates restic \
+            prometheus promtool prometheus-alertmanager
+        mkdir /srv/debs
+        cd /srv/debs
+        mv /var/cache/apt/archives/*.deb .
+        apt-ftparchive packages . >Packages
         echo "deb [trusted=yes] file:/srv/debs ./" >/etc/apt/sources.list
         printf "[global]\nno-index = true\nfind-links = /srv/wheels\n" >/etc/pip.conf
         useradd --create-home alice
         echo "alice ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/alice
-        rm -rf /usr/sbin/policy-rc.d /etc/rabbitmq /var/lib/rabbitmq /etc/hostname /var/lib/apt/lists/* /var/lib/dbus/*
+        rm -rf /tmp/* /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/no-recommends /etc/hostname /var/lib/apt/lists/* /var/lib/dbus/*
         : >/etc/machine-id'
-    python3 -m venv "$cache/ansible"
-    touch "$cache/complete"
-fi
+}
 
-locks=("$checkout"/requirements/{ansible,hub,otel}.lock)
-cat "${locks[@]}" | cmp -s - "$cache/complete" && exit
-"$cache/ansible/bin/pip" install --quiet --no-deps --require-hashes -r "${locks[0]}"
-"$cache/ansible/bin/pip" download --quiet --no-deps --require-hashes -r "${locks[1]}" -r "${locks[2]}" \
-    --python-version "$(inside 'python3 -V' | cut -d' ' -f2)" --only-binary :all: --dest "$root/srv/wheels"
-cat "${locks[@]}" >"$cache/complete"
+for step in base tools source root; do
+    [ ! -e $step.done ] || continue
+    rm -rf $step
+    $step
+    touch $step.done
+done
+
+locks=("$checkout"/requirements/{ansible,build,hub,otel}.lock)
+cat "${locks[@]}" | cmp -s - locks.done && exit
+download=(python3 -m pip download --quiet --no-deps --require-hashes --only-binary :all:)
+"${download[@]}" -r "${locks[0]}" -r "${locks[1]}" --dest wheels
+"${download[@]}" -r "${locks[2]}" -r "${locks[3]}" --python-version "$(inside root 'python3 -V' | cut -d' ' -f2)" \
+    --dest root/srv/wheels
+cat "${locks[@]}" >locks.done

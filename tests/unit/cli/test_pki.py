@@ -95,8 +95,9 @@ def test_pki_commands_default_to_the_local_ca_that_the_broker_trusts(run: Run, t
     config = tmp_path / "own" / "hubex.toml"
     config.parent.mkdir()
     config.write_text('[broker]\nca_file = "pki/ca.pem"\ncertificate_file = "router.pem"\n')
-    # No books there: somebody else's authority, and a pilot's own is where it always was.
-    assert run("init", "--config", str(config))[1] == ["pki: made; to be trusted: pki/ca.pem"]
+    # Without books there, the authority is somebody else's. A second one is made only on request.
+    assert "`--folder` names" in " ".join(run("init", "--config", str(config))[2].split())
+    assert run("init", "--config", str(config), "--folder", "pki")[1] == ["pki: made; to be trusted: pki/ca.pem"]
     trusted.init()
     assert run("issue", A, "--config", str(config)) == (0, [str(trusted.file(A))], "")
     assert run("renew", A, "--config", str(config)) == (0, [str(trusted.file(A))], "")
@@ -227,3 +228,22 @@ def test_pki_check_detects_a_revoked_certificate_a_mismatched_key_and_a_missing_
         file.unlink()
     code, lines, _ = run(*check, str(other))
     assert code == 1 and "unable to get certificate CRL" in lines[-1]
+
+
+@pytest.mark.parametrize(("keeper", "said"), (("mq1", "the machine mq1 keeps"), ("", "on the machine that does")))
+@pytest.mark.parametrize("command", (("renew", A), ("issue", A), ("init",), ("list",)))
+def test_pki_commands_on_a_machine_without_the_authority_say_where_they_work(
+    run: Run, tmp_path: Path, command: tuple[str, ...], keeper: str, said: str
+) -> None:
+    first = Authority(tmp_path / "first")
+    first.init()
+    (tmp_path / "tls").mkdir()
+    (tmp_path / "tls" / "ca.pem").write_bytes(first.bundle.read_bytes())
+    if keeper:
+        (tmp_path / "tls" / "authority-machine").write_text(f"{keeper}\n")
+    settings = f'[broker]\nca_file = "tls/ca.pem"\ncertificate_file = "{first.issue("hubex-router")}"\n'
+    (tmp_path / "hubex.toml").write_text(settings)
+
+    code, _, error = run(*command)
+    assert code != 0 and said in " ".join(error.split()) and "pki init" not in error
+    assert not (tmp_path / "pki").exists()

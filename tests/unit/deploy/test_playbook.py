@@ -1,12 +1,20 @@
 """What can be said of deploy/ansible without running it. tests/deployed/test_playbook.py runs it."""
 
+import json
 import re
+import subprocess
+import sys
+import time
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
+import pytest
 import yaml
 
+from deploy.ansible.filter_plugins import monitoring
+from deploy.ansible.hubex.files import check_network
 from router.settings.config import Config
 
 DEPLOY = Path(__file__).parents[3] / "deploy"
@@ -15,9 +23,12 @@ LAYOUT = yaml.safe_load((ROLE / "vars" / "main.yml").read_text())
 
 
 def tasks() -> Iterator[dict[str, Any]]:
-    for file in (ROLE / "tasks").iterdir():
-        for task in yaml.safe_load(file.read_text()):
-            yield from task.get("block", [task])
+    to_visit = [task for file in (ROLE / "tasks").iterdir() for task in yaml.safe_load(file.read_text())]
+    for task in to_visit:
+        if "block" in task:
+            to_visit += task["block"]
+        else:
+            yield task
 
 
 def test_every_playbook_task_uses_a_builtin_ansible_module() -> None:
@@ -37,3 +48,70 @@ def test_the_playbook_writes_only_keys_that_the_hub_knows() -> None:
 def test_the_playbook_sets_each_variable_that_the_balancer_reads() -> None:
     read = set(re.findall(r"\$\{(HUBEX_[A-Z_]+)\}", (DEPLOY / "haproxy" / "haproxy.cfg").read_text()))
     assert read == set(re.findall(r"(?m)^(\w+)=", (ROLE / "templates" / "haproxy.j2").read_text()))
+
+
+# ---- the checks before any change -----------------------------------------------------------------
+
+
+def listening(*ranges: str) -> dict[str, list[int]]:
+    """Run the listener for one peer and the even ports, and return what it prints."""
+    command = [sys.executable, ROLE / "files" / "check_network.py", "listen", "127.0.0.1", "1", "0", *ranges]
+    ports: dict[str, list[int]] = json.loads(subprocess.check_output(command, timeout=20))
+    return ports
+
+
+def test_the_network_check_passes_open_ports_and_names_closed_ones() -> None:
+    ports = listening("16000-16010")
+    assert check_network.probe("mq2", "127.0.0.1", ports) == []
+    # The listener has closed each port after its visit.
+    (fault,) = check_network.probe("mq2", "127.0.0.1", ports)
+    assert "mq2 (127.0.0.1) cannot be reached on TCP 16000 to 16010" in fault
+
+
+def test_the_network_check_names_a_clock_that_differs(monkeypatch: pytest.MonkeyPatch) -> None:
+    ports = listening("16020")
+    monkeypatch.setattr(check_network, "time", SimpleNamespace(time=lambda: time.time() + 30))
+    (fault,) = check_network.probe("mq2", "127.0.0.1", ports)
+    assert fault.startswith("The clock of mq2 differs by 30 s")
+
+
+def test_the_playbook_checks_each_port_that_the_guide_opens_between_the_machines() -> None:
+    guide = (DEPLOY.parent / "docs" / "how-to" / "install-on-machines.md").read_text()
+    opened = set(re.findall(r"\d{4,5}(?:-\d+)?", guide.partition("to clients.")[2].partition("The playbook")[0]))
+    assert opened == {*re.findall(r"\d{4,5}(?:-\d+)?", LAYOUT["ports_between_machines"]), str(LAYOUT["node_port"])}
+
+
+def test_the_names_of_the_machines_go_into_the_templates_of_cloud_init_too() -> None:
+    (naming,) = (task for task in tasks() if "ansible.builtin.blockinfile" in task)
+    (finding,) = (task for task in tasks() if task.get("register") == "host_templates")
+    assert "host_templates" in naming["loop"] and "/etc/cloud/templates/hosts." in finding["ansible.builtin.shell"]
+
+
+# ---- monitoring -----------------------------------------------------------------------------------
+
+ADDRESSES = {"mq1": "10.0.0.11", "mq2": "10.0.0.12", "mq3": "fd00::13"}
+
+
+def test_each_prometheus_scrapes_every_machine_and_alerts_every_alertmanager() -> None:
+    shipped = (DEPLOY / "prometheus" / "prometheus.yml").read_text()
+    config = monitoring.prometheus_config(shipped, ADDRESSES, "https://runbooks.example.org")
+    jobs = {job["job_name"]: job for job in config["scrape_configs"]}
+    assert jobs.keys() == {job["job_name"] for job in yaml.safe_load(shipped)["scrape_configs"]}
+    assert [each["targets"] for each in jobs["hubex"]["static_configs"]] == [
+        ["10.0.0.11:9419"],
+        ["10.0.0.12:9419"],
+        ["[fd00::13]:9419"],
+    ]
+    assert len(config["alerting"]["alertmanagers"][0]["static_configs"]) == 3
+
+
+def test_the_alertmanager_has_each_shipped_receiver_and_only_the_sites_addresses() -> None:
+    shipped = (DEPLOY / "alertmanager" / "alertmanager.yml").read_text()
+    config = monitoring.alertmanager_config(shipped, "", "team@example.org", {"smtp_smarthost": "mail:587"}, "")
+    names = [
+        {each["name"] for each in receivers}
+        for receivers in (config["receivers"], yaml.safe_load(shipped)["receivers"])
+    ]
+    assert names[0] == names[1]
+    assert "127.0.0.1" not in str(config) and "hub.example" not in str(config["receivers"])
+    assert config["global"]["smtp_require_tls"]

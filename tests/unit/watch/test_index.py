@@ -140,3 +140,8 @@ def test_event_search_finds_all_undelivered_reports_and_is_not_fooled_by_ids(ind
     recorded = [event(1, stage, unreported="inbox_full") for stage in ("refused", "forwarded", "unreported")]
     index.add(batch(*recorded, event(2, "refused"), event(3, case_id='"hubex.unreported":')), T0)
     assert [each.event for each in index.newest(Query(outcome="unreported"), T0).events] == recorded[::-1]
+
+
+def test_a_follower_of_an_empty_index_gets_the_number_from_which_to_wait(index: Index) -> None:
+    found = index.following(0, 10)
+    assert found.events == [] and found.last == index.last > 0

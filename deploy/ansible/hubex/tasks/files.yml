@@ -1,14 +1,22 @@
+- name: Find the templates from which cloud-init may write /etc/hosts anew at each boot
+  ansible.builtin.shell: ls /etc/cloud/templates/hosts.*.tmpl 2>/dev/null || true
+  register: host_templates
+  changed_when: false
+
 # So the hub needs no name server, and each machine uses its own balancer, under the name that the certificate has.
 - name: Name the machines and the balancer
   ansible.builtin.blockinfile:
-    path: /etc/hosts
+    path: "{{ item }}"
     marker: "# {mark} hubex"
-    insertbefore: BOF
+    # The first line that names a machine wins. A template's first line says how to read it, and must stay first.
+    insertbefore: "{{ 'BOF' if item == '/etc/hosts' else omit }}"
+    insertafter: "{{ omit if item == '/etc/hosts' else '^## *template:' }}"
     block: |
       {% for name in machines %}
       {{ hostvars[name].hubex_address }} {{ name }}
       {% endfor %}
       127.0.0.2 {{ hubex_name }}
+  loop: "{{ ['/etc/hosts'] + host_templates.stdout_lines }}"
 
 - name: Make the folders
   ansible.builtin.file: {path: "{{ item[0] }}", state: directory, owner: "{{ item[1] }}", group: "{{ item[2] }}", mode: "0750"}
@@ -41,9 +49,27 @@
   diff: false
   no_log: true
 
+# Only the authority has learned what all nodes know (secrets.yml). Without it, a node keeps the lists that it has.
 - name: Copy the pilot's revocation lists
-  ansible.builtin.copy: {content: "{{ secrets[item] }}", dest: "/etc/rabbitmq/tls/crl/{{ item }}", mode: "0644"}
+  ansible.builtin.copy:
+    content: "{{ secrets[item] }}"
+    dest: /etc/rabbitmq/tls/crl/{{ item }}
+    mode: "0644"
+    force: "{{ has_authority }}"
   loop: "{{ secrets | select('search', '[.]r[0-9]+$') }}"
+
+- name: Name the machine that keeps the pilot's authority
+  ansible.builtin.copy:
+    content: "{{ keeper }}\n"
+    dest: /etc/hubex/tls/authority-machine
+    owner: hubex-admin
+    group: hubex
+    mode: "0640"
+  when: has_authority
+
+- name: Name no such machine, if the certificates come from the site's PKI
+  ansible.builtin.file: {path: /etc/hubex/tls/authority-machine, state: absent}
+  when: not is_pilot
 
 - name: Copy the sources of the site's revocation lists
   ansible.builtin.copy: {src: "{{ hubex_certificates }}/sources/", dest: /etc/rabbitmq/tls/sources/, mode: "0644"}
@@ -69,8 +95,9 @@
   loop_control: {label: "{{ item[0] }}"}
   register: removed
   changed_when: removed.stdout != ''
+  when: item[0] != 'tls/crl' or has_authority
 
-- name: Write the site's settings of broker and balancer
+- name: Write the site's settings of broker, balancer and pages
   ansible.builtin.template: {src: "{{ item | basename }}.j2", dest: "{{ item }}", mode: "0644"}
   loop: "{{ site_files }}"
   when: item ~ ' ' ~ lookup('template', item | basename ~ '.j2') | hash('sha256') not in present.stdout
@@ -95,7 +122,7 @@
     modification_time: preserve
 
 - name: Install the command hubex
-  ansible.builtin.copy: {src: hubex, dest: /usr/bin/hubex, mode: "0755"}
+  ansible.builtin.template: {src: hubex.j2, dest: /usr/bin/hubex, mode: "0755"}
 
 - name: Switch to the release
   ansible.builtin.shell: |

@@ -8,6 +8,8 @@
       - is_pilot or ([hubex_certificates] | product(certificates) | map('path_join') | reject('file')) == []
       - is_pilot or query('fileglob', hubex_certificates ~ '/sources/*') != []
       - hubex_repair.split(',') is subset(machines + ['all', ''])
+      - hubex_backup_password != '' or not has_backup
+      - hubex_sandbox_url != '' or hubex_settings.ihm.vhosts is not defined
     quiet: true
 
 - name: Look at the machine
@@ -16,6 +18,7 @@
     list() { echo "$1: [$(sed 's/.*/"&"/' | paste -sd,)]"; }
     echo 'name: "{{ inventory_hostname }}"'
     echo "python: $(python3 -V | cut -d. -f1,2)"
+    echo "release: $(. /etc/os-release && echo "$VERSION_CODENAME")"
     ask has_router systemctl is-enabled hubex
     ask has_secrets test -s /etc/hubex/admin.password
     ask has_authority test -e /etc/hubex/tls/books.json
@@ -44,19 +47,6 @@
       The node {{ node }} would start empty beside other data {{ found.data }}. Name the machine as its node is named,
       and keep the data in /var/lib/rabbitmq/mnesia.
     quiet: true
-
-- name: Refuse to make new secrets for an old broker
-  ansible.builtin.assert:
-    that: hostvars[keeper].found.has_secrets or found.data == []
-    fail_msg: This broker has data, and no machine has /etc/hubex/admin.password. If it is the hub's, restore /etc/hubex.
-    quiet: true
-
-- name: Require the pilot's authority
-  ansible.builtin.assert:
-    that: found.has_authority or not found.has_secrets
-    fail_msg: /etc/hubex/tls has no private authority. Restore /etc/hubex on the first machine, or set hubex_certificates.
-    quiet: true
-  when: is_pilot and inventory_hostname == keeper
 
 # A volume that is not mounted looks the same. And an empty node that the others still count closes their connections.
 - when: found.data == [] and not is_new

@@ -10,6 +10,8 @@
 - ansible.builtin.import_tasks: files.yml
 - ansible.builtin.import_tasks: broker.yml
 - ansible.builtin.import_tasks: services.yml
+- ansible.builtin.import_tasks: backup.yml
+  tags: backup
 
 - name: Require UP after the change
   ansible.builtin.script: await-up.sh {{ hubex_patience_seconds }} 3 {{ services | join(' ') }}

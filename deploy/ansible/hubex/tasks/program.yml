@@ -1,9 +1,54 @@
 - name: Install Debian's packages, and start none
   ansible.builtin.apt:
-    name: [python3-venv, haproxy, logrotate, openssl]
+    name: "{{ ['python3-venv', 'haproxy', 'logrotate', 'openssl', 'ca-certificates'] + (['restic'] if has_backup else []) }}"
     update_cache: true
     install_recommends: false
     policy_rc_d: 101
+
+# Debian's own RabbitMQ is too old. The makers' packages run on Debian's Erlang.
+- when: hubex_rabbitmq_source != ''
+  block:
+    - name: Fetch the signing key of RabbitMQ's package source
+      ansible.builtin.get_url:
+        url: "{{ hubex_rabbitmq_key_url }}"
+        dest: /etc/apt/keyrings/hubex-rabbitmq.asc
+        mode: "0644"
+        force: true
+      # A hub that has its RabbitMQ can be repaired while the key server is away.
+      when: not found.has_version
+
+    - name: Name RabbitMQ's package source
+      ansible.builtin.copy:
+        content: |
+          {{ heading }}
+          Types: deb
+          URIs: {{ hubex_rabbitmq_source }}
+          Suites: {{ found.release }}
+          Components: main
+          Architectures: amd64
+          Signed-By: /etc/apt/keyrings/hubex-rabbitmq.asc
+        dest: /etc/apt/sources.list.d/hubex-rabbitmq.sources
+        mode: "0644"
+      when: not found.has_version
+
+# RabbitMQ cannot go back, and nodes of different series may refuse each other.
+- name: Let apt install no other series of RabbitMQ
+  ansible.builtin.copy:
+    content: |
+      {{ heading }}
+      Package: rabbitmq-server
+      Pin: version {{ hubex_rabbitmq }}
+      Pin-Priority: 990
+
+      Package: rabbitmq-server
+      Pin: version *
+      Pin-Priority: -1
+    dest: /etc/apt/preferences.d/hubex-rabbitmq
+    mode: "0644"
+
+- name: Read RabbitMQ's package source
+  ansible.builtin.command: apt-get update --error-on=any
+  when: not found.has_version
 
 # It is installed after its configuration, or a reboot would start it with guest:guest.
 - name: Download RabbitMQ
@@ -26,6 +71,9 @@
     - {name: hubex}
     - {name: hubex-admin, group: hubex}
     - {name: rabbitmq, home: /var/lib/rabbitmq}
+
+- name: Make the site's folder
+  ansible.builtin.file: {path: /etc/hubex, state: directory, owner: hubex-admin, group: hubex, mode: "0750"}
 
 - name: Read the wheel's checksum
   ansible.builtin.stat: {path: "{{ hubex_wheel }}", follow: true, checksum_algorithm: sha256}

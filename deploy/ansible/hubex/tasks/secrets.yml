@@ -1,5 +1,25 @@
-- name: Make the site's folder
-  ansible.builtin.file: {path: /etc/hubex, state: directory, owner: hubex-admin, group: hubex, mode: "0750"}
+- name: Refuse to make new secrets for an old broker
+  ansible.builtin.assert:
+    that: with_secrets != [] or found.data == []
+    fail_msg: This broker has data, and neither a machine nor a backup has /etc/hubex/admin.password. Restore /etc/hubex.
+    quiet: true
+
+- name: Require the pilot's authority
+  ansible.builtin.assert:
+    that: has_authority or not is_whole_run
+    fail_msg: >-
+      Neither a machine nor a backup has the private authority in /etc/hubex/tls. Restore that folder on one machine, or
+      set hubex_certificates.
+    quiet: true
+  when: is_pilot
+
+- name: Read the node's revocation lists
+  ansible.builtin.command:
+    argv: [python3, -Ic, "{{ print_files }}", "etc/rabbitmq/tls/crl/*.r[0-9]*"]
+    chdir: /
+  register: node_lists
+  changed_when: false
+  when: is_pilot
 
 - name: Give the administrator what root has put there
   ansible.builtin.command: >-
@@ -29,18 +49,33 @@
       register: made
       changed_when: made.stdout != ''
 
+    # A restored authority may be older than the nodes, and its lists would let revoked certificates in again.
+    - name: Let the authority learn every revocation that a node knows
+      ansible.builtin.shell:
+        cmd: |
+          set -e
+          lists=$(mktemp -d)
+          trap 'rm -r $lists' EXIT
+          (cd $lists && csplit --quiet --elide-empty-files --prefix list.r - '/BEGIN X509 CRL/' '{*}')
+          HUBEX_DIRECTORY__FILE=/etc/hubex/clients.toml HUBEX_OPERATOR=playbook \
+              {{ release }}/bin/hubex pki renew --lists --learn-from $lists --folder tls --config /dev/null
+        stdin: "{{ all_lists | join }}"
+        chdir: /etc/hubex
+      vars:
+        of_nodes: "{{ ansible_play_hosts_all | map('extract', hostvars, ['node_lists', 'stdout']) | map('from_json') }}"
+        all_lists: "{{ of_nodes | map('dict2items') | flatten | map(attribute='value') | unique }}"
+      register: learned
+      changed_when: not learned.stdout.startswith('0 ')
+      when: has_authority and all_lists != []
+
     - name: Read the secrets
       ansible.builtin.command:
-        argv: "{{ ['python3', '-Ic', code] + of_all + (of_pilot if is_pilot else []) }}"
+        argv: "{{ ['python3', '-Ic', print_files] + of_all + (of_pilot if is_pilot else []) }}"
         chdir: /etc/hubex
       vars:
         of_all: [cluster.pem, erlang.cookie, admin.password, monitor.password, watch.token]
-        of_pilot: [tls/ca.pem, tls/servers/broker.pem, tls/clients/hubex-*.pem, tls/crl/*.r*]
-        # The broker would take a line's end for a part of its password.
-        code: |
-          import json, pathlib, sys
-          texts = {file.name: file.read_text() for each in sys.argv[1:] for file in pathlib.Path().glob(each)}
-          print(json.dumps({name: text if "-----" in text else text.strip() for name, text in texts.items()}))
+        # A later file replaces an earlier one of the same name. Only the authority's machine has the last three.
+        of_pilot: [tls/ca.pem, tls/broker.pem, tls/hubex-*.pem, tls/servers/broker.pem, tls/clients/hubex-*.pem, tls/crl/*.r*]
       register: kept
       changed_when: false
       no_log: true
@@ -48,6 +83,11 @@
 - name: Note the secrets
   ansible.builtin.set_fact: {secrets: "{{ hostvars[keeper].kept.stdout | from_json }}"}
   no_log: true
+
+- name: Add the keeper's revocation lists, while the authority is away
+  ansible.builtin.set_fact: {secrets: "{{ secrets | combine(hostvars[keeper].node_lists.stdout | from_json) }}"}
+  no_log: true
+  when: is_pilot and not has_authority
 
 - name: Add the site's certificates
   ansible.builtin.set_fact:

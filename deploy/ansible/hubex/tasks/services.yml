@@ -11,10 +11,10 @@
       ansible.builtin.shell:
         cmd: |
           set -e
-          [ ! -e clients.toml ] || exec hubex topology apply --take
+          ! hubex topology export >/dev/null 2>&1 || exit 0
+          [ ! -e clients.toml ] || exec hubex topology apply
           install -m 0640 /dev/stdin playbook.toml
-          HUBEX_DIRECTORY__FILE=$PWD/playbook.toml hubex topology apply --take
-          mv playbook.toml clients.toml
+          HUBEX_DIRECTORY__FILE=$PWD/playbook.toml hubex topology apply
         stdin: "{{ lookup('file', hubex_first_directory) }}"
         chdir: /etc/hubex
       when: is_new and inventory_hostname == keeper
@@ -28,8 +28,9 @@
   loop: "{{ services }}"
   loop_control: {loop_var: unit}
   vars:
-    reads: "{{ ['/opt/hubex'] + ['/etc/hubex'] | product(['hubex.toml'] + hubex_files | map('basename')) | map('path_join') }}"
+    files: "{{ ['/etc/hubex'] | product(['hubex.toml'] + hubex_files | map('basename')) | map('path_join') }}"
+    reads: "{{ ['/opt/hubex'] + files + (['/etc/default/' ~ unit] if unit in page_units else []) }}"
 
 - name: Stop pages that are not wanted
-  ansible.builtin.systemd_service: {name: hubex-ihm, enabled: false, state: stopped}
-  when: not has_pages
+  ansible.builtin.systemd_service: {name: "{{ item }}", enabled: false, state: stopped}
+  loop: "{{ page_units | reject('in', services) }}"

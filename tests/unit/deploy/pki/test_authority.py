@@ -1,5 +1,6 @@
 """The authority's folder: what it makes, for whom it is readable, what revoking and exchanging authorities change."""
 
+import shutil
 import ssl
 import stat
 import subprocess
@@ -165,3 +166,29 @@ def test_the_ca_must_be_initialised_first_and_a_second_init_changes_nothing(tmp_
     assert authority.init() is False
     assert authority.bundle.read_bytes() == before
     assert common_names(read_certificates(authority.bundle)[0]) == ["hubex CA 1"]
+
+
+def _lists(authority: Authority) -> list[bytes]:
+    return [file.read_bytes() for file in authority.crl_folder.iterdir()]
+
+
+def test_a_restored_authority_learns_later_revocations_and_keeps_them_in_its_next_lists(
+    authority: Authority, tmp_path: Path
+) -> None:
+    authority.issue(A)
+    restored = Authority(shutil.copytree(authority.folder, tmp_path / "restored"))
+    authority.issue(B)
+    assert authority.revoke(A) == authority.revoke(B) == 1
+
+    assert restored.learn_revocations(_lists(authority)) == 2
+    assert restored.learn_revocations(_lists(authority)) == 0
+    restored.renew_lists()
+    assert _revoked(restored) == _revoked(authority)
+    assert [each.revoked is not None for each in restored.issued()] == [True]
+
+
+def test_a_backup_from_before_an_exchange_of_authorities_is_refused(authority: Authority, tmp_path: Path) -> None:
+    restored = Authority(shutil.copytree(authority.folder, tmp_path / "restored"))
+    authority.renew_authority()
+    with pytest.raises(PkiError, match="restore a newer backup"):
+        restored.learn_revocations(_lists(authority))

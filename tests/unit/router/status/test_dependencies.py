@@ -66,3 +66,12 @@ def test_health_lists_the_schema_pack_of_each_vhost_and_flags_a_missing_one(tmp_
     shipped, gone = file_parts(config, None, Layout(1, (*LAYOUT.vhosts, Vhost("b", "gone"))))
     assert (shipped.name, shipped.health) == ("v3", Health.UP) and shipped.why.startswith("version ")
     assert (gone.health, gone.why) == (Health.DEGRADED, "a restart would not find it (No such file or directory)")
+
+
+def test_health_is_degraded_when_the_last_backup_is_a_day_old_and_silent_without_backups(tmp_path: Path) -> None:
+    stamp = tmp_path / dependencies.BACKUP_STAMP
+    assert list(dependencies.backup_parts(stamp, "mq1", 0.0)) == []
+    stamp.touch()
+    (fresh,), (old,) = (dependencies.backup_parts(stamp, "mq1", stamp.stat().st_mtime + age) for age in (600, 108_000))
+    assert (fresh.health, old.health) == (Health.UP, Health.DEGRADED)
+    assert "10 minutes ago" in fresh.why and "30 hours ago" in old.why

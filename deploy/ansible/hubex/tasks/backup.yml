@@ -1,0 +1,23 @@
+# The first backup, and the first one with new settings, show at once whether the repository can be written.
+- name: Make a backup, unless one has succeeded with these settings
+  ansible.builtin.shell: |
+    [ -z "$(find /etc/hubex/last-backup -newer /etc/default/hubex-backup -mmin -120)" ] || exit 0
+    systemctl start hubex-backup && exec echo made
+    journalctl -u hubex-backup -o cat -n 20
+    exit 1
+  register: backup
+  changed_when: backup.stdout != ''
+  throttle: 1
+  when: has_backup
+
+- name: Set the timer of the backup
+  ansible.builtin.systemd_service:
+    name: "{{ item }}"
+    enabled: "{{ has_backup }}"
+    state: "{{ 'started' if has_backup else 'stopped' }}"
+  loop: [hubex-backup.timer, hubex-backup.path]
+
+- name: Forget a backup that is not wanted
+  ansible.builtin.file: {path: "{{ item }}", state: absent}
+  loop: [/etc/hubex/last-backup, /etc/default/hubex-backup]
+  when: not has_backup
