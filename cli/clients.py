@@ -15,6 +15,7 @@ from admin.clients.changes import Wanted, with_client, without_clients
 from admin.clients.move import move as move_client
 from admin.clients.sheet import sheet_with_sample
 from admin.clients.state import HEADING, read_states
+from admin.national.choices import Choices
 from admin.national.importing import import_files
 from admin.topology.apply import Options, change
 from admin.topology.blocking import block as block_client
@@ -181,7 +182,16 @@ def list_(config: ConfigFile = None) -> None:
         print_table([state.row() for state in read_states(management_of(settings), content, _now())], HEADING)
 
 
-def import_(files: NationalFiles, vhost: ImportVhosts = None, config: ConfigFile = None) -> None:
+def import_(
+    files: NationalFiles,
+    vhost: ImportVhosts = None,
+    nexsis_pack: Annotated[str, typer.Option(metavar="PACK", help="The models in which NexSIS receives.")] = "",
+    add_vehicles: Annotated[
+        bool, typer.Option("--add-vehicles", help="Let RC-RI pass on 15-nexsis, although the CSV lacks it.")
+    ] = False,
+    notices: Annotated[bool, typer.Option("--notices", help="Tell these clients when a case is overdue.")] = False,
+    config: ConfigFile = None,
+) -> None:
     """Write the national hub's vhosts, clients and routes into the directory's file (docs/reference/national.md).
 
     Each key is applied or named. If one cannot be applied and would change who gets what, nothing is written.
@@ -191,7 +201,8 @@ def import_(files: NationalFiles, vhost: ImportVhosts = None, config: ConfigFile
     `hubex topology apply` then puts it all in force.
     """
     with _failing():
-        import_files(settings_of(config), files, tuple(dict.fromkeys(vhost or ())), say)
+        choices = Choices(tuple(dict.fromkeys(vhost or ())), nexsis_pack, add_vehicles, notices)
+        import_files(settings_of(config), files, choices, say)
 
 
 # ---- what they share -----------------------------------------------------------------------------

@@ -117,6 +117,7 @@ _READERS: Final[Mapping[str, Callable[[object], object]]] = {
     "useXML": flag,
     "directCISU": flag,
     "isLinkedToNexsis": flag,
+    "authorized": flag,
     "inhibitedUseCases": use_cases,
     "additional_permissions": lambda value: tuple(map(full_id, texts(value))),
     "client_name": text,

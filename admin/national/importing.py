@@ -8,9 +8,11 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import fields, replace
 
+from admin.national.choices import Choices
 from admin.national.files import Told
 from admin.national.findings import Findings
 from admin.national.merge import merge
+from admin.national.summary import summary
 from admin.topology.directory_faults import directory_faults
 from admin.topology.faults import needed_bytes
 from admin.topology.summary import SCREEN_LINES
@@ -27,7 +29,7 @@ from validators.manifest import MANIFEST, ManifestError, read_manifest
 _GIB: Final = 1024**3
 
 
-def import_files(config: Config, files: Sequence[Path], vhosts: Sequence[str], say: Callable[[str], None]) -> None:
+def import_files(config: Config, files: Sequence[Path], choices: Choices, say: Callable[[str], None]) -> None:
     """Merge national files into the directory's file, which may be missing.
 
     Raises NotPossible with a line for each fault, DirectoryFileError and OSError. Then nothing was written.
@@ -44,13 +46,13 @@ def import_files(config: Config, files: Sequence[Path], vhosts: Sequence[str], s
     with locked(path.parent):
         old = read_directory_file(path, None) if path.exists() else DirectoryFile()
         before = _with_vhosts_written(old.content)
-        after = merge(before, told, vhosts, _pack_generations(config), findings)
+        after = merge(before, told, choices, _pack_generations(config), findings)
         if faults := _faults(config, before, after, findings):
             raise NotPossible("\n  ".join(("nothing was imported:", *faults)))
         changes = dict(_changes(before, after))
         if changes:
             lines = [f"{head}: {'; '.join(keys)}" if keys else head for head, keys in changes.items()]
-            Audit.of(config).note("clients import", files=[*map(str, files)], vhosts=vhosts, changes=lines)
+            Audit.of(config).note("clients import", files=[*map(str, files)], vhosts=choices.vhosts, changes=lines)
             write_directory_file(path, replace(old, content=after), config.ids)
     if len(after.vhosts) > len(before.vhosts):
         _note_disk(config, after, findings)
@@ -139,6 +141,7 @@ def _report(
     for title, lines in sections.items():
         if texts := lines.texts():
             yield from ("", f"{title}:", *(f"  {text}." for text in texts))
+    yield from ("", *summary(after, findings))
     signs = [head[0] for head in changes]
     done = f"{signs.count('+')} added, {len(signs) - signs.count('+')} changed; next: `hubex topology apply`"
     yield f"\n{config.directory.file}: {done if changes else 'nothing changed'}"

@@ -9,6 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from admin.national.choices import Choices
 from admin.national.entries import Facts
 from admin.national.files import PARTNERS_KEY, Told, versions_of
 from admin.national.findings import Findings
@@ -28,19 +29,29 @@ _DIRECT_CISU: Final = (
 
 
 def merge(
-    before: Content, told: Told, given_vhosts: Sequence[str], pack_generations: Mapping[str, str], findings: Findings
+    before: Content, told: Told, choices: Choices, pack_generations: Mapping[str, str], findings: Findings
 ) -> Content:
-    """Return the directory with the files' vhosts, clients and listings. It is of no use if there are faults.
-
-    `given_vhosts` are for new clients of a file that names no versions.
-    """
+    """Return the directory with the files' vhosts, clients and listings. It is of no use if there are faults."""
     entries = told.clients()
     vhosts = Vhosts(before, told, pack_generations, findings)
     clients = _Clients(before, told, vhosts, findings)
-    clients.merge(entries, given_vhosts)
-    vhosts.restrict_use_cases()
+    clients.merge(entries, choices.vhosts)
+    if choices.turns_on_notices:
+        clients.turn_on_notices(entries)
+    if choices.nexsis_pack:
+        if vhost := nexsis_vhost(clients.by_id.values()):
+            vhosts.give_pack(vhost, choices.nexsis_pack)
+        else:
+            findings.faults.add("--nexsis-pack is given, but no file says where NexSIS receives")
+    vhosts.restrict_use_cases(choices.adds_vehicles)
     listings = _listings(before.listings, entries, findings)
     return replace(before, clients=(*clients.by_id.values(),), vhosts=(*vhosts.by_name.values(),), listings=listings)
+
+
+def nexsis_vhost(clients: Iterable[Client]) -> str:
+    """Return the vhost on which NexSIS receives; "" if it is not among these clients."""
+    nexsis = next((client for client in clients if client.id == NEXSIS.id and client.speaks_for), None)
+    return (nexsis.receives or nexsis.vhosts or ("",))[0] if nexsis else ""
 
 
 class _Clients:
@@ -61,9 +72,8 @@ class _Clients:
         sender = entries.pop(NEXSIS.key, None) if has_nexsis else None
         given = [vhost.name for name in given_vhosts if (vhost := self._vhosts.get(name, "--vhost"))]
         for client_id, facts in entries.items():
-            if has_nexsis and self._is_behind_nexsis(client_id, facts):
-                rule = "A fire service with isLinkedToNexsis and no login is no client. NexSIS sends and receives for"
-                self._findings.rules.add(rule, client_id)
+            if facts.get("isLinkedToNexsis") and _speaks_for(NEXSIS, client_id):
+                self._leave_to_nexsis(client_id, facts, has_nexsis)
                 continue
             if self._told.says(client_id, "isLinkedToNexsis"):
                 self._findings.unapplied.add("isLinkedToNexsis changes no route of", client_id)
@@ -74,6 +84,12 @@ class _Clients:
         for client_id in self.by_id.keys() & {*entries, NEXSIS.id}:
             self.by_id[client_id] = self._with_receives_written(self.by_id[client_id])
         self._explain(entries)
+
+    def turn_on_notices(self, entries: Mapping[str, Facts]) -> None:
+        """Let the clients of the files get overdue notices, if they read reports at all."""
+        for client in tuple(self.by_id.values()):
+            if client.id in entries and client.reports:
+                self.by_id[client.id] = replace(client, notices=True)
 
     def _perimeter(self, vhost: str) -> str:
         return self._vhosts.by_name[vhost].perimeter if vhost in self._vhosts.by_name else ""
@@ -146,11 +162,20 @@ class _Clients:
 
     # ---- NexSIS ----------------------------------------------------------------------------------
 
-    def _is_behind_nexsis(self, client_id: str, facts: Facts) -> bool:
-        """Return whether an entry only names a fire service that uses NexSIS. As a client it would get an inbox that
-        nobody reads. An entry with anything that only a client can have is a client."""
-        is_client = client_id in self.by_id or any(map(facts.get, ("common_name", "inhibitedUseCases", _GRANTS)))
-        return facts.get("isLinkedToNexsis", False) and _speaks_for(NEXSIS, client_id) and not is_client
+    def _leave_to_nexsis(self, client_id: str, facts: Facts, has_nexsis: bool) -> None:
+        """Make no client of a fire service that uses NexSIS. As a client it would get an inbox that nobody reads."""
+        findings = self._findings
+        findings.rules.add(
+            "A fire service with isLinkedToNexsis is no client. NexSIS sends and receives for", client_id
+        )
+        if client_id in self.by_id:
+            problem = "these have isLinkedToNexsis, but are clients here and so cut off from NexSIS"
+            findings.faults.add(f"{problem}; run `hubex clients remove` for them first", client_id, in_full=True)
+        if not has_nexsis:
+            findings.to_check.add(f"No file has NexSIS ({NEXSIS.id}), so nothing reaches these yet", client_id)
+        for key in ("common_name", "inhibitedUseCases", _GRANTS):
+            if facts.get(key):
+                findings.unapplied.add(f"{key} of a fire service that NexSIS serves", client_id)
 
     def _merge_nexsis(self, facts: Facts | None, sender: Facts | None) -> None:
         """Make `fr.health.fire` the fire service's hub. `sender` is the entry of its routing key, if there is one."""
@@ -240,6 +265,7 @@ class _Clients:
     def _explain(self, entries: Mapping[str, Facts]) -> None:
         rules, to_check = self._findings.rules, self._findings.to_check
         nexsis = self.by_id.get(NEXSIS.id)
+        self._explain_authorized(entries)
         if any(versions_of(facts) and self._told.says(each, "directCISU") for each, facts in entries.items()):
             rules.add(_DIRECT_CISU)
         for client in (self.by_id[each] for each in entries if each in self.by_id and each != NEXSIS.id):
@@ -266,6 +292,14 @@ class _Clients:
             used = {name for client in self.by_id.values() for name in client.vhosts}
             if idle := [name for name in self._vhosts.by_name if name not in used]:
                 to_check.add("No client is on these vhosts; they stay until their [[vhost]] is deleted", *idle)
+
+    def _explain_authorized(self, entries: Mapping[str, Facts]) -> None:
+        said = [client_id for client_id in entries if self._told.says(client_id, "authorized")]
+        if said:
+            self._findings.unapplied.add("authorized: no public national code reads this key, so it blocks nobody")
+        if denied := [each for each in said if each in self.by_id and not entries[each]["authorized"]]:
+            advice = "If `authorized: false` means that a client may not connect, run `hubex clients block` for"
+            self._findings.to_check.add(advice, *denied, in_full=True)
 
     def _explain_direct_cisu(self, client_id: str, facts: Facts, perimeters: Sequence[str]) -> None:
         findings, is_direct = self._findings, facts.get("directCISU", False)

@@ -43,6 +43,11 @@ VHOST_GENERATIONS: Final[Mapping[str, str]] = {
 GENERATION_NAMES: Final[Mapping[str, str]] = {"v1": "v1", "v2": "v2", "v3": "v3", "vactive": "v3"}
 """hubex's generation for each value of `majorModelVersionPerVhost`."""
 
+SHIPPED_RELEASE: Final = "3.4.0"
+NEWEST_RELEASE: Final = "3.4.1"
+"""The releases of the national models whose RC-RI the shipped pack v3 has, and that NexSIS may run. Their lists of
+vehicle types differ."""
+
 NEXSIS: Final = Client(
     "fr.health.fire",
     naming=Naming.FLAT,

@@ -1,6 +1,7 @@
 """Finds or makes the vhosts that national files name. Pure. A vhost's generation is never guessed."""
 
 from collections.abc import Mapping
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -10,13 +11,16 @@ from admin.national.published import PERIMETERS, VHOST_GENERATIONS, national_per
 from router.core.version import Content
 from router.core.vhosts import FIRE, IN_ALL_PERIMETERS, Vhost
 
+_VEHICLES: Final = "RC-RI"
+_LACKS_VEHICLES: Final = "The supported messages lack ResourcesInfoCisuWrapper (RC-RI), which NexSIS sends"
+
 
 class Vhosts:
     """The directory's vhosts, and those that the import adds. `pack_generations` has the generation of each pack."""
 
     def __init__(self, before: Content, told: Told, pack_generations: Mapping[str, str], findings: Findings) -> None:
         self.by_name = {vhost.name: vhost for vhost in before.vhosts}
-        self._told, self._findings = told, findings
+        self._told, self._findings, self._pack_generations = told, findings, pack_generations
         self._perimeters = {**{each.name.lower(): each.name for each in before.perimeters}, **PERIMETERS}
         for name, generation in told.generations.items():
             vhost = self._known(name)
@@ -46,8 +50,19 @@ class Vhosts:
         self.by_name[name] = Vhost(name, generation, perimeter)
         return self.by_name[name]
 
-    def restrict_use_cases(self) -> None:
-        """Give the vhosts the use cases of `supported.messages.csv`."""
+    def give_pack(self, name: str, pack: str) -> None:
+        """Let a vhost use another model pack. Add a fault if that is missing, or of another generation."""
+        vhost = self.by_name[name]
+        generation, wanted = self._pack_generations.get(pack), self._pack_generations.get(vhost.pack)
+        if generation is None:
+            self._findings.faults.add(f"there is no pack {pack!r}; `hubex schemas list` shows those of this machine")
+        elif wanted and generation != wanted:
+            self._findings.faults.add(f"vhost {name} needs a pack of the generation {wanted}, and {pack} is not")
+        else:
+            self.by_name[name] = replace(vhost, pack=pack)
+
+    def restrict_use_cases(self, adds_vehicles: bool) -> None:
+        """Give the vhosts the use cases of `supported.messages.csv`. `adds_vehicles` adds RC-RI for NexSIS."""
         lines, findings = dict(self._told.use_cases), self._findings
         if not lines:
             return
@@ -59,10 +74,17 @@ class Vhosts:
                 findings.unapplied.add("Supported messages of a vhost that the hub lacks; import again with it", name)
             elif vhost := self.get(name):
                 cases = tuple(case for case in dict.fromkeys((*listed, *common)) if case not in IN_ALL_PERIMETERS)
+                if vhost.perimeter == FIRE and _VEHICLES not in cases:
+                    # A correction that an earlier import has made stays.
+                    if adds_vehicles or _VEHICLES in vhost.use_cases:
+                        cases += (_VEHICLES,)
+                        findings.rules.add(f"{_LACKS_VEHICLES}. These carry it all the same", vhost.name)
+                    else:
+                        advice = "Import again with --add-vehicles to correct that for"
+                        findings.to_check.add(
+                            f"Vehicles will be refused (501). {_LACKS_VEHICLES}. {advice}", vhost.name
+                        )
                 self.by_name[vhost.name] = replace(vhost, use_cases=cases or IN_ALL_PERIMETERS)
                 restricted.add(vhost.name)
-                if vhost.perimeter == FIRE and "RC-RI" not in cases:
-                    warning = "Vehicles will be refused (501): the supported messages lack ResourcesInfoCisuWrapper"
-                    findings.to_check.add(f"{warning} (RC-RI)", vhost.name)
         if others := [name for name in self.by_name if name not in restricted]:
             findings.to_check.add("Without a line of supported messages, a vhost carries what it did", *others)

@@ -69,6 +69,8 @@ class Context(Struct):
     def write_note(self, element: Element, into: str, text: str) -> None:
         """Add a text to the field `into` of the element: `x[]` is a list of texts, `../x[]` one of the outer
         element, `/x[]` one of the use case. Without `into`, or for the notes of an absent alert, add a medical note.
+
+        A text that leaves a patient, a decision or a later call says which one it is about.
         """
         if into == ALERT_NOTES and type(alert := self.root.get("initialAlert")) is dict:
             alert.setdefault("notes", []).append({"freetext": text})
@@ -77,6 +79,8 @@ class Context(Struct):
         elif into.endswith("[]"):
             start, slash, name = into[:-2].rpartition("/")
             holder = self.outer if start else self.root if slash else element
+            if slash and any(element is call for call in self.root.get("newAlert", ())):
+                text += f" (appel {element.get('id', '?')})"
             holder.setdefault(name, []).append(text)
         else:
             way = tuple(into.split("."))
@@ -88,6 +92,10 @@ class Context(Struct):
         patient = element.get("patientId") or element.get("idPat") or ""
         patient_field, id_field = self.note_ids
         about = {patient_field: patient} if ".patient." in patient else {}
+        if patient and not about:  # the note's field would refuse this id
+            text += f" (patient {patient})"
+        if "decisionType" in element and "creation" in element:  # a decision has no id
+            text += f" (décision du {element['creation']})"
         owner = ".".join(patient.split(".")[:3]) if about else self.root.get("owner") or self.note_owner or self.sender
         owner = owner if _CAN_BEGIN_ID(owner) else self.note_owner or self.sender
         self.room.take(len(owner) + len(patient))  # each note repeats them

@@ -22,6 +22,9 @@ from validators.patterns import matcher
 
 _TEXT_FIELDS: Final = ("freetext", "FREETEXT")
 _MEDICAL_NOTES: Final = "medicalNote"
+_MEDICAL_OWNERS: Final = ("patient", "decision")
+"""Text about these never goes to the general free text of a case, where nobody could tell whom it concerns."""
+_LATER_CALLS: Final = "newAlert"
 _Check = Callable[[Any], object]
 _IS_TEXT: Final = str.__instancecheck__
 _Holder = tuple[Element, Object]
@@ -193,6 +196,8 @@ class Fitting:
         if place is not None and name not in UNREADABLE and may_become_text(self._root, way, value):
             if value not in ("", [], {}):
                 element, into = place
+                if not into and len(way) == 1 and type(value) is dict:
+                    element = value  # a whole patient or decision becomes the note, which must name its patient
                 _, texts = self._texts.setdefault((id(element), into), (element, []))
                 texts.append(render(label_of(way), name_code(self._names, name, value)))
         elif is_vital:
@@ -217,10 +222,15 @@ class Fitting:
     def _find_place(self, way: Way) -> tuple[Element, str] | None:
         """Return the element and the field for a text: the nearest free text, else a medical note, else the free text
         of the use case's main part. Return None if the model has none of these."""
-        for element, model in reversed(self._holders):
+        for element, model in reversed(self._holders[1:]):
             if into := _find_text_field(model):
                 return element, into
         body, model = self._holders[0]
+        into = _find_text_field(model)
+        if into.endswith("[]") and way[0] == _LATER_CALLS and len(self._holders) > 1:
+            return self._holders[1][0], f"/{into}"
+        if into and way[0] not in _MEDICAL_OWNERS:
+            return body, into
         if _MEDICAL_NOTES in model.fields:  # the note names the patient of the outermost part, if that has one
             return self._holders[:2][-1][0], ""
         # The place's free text leaves with the case. What the fire service wrote (`note_owner`) is no secret to it.

@@ -166,6 +166,8 @@ class Refusal(NamedTuple):
     code: Code
     cause: str
     rule: str = ""
+    is_declined: bool = False
+    """The recipient declines all that the message holds."""
 
 
 def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: KeyOwner) -> Decision:
@@ -194,7 +196,8 @@ def _refuse(message: _Message, refusal: Refusal, facts: Facts) -> Refuse:
     reference = facts.reference or names.NO_REFERENCE
     if any(use_case in ANSWERS for use_case in reading.use_cases):
         facts = _with_answered(facts, reading.text)
-    return Refuse(refusal.code, refusal.cause, reference, reported_to, client.id, facts, refusal.rule)
+    code, text, rule, is_declined = refusal
+    return Refuse(code, text, reference, reported_to, client.id, facts, rule, is_declined=is_declined)
 
 
 def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decision:
@@ -424,7 +427,8 @@ def refused_by_reader(use_cases: Sequence[str], reader: Client) -> Refusal | Non
     """Refuse a use case that its reader declines."""
     for use_case in reader.declines:
         if use_case in use_cases:
-            return Refusal(Code.UNROUTABLE_MESSAGE, cause("declined", reader=reader.id, use_case=use_case))
+            text = cause("declined", reader=reader.id, use_case=use_case)
+            return Refusal(Code.UNROUTABLE_MESSAGE, text, is_declined=set(use_cases) <= set(reader.declines))
     return None
 
 

@@ -221,6 +221,8 @@ class Refuse(Struct, frozen=True):
     """If set, reports with the same one have the same distributionID."""
     is_over_quota: bool = False
     """True: its client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
+    is_declined: bool = False
+    """True: its recipient has asked not to get such messages. Nobody misses it, so nobody is paged for it."""
 
 
 class Wait(Struct, frozen=True):

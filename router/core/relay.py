@@ -15,7 +15,7 @@ from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.room import Room
 from router.conversions.vehicles import Fleet
 from router.core.answers import FREE_TEXTS
-from router.core.decide import ERROR_KIND, refused_by_reader, refused_sharing, refused_size, refused_use_case
+from router.core.decide import ERROR_KIND, Refusal, refused_by_reader, refused_sharing, refused_size, refused_use_case
 from router.core.decisions import Convert, Refuse, Relay, Rules
 from router.core.envelope import Reading, Unread, read_json
 from router.core.error_codes import Code, cause_of_converted
@@ -59,7 +59,6 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules, now:
     """Return the messages for the other vhost, or the refusal. `fleet` is what is known under `build_fleet_key`,
     and `now` the time in epoch seconds, which matters only for what is remembered."""
     other, facts = convert.other, convert.facts
-    refused = None
     wanted = convert.reader.wire_format
     bodies, room = [], Room(rules.max_message_bytes)
     # A conversion to the fire service's models reduces a message itself. Another force may also read the health models.
@@ -81,17 +80,15 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules, now:
             if isinstance(found, Unread):
                 raise NotConvertible(found.cause)
             if (kept := _kept(found, convert, rules)) is not None:
-                refused = Code.UNROUTABLE_MESSAGE
-                raise NotConvertible(kept)
+                return _refuse(convert, kept)
             body, changed = convert_format(text, wanted, other.pack, rules.max_message_bytes)
             room.take(len(body))  # XML is longer than the JSON that the conversion has counted
             bodies.append(body)
             lost += changed
             if (too_large := refused_size(body, convert.reader)) is not None:
-                refused = too_large[0]
-                raise NotConvertible(too_large[1])
+                return _refuse(convert, too_large)
     except NotConvertible as error:
-        return _refuse(convert, refused or rules.conversion_code(convert.client), error.cause)
+        return _refuse(convert, Refusal(rules.conversion_code(convert.client), error.cause))
     is_to_other_force = leaves_health(convert.client, convert.reader, convert.reading.envelope.recipient)
     drops_properties = is_to_other_force or other.conversion.changes_perimeter or convert.is_bare_answer
     return Relay(
@@ -113,22 +110,24 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules, now:
     )
 
 
-def _refuse(convert: Convert, code: Code, why: str) -> Refuse:
+def _refuse(convert: Convert, refusal: Refusal) -> Refuse:
     facts = convert.facts
     client = None if facts.kind == ERROR_KIND else convert.client
-    return Refuse(code, why, facts.reference or NO_REFERENCE, client, convert.client_id, facts)
+    reference = facts.reference or NO_REFERENCE
+    return Refuse(
+        refusal.code, refusal.cause, reference, client, convert.client_id, facts, is_declined=refusal.is_declined
+    )
 
 
-def _kept(found: Reading, convert: Convert, rules: Rules) -> str | None:
+def _kept(found: Reading, convert: Convert, rules: Rules) -> Refusal | None:
     """Return why a converted message may not reach its recipient, or None."""
     reader = convert.reader
     is_inside = stays_in_health(reader, found.envelope.recipient)
     kept = None if is_inside else kept_inside(found, found.text, convert.other.pack)
     if kept is not None:
-        return kept
-    refusal = (
+        return Refusal(Code.UNROUTABLE_MESSAGE, kept)
+    return (
         refused_use_case(found.use_cases, convert.other.directory)
         or refused_sharing(found, convert.client_id, reader.id, rules.sharing, convert.is_bare_answer)
         or refused_by_reader(found.use_cases, reader)
     )
-    return None if refusal is None else refusal.cause

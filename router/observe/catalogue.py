@@ -74,12 +74,13 @@ METRICS: Final = (
     # By whom, of what, where to: labels of the directory, the pack and the broker's queues.
     Metric(
         "hubex_unreported_total", _C, ("vhost", "sender"),
-        "Error reports and overdue notices that were recorded, because their client could not get them",
+        "Error reports and overdue notices that were recorded, because their client could not get them. Those"
+        " about messages that their recipient declines do not count",
     ),
     Metric(
         "hubex_sender_messages_total", _C, ("vhost", "sender", "editor", "outcome"),
         "Inputs settled, by the client whose key they came with and what became of them (forwarded, refused,"
-        " over_quota, dead_letter, retried, parked, discarded, expired)",
+        " declined, over_quota, dead_letter, retried, parked, discarded, expired)",
     ),
     Metric(
         "hubex_sender_bytes_total", _C, ("vhost", "sender"),

@@ -16,6 +16,7 @@ from router.names import ACK, ENTRANCE, MESSAGE, REASON_PARKED_EXPIRED
 from router.observe.metrics import OTHER, Cell, Counts
 
 FORWARDED, REFUSED, DEAD_LETTER, OVER_QUOTA = "forwarded", "refused", "dead_letter", "over_quota"
+DECLINED = "declined"
 _OUTCOMES: Final = {
     Forward: FORWARDED,
     Relay: FORWARDED,
@@ -34,7 +35,9 @@ LONGEST_WAIT_SECONDS: Final = 86_400.0
 
 
 def outcome_of(decision: Decision) -> str:
-    """Return the `outcome` label of a decision: the action of its event, `dead_letter` or `over_quota`."""
+    """Return the `outcome` label of a decision: the action of its event, `dead_letter`, `declined` or `over_quota`."""
+    if isinstance(decision, Refuse) and decision.is_declined:
+        return DECLINED
     if isinstance(decision, Refuse) and decision.is_over_quota:
         return OVER_QUOTA
     if isinstance(decision, Refuse) and decision.code is Code.DEAD_LETTER_QUEUED:

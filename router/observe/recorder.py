@@ -209,7 +209,9 @@ class Recorder:
         """Count a report that reached nobody, and return its event with all that the client would have been told."""
         assert delivery.unreported is not None
         client_id, why = delivery.unreported
-        self._untold.add(self._tallies.unreported(client_id))
+        is_declined = isinstance(delivery.decision, Refuse) and delivery.decision.is_declined
+        if not is_declined:  # this count pages the on-call
+            self._untold.add(self._tallies.unreported(client_id))
         event.unreported, event.unreported_to = str(why), cut(client_id)
         event.text = events.UNTOLD_TEXTS.get(event.action, event.text)
         if event.level == "info":

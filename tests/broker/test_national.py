@@ -255,3 +255,14 @@ def test_an_imported_vhost_accepts_only_its_supported_message_types(connect: Con
     connect(NEW, SMUR).passes(request, connect(SEVERAL, SMUR), "geoResourcesRequest")
     samu = connect(NEW)
     samu.party.reported(501, samu.send(SEVERAL, request), "GEO-REQ")
+
+
+def test_vehicles_that_a_samu_declines_are_counted_and_do_not_raise_the_alert_for_untold_failures(
+    hub: Hub, connect: Connect
+) -> None:
+    nexsis, before = connect(NEXSIS), hub.metric("hubex_unreported_total")
+    nexsis.send(WARY, fire_vehicles(f"{SDIS}.K2"))
+    wait_until("it is counted", lambda: hub.metric("hubex_sender_messages_total", sender=NEXSIS, outcome="declined"))
+    assert hub.metric("hubex_unreported_total") == before
+    nexsis.send("fr.health.nobody", SAMPLES["RC-EDA"])
+    wait_until("a lost case does raise it", lambda: hub.metric("hubex_unreported_total") == before + 1)

@@ -1,6 +1,7 @@
 """`hubex clients import`: the national hub's files become the directory's file."""
 
 import json
+import shutil
 from datetime import UTC, datetime
 from itertools import permutations
 from typing import Any
@@ -158,7 +159,7 @@ def test_clients_import_restricts_vhosts_to_their_supported_messages_and_warns_a
         V3: ("RS-EDA", "EMSI"),
         ACTIVE: ("RC-EDA", "EMSI"),
     }
-    assert f"(RC-RI): {ACTIVE}." in said and f"carries what it did: {V1}." in said and "15-15_v9" in said
+    assert f"correct that for: {ACTIVE}." in said and f"carries what it did: {V1}." in said and "15-15_v9" in said
     imports(shell, f"common;ReferenceWrapper,ErrorWrapper\n{V1};\n")
     assert content(shell).vhosts[0].use_cases == ("RC-REF", "RS-ERROR")
 
@@ -228,7 +229,7 @@ def test_clients_import_turns_the_entry_for_the_nexsis_routing_key_into_a_nexsis
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_a_fire_service_linked_to_nexsis_is_reached_through_it_unless_it_has_a_login(shell: Shell) -> None:
+def test_a_fire_service_linked_to_nexsis_is_reached_through_it_even_if_it_has_a_login(shell: Shell) -> None:
     linked = {"cisuPerimeterVersions": ["1.9"], "isLinkedToNexsis": True, "annuaire": {"cisu": True}}
     behind, own = "fr.fire.sdis75", "fr.fire.sdis76"
     text = file_of(
@@ -236,10 +237,11 @@ def test_a_fire_service_linked_to_nexsis_is_reached_through_it_unless_it_has_a_l
     )
     said = imports(shell, text)
     routes = applied(shell, None).content.routes(HUB)
-    assert [routes.describe(FIRE, each) for each in (A, behind, own)] == [RC, f"{RC} by {NEXSIS}", RC]
+    assert [routes.describe(FIRE, each) for each in (A, behind, own)] == [RC, *[f"{RC} by {NEXSIS}"] * 2]
     assert routes.speaks_for(client(shell, NEXSIS), behind)
     assert behind in [each.id for each in content(shell).listings]
-    assert f"NexSIS sends and receives for: {behind}." in said and f"no route of: {A}, {NEXSIS}, {own}." in said
+    assert f"NexSIS sends and receives for: {behind}, {own}." in said and f"no route of: {A}, {NEXSIS}." in said
+    assert f"common_name of a fire service that NexSIS serves: {own}." in said
     assert imports(shell, text).endswith("nothing changed")
 
 
@@ -308,7 +310,7 @@ def test_a_second_clients_import_keeps_local_settings_that_the_imported_files_la
 
 def test_clients_import_summarises_three_hundred_new_clients_on_one_screen(shell: Shell) -> None:
     said = imports(shell, file_of(*(entry(f"fr.health.samu{at}", V1, V3, lrm_test=True) for at in range(300))))
-    assert "+ 300 clients" in said and "and 294 more" in said and len(said) < 80 * 15
+    assert "+ 300 clients" in said and "and 294 more" in said and len(said) < 80 * 24
 
 
 def test_clients_import_is_audited_once_and_refused_if_the_audit_log_is_unwritable(shell: Shell) -> None:
@@ -382,3 +384,49 @@ def test_clients_import_lists_all_errors_at_once_without_repeats(shell: Shell) -
     assert len(lines) == len(parts) and all(any(part in line for line in lines) for part in parts)
     assert "cannot be read (No such file" in shell("clients", "import", "missing")[2]
     assert shell.directory.read_bytes() == before
+
+
+def imports_again(shell: Shell, *options: str) -> str:
+    """Import the files of the last import with further options."""
+    code, out, err = shell("clients", "import", *sorted(file.name for file in shell.folder.glob("file?")), *options)
+    assert (code, err) == (0, "")
+    return "\n".join(out)
+
+
+def test_clients_import_refuses_to_leave_a_linked_fire_service_as_a_client_of_its_own(shell: Shell) -> None:
+    sdis = "fr.fire.sdis76"
+    imports(shell, file_of(entry(sdis, RC), **TO_ACTIVE))
+    code, _, err = run(shell, file_of(entry(sdis, RC, isLinkedToNexsis=True), **TO_ACTIVE))
+    assert code != 0 and "hubex clients remove" in err and sdis in err
+
+
+def test_clients_import_names_authorized_as_not_applied_and_says_how_to_block(shell: Shell) -> None:
+    said = imports(shell, file_of(entry(A, V3, authorized=False), entry(B, V3, authorized=True), entry(C, V3)))
+    assert "authorized: no public national code" in said and f"run `hubex clients block` for: {A}." in said
+    assert [each.blocked for each in content(shell).clients] == [False] * 3
+
+
+def test_clients_import_offers_to_let_vehicles_pass_and_keeps_that_correction(shell: Shell) -> None:
+    assert "--add-vehicles" in imports(shell, file_of(entry(A, V3), **TO_ACTIVE), SUPPORTED)
+    for options in (("--add-vehicles",), ()):
+        assert "will be refused" not in imports_again(shell, *options)
+        assert {each.name: each.use_cases for each in content(shell).vhosts} == {
+            V3: ("RS-EDA",),
+            ACTIVE: ("RC-EDA", "RC-RI"),
+        }
+
+
+def test_the_summary_of_an_import_says_that_notices_are_off_and_names_the_option_for_them(shell: Shell) -> None:
+    summary = imports(shell, file_of(entry(A, V3), **TO_ACTIVE)).partition("Summary to sign off:")[2]
+    assert "2 clients on 2 vhosts" in summary and "notices are off for 1 client" in summary and "--notices" in summary
+    assert "are on for 1 client" in imports_again(shell, "--notices")
+    assert (client(shell, A).notices, client(shell, NEXSIS).notices) == (True, False)
+
+
+def test_clients_import_warns_of_the_release_for_nexsis_until_a_pack_is_chosen(shell: Shell) -> None:
+    assert "release 3.4.0" in imports(shell, file_of(entry(A, V3), **TO_ACTIVE))
+    for wrong, said in (("nexsis", "there is no pack"), ("v2", "needs a pack of the generation v3")):
+        assert said in shell("clients", "import", "file0", "--nexsis-pack", wrong)[2]
+    shutil.copytree(shipped_packs() / "v3", shell.folder / "packs" / "nexsis")
+    assert "release 3.4.0" not in imports_again(shell, "--nexsis-pack", "nexsis")
+    assert {each.name: each.pack for each in content(shell).vhosts} == {V3: "v3", ACTIVE: "nexsis"}

@@ -20,6 +20,9 @@ from itertools import groupby
 LISTEN_SECONDS = 30.0
 CONNECT_SECONDS = 3.0
 THREADS = 128
+GREETING = b"time?"
+GREETING_SECONDS = 0.5
+"""Only a visitor that greets is a probe. The balancers and nodes of a running hub knock at these ports too."""
 CLOCK_TOLERANCE_SECONDS = 2.0
 """Health complains from 5 s on (router/broker/monitor.py). Synchronised clocks differ by milliseconds."""
 
@@ -69,8 +72,10 @@ def _answer(selector: selectors.BaseSelector, peers: int) -> None:
             with suppress(OSError):
                 connection, visitor = server.accept()
                 with connection:
-                    connection.sendall(repr(time.time()).encode())
-                visitors.append(visitor)
+                    connection.settimeout(GREETING_SECONDS)
+                    if connection.recv(len(GREETING)) == GREETING:
+                        connection.sendall(repr(time.time()).encode())
+                        visitors.append(visitor)
             if len(visitors) >= peers:
                 selector.unregister(server)
                 server.close()
@@ -86,6 +91,7 @@ def probe(name: str, address: str, ports: dict[str, list[int]]) -> list[str]:
             with socket.create_connection((address, port), CONNECT_SECONDS) as connection:
                 if port in ports["in_use"]:
                     return 0.0
+                connection.sendall(GREETING)
                 theirs = float(connection.recv(64))
         except (OSError, ValueError):
             return None
