@@ -106,7 +106,7 @@ def convert_for_reader(convert: Convert, fleet: Fleet | None, rules: Rules, now:
         drops_properties,
         convert.reading.warnings,
         filled,
-        _refuse(convert, rules.conversion_code(convert.client), made.left_out) if made.left_out else None,
+        _refuse(convert, Refusal(rules.conversion_code(convert.client), made.left_out)) if made.left_out else None,
     )
 
 
