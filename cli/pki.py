@@ -101,6 +101,8 @@ def renew(
             say(f"{authority.renew_authority()} signs from now on; give everybody {authority.bundle}")
         elif learn_from is not None:
             node_lists = [file.read_bytes() for file in learn_from.iterdir() if LIST_FILE.search(file.name)]
+            if not node_lists:
+                fail(f"{learn_from} has no revocation list: it needs a node's files whose names end in .r0, .r1 …")
             say(f"{authority.learn_revocations(node_lists)} revocations learned from {len(node_lists)} lists")
         elif lists:
             authority.renew_lists()

@@ -4,7 +4,7 @@ The files decide what they speak of. All else stays as the operator wrote it, an
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -13,13 +13,13 @@ from admin.national.choices import Choices
 from admin.national.entries import Facts
 from admin.national.files import PARTNERS_KEY, Told, versions_of
 from admin.national.findings import Findings
-from admin.national.published import ACTIVE_VHOST, NEXSIS, PERIMETERS, national_perimeter
+from admin.national.published import ACTIVE_VHOST, GENERATION_NAMES, NEXSIS, PERIMETERS, national_perimeter
 from admin.national.vhosts import Vhosts
 from router.core.clients import Client, Format, Naming
 from router.core.listing import Listing
 from router.core.routes import share_a_perimeter
 from router.core.version import Content
-from router.core.vhosts import CROSSINGS, FIRE, HEALTH
+from router.core.vhosts import CROSSINGS, FIRE, HEALTH, Vhost
 
 _GRANTS: Final = "additional_permissions"
 _DIRECT_CISU: Final = (
@@ -43,6 +43,7 @@ def merge(
             vhosts.give_pack(vhost, choices.nexsis_pack)
         else:
             findings.faults.add("--nexsis-pack is given, but no file says where NexSIS receives")
+    _explain_packs(clients.by_id.values(), vhosts.by_name, findings)
     vhosts.restrict_use_cases(choices.adds_vehicles)
     listings = _listings(before.listings, entries, findings)
     return replace(before, clients=(*clients.by_id.values(),), vhosts=(*vhosts.by_name.values(),), listings=listings)
@@ -52,6 +53,26 @@ def nexsis_vhost(clients: Iterable[Client]) -> str:
     """Return the vhost on which NexSIS receives; "" if it is not among these clients."""
     nexsis = next((client for client in clients if client.id == NEXSIS.id and client.speaks_for), None)
     return (nexsis.receives or nexsis.vhosts or ("",))[0] if nexsis else ""
+
+
+def _explain_packs(clients: Collection[Client], vhosts: Mapping[str, Vhost], findings: Findings) -> None:
+    """Name the other clients of 15-nexsis that are affected if a vhost there has a pack of its own."""
+    home = vhosts.get(nexsis_vhost(clients))
+    if home is None:
+        return
+    for vhost in (each for each in vhosts.values() if each.perimeter == FIRE):
+        others = [client.id for client in clients if client.is_on(vhost.name) and client.id != NEXSIS.id]
+        if others and vhost.pack not in GENERATION_NAMES:
+            warning = f"The software of these must use the vehicle types and code lists of the pack {vhost.pack}"
+            findings.to_check.add(f"{warning}, because they are on {vhost.name}", *others, in_full=True)
+        elif others and vhost.pack != home.pack:
+            findings.to_check.add(
+                f"NexSIS has the pack {home.pack}, and {vhost.name} has {vhost.pack}. A vehicle of a type that"
+                f" {vhost.pack} lacks, such as VECTEUR_SANTE, is left out, and pages the on-call. Give that vhost the"
+                " `pack` of the release that the software of these clients runs",
+                *others,
+                in_full=True,
+            )
 
 
 class _Clients:
@@ -248,6 +269,8 @@ class _Clients:
                     self._granted[other].append(client.users[0])
                     if other not in self.by_id and other not in entries:
                         self._findings.faults.add(f"{_GRANTS} has {other}, which is no client", client_id)
+                    elif other not in self.by_id:
+                        self._findings.unapplied.add(f"{_GRANTS} for {other}, which became no client", client_id)
         for client in tuple(self.by_id.values()):
             own, *others = client.users
             wanted = self._granted[client.id]

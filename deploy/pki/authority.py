@@ -129,7 +129,8 @@ class Authority:
             # Retired authorities count too: their lists stay on the nodes until the new ones are brought there.
             names = {self._signer(file.stem).certificate: file.stem for file in (self.folder / "ca").glob("*.pem")}
             listed: dict[str, list[x509.RevokedCertificate]] = {}
-            for each in (parse_list(content, names) for content in lists):
+            parsed = [parse_list(content, names) for content in lists]
+            for each in parsed:
                 if each.signer is None:
                     raise PkiError(
                         f"the nodes have a list of {each.crl.issuer.rfc4514_string()}, whose key is not in"
@@ -146,8 +147,13 @@ class Authority:
                 for entry in entries
             )
             learned = [each.serial for each in merged.revocations() if each not in books.revocations()]
+            # The nodes would refuse the backup's lists as older than theirs, even with the same entries.
+            own = (x509.load_pem_x509_crl(file.read_bytes()) for file in self.crl_folder.glob("*.r[0-9]*"))
+            own_at = {crl.issuer: crl.last_update_utc for crl in own}
+            is_behind = any(each.crl.last_update_utc > own_at.get(each.crl.issuer, _now()) for each in parsed)
             if learned:
                 self._note("pki revoke", serials=learned)
+            if learned or is_behind:
                 self._publish(merged)
             return len(learned)
 

@@ -91,12 +91,14 @@ class Context(Struct):
         notes = self.root.setdefault("medicalNote", [])
         patient = element.get("patientId") or element.get("idPat") or ""
         patient_field, id_field = self.note_ids
-        about = {patient_field: patient} if ".patient." in patient else {}
-        if patient and not about:  # the note's field would refuse this id
+        about = {patient_field: patient} if patient else {}
+        has_usual_form = ".patient." in patient
+        if patient and not has_usual_form:  # the target may fold it in the note and not in the patient
             text += f" (patient {patient})"
         if "decisionType" in element and "creation" in element:  # a decision has no id
-            text += f" (décision du {element['creation']})"
-        owner = ".".join(patient.split(".")[:3]) if about else self.root.get("owner") or self.note_owner or self.sender
+            text += f" (décision {element['decisionType']} du {element['creation']})"
+        case_owner = self.root.get("owner") or self.note_owner or self.sender
+        owner = ".".join(patient.split(".")[:3]) if has_usual_form else case_owner
         owner = owner if _CAN_BEGIN_ID(owner) else self.note_owner or self.sender
         self.room.take(len(owner) + len(patient))  # each note repeats them
         identifier = f"{owner}.medicalNote.{self.derive_id(f'medicalNote[{len(notes)}]', 7)}"

@@ -87,7 +87,7 @@ def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows, m
     def rule(body: Element, context: Context) -> None:
         told = set()  # the calls often repeat the case's qualification
         for place, way in ways:
-            for holder in _find_objects(body, way):
+            for call_id, holder in _find_holders(body, way):
                 kept = []
                 for item in _find_objects(holder, [field]):
                     new = _restore(item, rows, back, field, meanings) or _translate(item, rows, back)
@@ -96,14 +96,24 @@ def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows, m
                     if new is not None:
                         kept.append(new)
                     elif place.into is not None and ((text := render("", item)) not in told or place is _PATIENT):
-                        told.add(text)
-                        context.write_note(holder, place.into, f"{label_of((field,))}{place.where} : {text}")
+                        if not call_id:  # each later call is told
+                            told.add(text)
+                        whose = f" (appel {call_id})" if call_id else ""
+                        context.write_note(holder, place.into, f"{label_of((field,))}{place.where} : {text}{whose}")
                 if kept:
                     holder[field] = kept if type(holder[field]) is list else kept[0]
                 elif holder.get(field):
                     del holder[field]
 
     return rule
+
+
+def _find_holders(body: Element, way: list[str]) -> Iterator[tuple[str, Element]]:
+    """Yield the objects at a path, each with the id of the later call that it belongs to, or with ""."""
+    for outer in _find_objects(body, way[:1]):
+        call_id = outer.get("id", "") if way[0] == "newAlert" else ""
+        for holder in _find_objects(outer, way[1:]) if way[1:] else (outer,):
+            yield call_id, holder
 
 
 def _find_objects(element: Element, way: list[str]) -> Iterator[Element]:

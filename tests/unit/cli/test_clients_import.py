@@ -430,3 +430,11 @@ def test_clients_import_warns_of_the_release_for_nexsis_until_a_pack_is_chosen(s
     shutil.copytree(shipped_packs() / "v3", shell.folder / "packs" / "nexsis")
     assert "release 3.4.0" not in imports_again(shell, "--nexsis-pack", "nexsis")
     assert {each.name: each.pack for each in content(shell).vhosts} == {V3: "v3", ACTIVE: "nexsis"}
+
+
+@pytest.mark.parametrize(("home", "warning"), ((ACTIVE, "such as VECTEUR_SANTE, is left out"), (RC, "must use the")))
+def test_clients_import_names_the_samus_that_a_pack_for_nexsis_affects(shell: Shell, home: str, warning: str) -> None:
+    shutil.copytree(shipped_packs() / "v3", shell.folder / "packs" / "nexsis")
+    assert warning not in imports(shell, file_of(entry(A, RC), vhostTargetPerHubexPartner={"fire": home}))
+    (line,) = (each for each in imports_again(shell, "--nexsis-pack", "nexsis").splitlines() if warning in each)
+    assert line.endswith(f": {A}.")

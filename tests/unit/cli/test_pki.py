@@ -247,3 +247,9 @@ def test_pki_commands_on_a_machine_without_the_authority_say_where_they_work(
     code, _, error = run(*command)
     assert code != 0 and said in " ".join(error.split()) and "pki init" not in error
     assert not (tmp_path / "pki").exists()
+
+
+def test_learning_from_a_folder_without_revocation_lists_fails(run: Run, tmp_path: Path) -> None:
+    run("init")
+    code, _, error = run("renew", "--lists", "--learn-from", str(tmp_path))
+    assert code != 0 and "has no revocation list" in " ".join(error.split())

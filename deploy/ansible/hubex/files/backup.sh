@@ -15,6 +15,8 @@ restic --no-lock cat config >/dev/null 2>&1 || status=$?
 
 tag=machine
 [ ! -e tls/books.json ] || tag=authority
+# A machine that is cut off still has an old export, which a restore must not take for the newest.
+! $is_complete || tag=$tag,directory
 # A command of the authority locks this folder, so no half-made change is saved.
 flock tls restic backup --quiet --retry-lock 5m --tag $tag --exclude last-backup --exclude .export /etc/hubex
 $is_complete

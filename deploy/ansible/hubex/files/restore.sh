@@ -18,7 +18,7 @@ rm -rf .restored
 # Only one machine has a pilot's authority, but any of them may have the newest directory.
 if [ "$(read_backup snapshots --json --tag authority)" = "[]" ]; then tag=machine; else tag=authority; fi
 read_backup restore --quiet --tag $tag latest:/etc/hubex --target .restored >&2
-read_backup dump latest /etc/hubex/directory-backup.toml >.restored/clients.toml
+read_backup dump --tag directory latest /etc/hubex/directory-backup.toml >.restored/clients.toml
 
 # The playbook takes these two files as proof of the others, so they come last.
 mkdir .restored/.last

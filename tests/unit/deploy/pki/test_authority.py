@@ -4,6 +4,7 @@ import shutil
 import ssl
 import stat
 import subprocess
+import time
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
@@ -192,3 +193,14 @@ def test_a_backup_from_before_an_exchange_of_authorities_is_refused(authority: A
     authority.renew_authority()
     with pytest.raises(PkiError, match="restore a newer backup"):
         restored.learn_revocations(_lists(authority))
+
+
+def test_a_restored_authority_signs_new_lists_if_those_of_the_nodes_are_newer(
+    authority: Authority, tmp_path: Path
+) -> None:
+    restored = Authority(shutil.copytree(authority.folder, tmp_path / "restored"))
+    time.sleep(1.1)  # a list's date has whole seconds
+    authority.renew_lists()
+    assert restored.learn_revocations(_lists(authority)) == 0
+    own, of_node = (x509.load_pem_x509_crl(_lists(each)[0]).last_update_utc for each in (restored, authority))
+    assert own >= of_node

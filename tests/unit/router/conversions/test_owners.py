@@ -92,3 +92,13 @@ def test_the_allergy_in_an_update_becomes_a_medical_note_about_its_patient() -> 
     (message,) = conversion(Side("v3"), Side("v1")).convert(sent).messages
     (note,) = use_case_in(message)["createCaseHealthUpdate"]["medicalNote"]
     assert (note["idPat"], note["freetext"]) == (second, "Antécédents : allergie")
+
+
+@pytest.mark.parametrize("target", ("v2", "v3"))
+def test_a_note_about_a_patient_with_an_unusual_id_has_the_id_that_this_patient_gets(target: str) -> None:
+    patient = {"idPat": "P 1", "hypothesis": {"mainDiagnosis": {"code": "I219", "label": "Infarctus"}}}
+    sent = whole({"createCaseHealthUpdate": {"caseId": f"{SAMU_A}.D1", "patient": [patient]}})
+    (message,) = conversion(Side("v1"), Side(target)).convert(sent).messages
+    update = use_case_in(message)["createCaseHealthUpdate"]
+    assert [note["patientId"] for note in update["medicalNote"]] == [update["patient"][0]["patientId"]]
+    assert pack(target).check_message(message) == ()
