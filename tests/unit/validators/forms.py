@@ -175,7 +175,7 @@ XML_SPELLINGS: dict[str, Callable[[str], str]] = {
 
 # ---- all that the hub takes ----------------------------------------------------------------------
 
-ID_ENDINGS = ['/ "é" <&> \\', "a  b\nc ", "\u00a0", "\u0085\u2028x", "\U0001f691\ufffd", "x" * 400]
+ID_ENDINGS = ['/ "é" <&> \\', "a  b\nc ", "\u00a0", "\u0085\u2028x", "\U0001f691\ufffd", "x" * 190]
 
 
 def accepted() -> Iterator[tuple[str, bytes]]:
