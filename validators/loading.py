@@ -9,7 +9,7 @@ import orjson
 from validators.code_maps import CODE_MAPS, CodeMaps, find_faults
 from validators.manifest import MANIFEST, Manifest, ManifestError, ModelEntry, UseCase, read_manifest
 from validators.model import Array, Node, Object, Text
-from validators.nomenclatures import Nomenclature
+from validators.nomenclatures import Code, Nomenclature
 from validators.packs import Model, Pack
 from validators.schema import Schema, SchemaReader
 from validators.verdict import Verdict
@@ -45,7 +45,8 @@ class _Loader:
 
     def load(self) -> Pack:
         manifest = self._manifest()
-        self._nomenclatures = {path.stem: self._nomenclature(path) for path in self._files(NOMENCLATURES_FOLDER)}
+        published = {path.stem: self._nomenclature(path) for path in self._files(NOMENCLATURES_FOLDER)}
+        self._nomenclatures = {name: frozenset(each.code for each in codes) for name, codes in published.items()}
         names = [f"{CODES_FOLDER}/{path.name}" for path in self._files(CODES_FOLDER)]
         self._codes = {name: self._schema(name) for name in names}
         self._lists = {name: self._code_list(name, schema) for name, schema in self._codes.items()}
@@ -58,7 +59,7 @@ class _Loader:
         maps = self._code_maps({root: model.node for root, model in use_cases.items()})
         if self._faults:
             raise PackError(self._folder, list(dict.fromkeys(self._faults)))
-        return Pack(manifest, envelope, content, header, use_cases, maps)
+        return Pack(manifest, envelope, content, header, use_cases, maps, published)
 
     def _code_maps(self, use_cases: dict[str, Object]) -> CodeMaps:
         try:
@@ -82,7 +83,7 @@ class _Loader:
         except ManifestError as error:
             raise PackError(self._folder, list(error.faults)) from None
 
-    def _nomenclature(self, path: Path) -> frozenset[str]:
+    def _nomenclature(self, path: Path) -> tuple[Code, ...]:
         name = f"{NOMENCLATURES_FOLDER}/{path.name}"
         try:
             found = msgspec.json.decode(path.read_bytes(), type=Nomenclature)
@@ -92,9 +93,9 @@ class _Loader:
             self._faults.append(f"{name}: {error}")
         else:
             if found.nomenclature == path.stem and found.codes:
-                return frozenset(code.code for code in found.codes)
+                return found.codes
             self._faults.append(f"{name}: the list of the file's name is due, with at least one code")
-        return frozenset()
+        return ()
 
     def _code_list(self, name: str, schema: Schema) -> Text:
         if not schema:

@@ -17,7 +17,7 @@ from validators.explain import collect
 from validators.faults import ContentFaults, EnoughFaults, Fault, Findings, field_path
 from validators.manifest import Manifest
 from validators.model import Object
-from validators.nomenclatures import NomenclatureIndex
+from validators.nomenclatures import Code, NomenclatureIndex
 from validators.reading import parse
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
 from validators.verdict import Verdict
@@ -43,6 +43,7 @@ class Pack:
         header: Model,
         use_cases: Mapping[str, Model],
         code_maps: CodeMaps,
+        nomenclatures: Mapping[str, tuple[Code, ...]],
     ) -> None:
         """Build the pack. `use_cases` maps root elements to models.
 
@@ -50,6 +51,8 @@ class Pack:
         """
         self.manifest = manifest
         self.code_maps = code_maps
+        self.nomenclatures = nomenclatures
+        """The published codes with their labels, by the name of the nomenclature."""
         self.name = manifest.pack
         self.version = manifest.version
         self._envelope, self._content, self._header, self._use_cases = envelope, content, header, use_cases
