@@ -1,7 +1,8 @@
 """`hubex validate`: what is wrong with files, by a model pack, without a broker."""
 
 import sys
-from typing import Annotated, Final, Literal
+import time
+from typing import Annotated, Any, Final, Literal
 
 import orjson
 import typer
@@ -9,6 +10,7 @@ import typer
 from cli.parts.files import Files, ModelName, PackName, chosen, contents, printed, put
 from cli.parts.settings import ConfigFile
 from cli.parts.terminal import fit
+from ihm.case.warnings import contradictions_in
 from validators.documents import Document, judge, verdict
 from validators.sentences import Lang, sentence
 
@@ -35,8 +37,8 @@ def validate(
 ) -> None:
     """Check whole messages, or bodies of use cases alone ({"createCase": …}, or a bare XML root).
 
-    Every fault is named, and codes outside their nomenclature, which refuse nothing, as warnings. Exit code 0: all are
-    valid; 1: one is not; 2: misuse, or a file that cannot be read (the others are judged all the same).
+    Every fault is named. Codes outside their nomenclature and contradictions refuse nothing, and are warnings. Exit
+    code 0: all are valid; 1: one is not; 2: misuse, or a file that cannot be read (the others are judged all the same).
     """
     judging, rootless = chosen(pack, config, model)
     code = 0
@@ -44,25 +46,31 @@ def validate(
         document = None if body is None else judge(judging, body, rootless)
         valid = document is not None and not document.faults
         code = max(code, 2 if document is None else 0 if valid else 1)
-        put(_json(file, document, lang) if output == "json" else _text(file, document, lang))
+        contradictions = []
+        if document is not None:
+            contradictions = contradictions_in(document, judging, time.time(), lang, is_rootless=rootless is not None)
+        write = _json if output == "json" else _text
+        put(write(file, document, contradictions, lang))
     raise typer.Exit(code)
 
 
-def _json(file: str, document: Document | None, lang: Lang) -> bytes:
+def _json(file: str, document: Document | None, contradictions: list[dict[str, str]], lang: Lang) -> bytes:
     unread = {"path": "$", "rule": "file", "message": _WORDS[lang]["unread"]}
     none = {"valid": False, "model": None, "errors": [unread], "warnings": []}
-    shown = {"file": printed(file), **(none if document is None else verdict(document, lang))}
+    shown: dict[str, Any] = {"file": printed(file), **(none if document is None else verdict(document, lang))}
+    shown["warnings"] += contradictions
     return orjson.dumps(shown, option=orjson.OPT_APPEND_NEWLINE)
 
 
-def _text(file: str, document: Document | None, lang: Lang) -> bytes:
+def _text(file: str, document: Document | None, contradictions: list[dict[str, str]], lang: Lang) -> bytes:
     words = _WORDS[lang]
+    colon = " : " if lang == "fr" else ": "
     if document is None:
         verdict, lines = words["unread"], []
     else:
         verdict = ", ".join((words["refused" if document.faults else "valid"], *document.models))
         warnings = [words["warning"] + sentence(warning, lang) for warning in document.warnings]
+        warnings += [f"{words['warning']}{each['path']}{colon}{each['message']}" for each in contradictions]
         lines = [*(sentence(fault, lang) for fault in document.faults), *warnings]
-    colon = " : " if lang == "fr" else ": "
     text = fit("\n    ".join([f"{printed(file)}{colon}{verdict}", *lines])) + "\n"
     return text.encode(sys.stdout.encoding if sys.stdout else "utf-8", "replace")

@@ -1,5 +1,6 @@
 """Checking and converting a body, for everybody: no login, and nothing is stored or logged."""
 
+import time
 from contextlib import suppress
 from typing import Any
 
@@ -8,6 +9,7 @@ from starlette.responses import Response
 
 from clientlib.connect import ClientError
 from clientlib.messages import summary
+from ihm.case.warnings import contradictions_in
 from ihm.preview import preview_of
 from ihm.requests import ApiError, answer, find_guest, hub_of, off_loop
 from router.settings.strict import SettingsError
@@ -22,7 +24,8 @@ async def check(request: Request) -> Response:
     A guest is also warned if the hub would refuse the message, unless `only=models` is asked.
     """
     judged, lang = await _judged(request)
-    result = verdict(judged, lang)
+    result, pack = verdict(judged, lang), _pack(request)
+    result["warnings"] += await off_loop(request, lambda: contradictions_in(judged, pack, time.time(), lang))
     if judged.whole and not judged.faults and request.query_params.get("only") != "models":
         with suppress(ClientError, SettingsError):  # checking needs no broker
             result["warnings"] += await _refusals(request, lang)

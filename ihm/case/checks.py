@@ -75,7 +75,7 @@ def check_use_case(
 
 def position_of(coordinates: Field) -> Position | None:
     """Return the position in an object with a latitude and a longitude, or None for any other value."""
-    lat, lon = coordinates.get("lat", "LAT").value, coordinates.get("lon", "LON").value
+    lat, lon = coordinates.get("lat", "LAT").value, coordinates.get("lon", "LONG").value
     return Position(lat, lon) if isinstance(lat, int | float) and isinstance(lon, int | float) else None
 
 

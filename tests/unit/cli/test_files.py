@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from cli import app as command_line
+from ihm import stories
 from tests.unit.router.conversions.making import use_case_in
 from tests.unit.validators.support import OWN, REFERENCE, own_bodies, own_message, pack, wrapped
 from validators.documents import judge
@@ -90,6 +91,19 @@ def test_hubex_validate_only_warns_about_a_code_outside_its_code_list(shell: She
     assert (code, shown["valid"], shown["errors"]) == (0, True, [])
     assert [warning["rule"] for warning in shown["warnings"]] == ["nomenclature"]
     assert "C99.99.99" not in out
+
+
+def test_hubex_validate_warns_about_a_note_for_a_patient_who_is_not_in_the_case(shell: Shell, tmp_path: Path) -> None:
+    case = stories.content("chest-case", "fr.health.samu140")["createCaseHealth"]
+    case["medicalNote"][0]["patientId"] += "9"
+    code, out, _ = shell("validate", put(tmp_path / "whole", {"createCaseHealth": case}))
+    assert code == 0 and "avertissement : $.createCaseHealth.medicalNote[0].patientId : ce patient" in out
+    code, out, _ = shell("validate", "--format", "json", "--model", "RS-EDA", put(tmp_path / "bare", case))
+    (shown,) = objects(out)
+    assert (code, shown["valid"]) == (0, True)
+    assert [(each["rule"], each["path"]) for each in shown["warnings"]] == [
+        ("unknown_patient", "$.medicalNote[0].patientId")
+    ]
 
 
 def test_hubex_validate_needs_the_model_option_for_a_body_without_a_root_key(shell: Shell, tmp_path: Path) -> None:

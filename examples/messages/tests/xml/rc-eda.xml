@@ -45,7 +45,7 @@
                   <label>Chute d'un échafaudage</label>
                 </whatsHappen>
                 <locationKind>
-                  <code>L01.02.00</code>
+                  <code>L06.05.00</code>
                   <label>Chantier</label>
                 </locationKind>
                 <healthMotive>
