@@ -22,7 +22,13 @@ from clientlib.messages import printable
 if TYPE_CHECKING:
     from ihm.recette.remote import Remote
 
-SIGNS: Final = {"conforme": "ok  ", "avec réserves": "ok  ", "non conforme": "FAIL", "incomplet": "--  "}
+SIGNS: Final = {
+    "conforme": "ok  ",
+    "avec réserves": "ok  ",
+    "sans contrôle visuel": "ok  ",
+    "non conforme": "FAIL",
+    "incomplet": "--  ",
+}
 INVITATION_SECONDS: Final = 86_400
 LATE_SECONDS: Final = 1.0
 """The time that software gets, after the last step, to refuse what it has acknowledged."""
@@ -120,12 +126,13 @@ def run(
     for then, now in zip(played, summary["runs"], strict=True):
         for old, step in zip(then["steps"], now["steps"], strict=True):
             if old["verdict"] != step["verdict"]:
-                say(printable(f"a later answer changes {now['category']}: {now['label']}"))
+                say(printable(f"a later message changes {now['category']}: {now['label']}"))
                 _say_step(step)
     steps = ", ".join(f"{number} {verdict}" for verdict, number in summary["steps"].items() if number)
     say(f"\n{summary['verdict']}: {_count(len(playable), 'case')}; steps: {steps}")
     say(printable(f"book {summary['book']['origin']}: {summary['book']['name']}"))
     say(f"{summary['values_compared']} values compared; nobody has looked at {summary['values_unseen']} shown values")
+    say(f"the hub confirms this report at {summary['confirmation']}")
     if report is not None:
         say(f"report: {report / 'report.html'}")
     raise typer.Exit(0 if SIGNS[summary["verdict"]].startswith("ok") else 1)

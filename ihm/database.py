@@ -88,6 +88,11 @@ CREATE TABLE IF NOT EXISTS recette_run (
 CREATE INDEX IF NOT EXISTS recette_run_client ON recette_run (client, started_at);
 CREATE INDEX IF NOT EXISTS recette_run_open ON recette_run (changed_at) WHERE NOT is_closed;
 """,
+    """
+CREATE TABLE recette_report (id TEXT PRIMARY KEY, client TEXT NOT NULL, at REAL NOT NULL, report BLOB NOT NULL);
+CREATE INDEX recette_report_client ON recette_report (client, at);
+UPDATE recette_run SET verdict = 'sans contrôle visuel' WHERE verdict = 'conforme' AND NOT is_attended;
+""",
 )
 """Of the file of acceptance runs, beside `ihm.file`."""
 

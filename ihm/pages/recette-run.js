@@ -6,7 +6,7 @@ import { duration } from "./names.js";
 import { language, locale, say } from "./texts.js";
 
 const AGAIN_MS = 3000;
-const LOOKS = { conforme: ["✓", "good", "passed"], "avec réserves": ["≈", "warn", "with reservations"], "non conforme": ["✕", "bad", "failed"], incomplet: ["○", "quiet", "not finished"] };
+const LOOKS = { conforme: ["✓", "good", "passed"], "avec réserves": ["≈", "warn", "with reservations"], "sans contrôle visuel": ["◌", "warn", "nobody has looked"], "non conforme": ["✕", "bad", "failed"], incomplet: ["○", "quiet", "not finished"] };
 const MARKS = { right: ["✓", "juste", "right"], close: ["≈", "approché", "close"], wrong: ["✕", "faux", "wrong"] };
 
 export const verdict = (name) => html`<span class=${LOOKS[name][1]}>${LOOKS[name][0]} ${say(name, LOOKS[name][2])}</span>`;
@@ -72,7 +72,18 @@ export async function showRun(main, { api, home, runId, start }) {
       <span><small>${say("attendu", "due")}</small>${value.why && !value.due_text ? say("un nouvel identifiant", "a new id") : text(value.due_text, value.due_pieces)}</span>
       <span class="bad"><small>${say("reçu", "received")}</small>${text(value.received_text, value.received_pieces)} ${value.why}</span></span>
     ${marks(value, ["close"])}<code class="comment quiet">${value.path}</code>${comment(value)}`;
+  const objection = (value) => html`<span>${value.label}</span>
+    <span class="pair">
+      ${value.due_text ? html`<span><small>${say("jusqu'ici", "so far")}</small>${text(value.due_text, value.due_pieces)}</span>` : ""}
+      <span class="bad"><small>${say("reçu", "received")}</small>${text(value.received_text, value.received_pieces)}</span></span>
+    ${marks(value, ["close"])}${value.why ? html`<span class="comment bad">${value.why}</span><code class="comment quiet">${value.path}</code>` : ""}${comment(value)}`;
   const folded = (values, french, english) => (values.length ? html`<details><summary>${say(french, english)} (${values.length})</summary>${list(values, plain)}</details>` : "");
+
+  /** What contradicts the story of the case, and the messages that no step asks for. Any kind of step may have them. */
+  function objections(step) {
+    const found = step.values.filter((value) => ["contradiction", "surplus"].includes(value.kind));
+    return found.length ? html`<h3>${say("Contraire au déroulé du cas : corrigez et recommencez, ou acceptez (≈).", "Against the story of the case: correct and start over, or let it pass (≈).")}</h3>${list(found, objection)}` : "";
+  }
 
   function work(step) {
     const of = (kind) => step.values.filter((value) => value.kind === kind);
@@ -85,7 +96,7 @@ export async function showRun(main, { api, home, runId, start }) {
     }
     const count = of("different").length;
     return html`${count || step.verdict === "conforme" ? html`<h3>${count ? `${count} ${say("différence", "difference")}${count > 1 ? "s" : ""}${say(" : corrigez et recommencez, ou acceptez (≈).", ": correct and start over, or let it pass (≈).")}` : say("Tout ce que votre logiciel a envoyé est juste.", "All that your software sent is right.")}</h3>` : ""}
-      ${list(of("different"), different)}${folded(of("equal"), "Valeurs justes", "Equal values")}${folded(of("extra"), "Champs en plus, sans faute", "Extra fields, which are no fault")}`;
+      ${list(of("different"), different)}${folded(of("equal"), "Valeurs justes", "Equal values")}${folded(of("extra"), "Champs en plus", "Extra fields")}`;
   }
 
   function events(step) {
@@ -121,7 +132,7 @@ export async function showRun(main, { api, home, runId, start }) {
             <button @click=${() => act({ action: "redo" })}>${say("Recommencer", "Start over")}</button>`
             : html`<button @click=${() => start(run.book.key, run.number).catch((error) => { wrong = error.message; draw(); })}>${say("Rejouer ce cas", "Play this case again")}</button>`}</div>
         </section>
-        <section class="work">${work(step)}
+        <section class="work">${objections(step)}${work(step)}
           <div class="row actions">${wrong ? html`<p class="bad" role="alert">${wrong}</p>` : ""}
             ${hasRest ? html`<button class="main" @click=${finish}>${say("Tout le reste est juste", "All the rest is right")}</button>` : ""}
             ${isLast ? html`<a class="push next" href=${report("html")}>${say("Voir le rapport", "See the report")}</a>`

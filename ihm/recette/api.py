@@ -1,7 +1,8 @@
 """The API of the acceptance book, for its page and for `hubex recette` (docs/reference/acceptance-book.md#the-api).
 
-Every path begins with a client, and reaches only that client's runs. Books and runs may be large, so they are read
-only in the guest's turn, and put into words in a thread (`ihm.fairness`).
+Every path begins with a client, and reaches only that client's runs. The exception is the confirmation of a report,
+for whoever has its id. Books and runs may be large, so they are read only in the guest's turn, and put into words in
+a thread (`ihm.fairness`).
 """
 
 import asyncio
@@ -28,12 +29,13 @@ from ihm.players import Player
 from ihm.recette import report, view
 from ihm.recette import run as rules
 from ihm.recette.book import Shelved, own_book, read_book, shelved
+from ihm.recette.confirmation import Confirmation, confirmation_of
 from ihm.recette.offer import Stage, offer, stages_of
 from ihm.recette.run import Attempt, Run
 from ihm.recette.runner import Runner
 from ihm.recette.store import LastRun
 from ihm.recette.values import Kind, Mark
-from ihm.requests import ApiError, answer, body_of, guest_of, hub_of, number_of, playable_of
+from ihm.requests import ApiError, answer, body_of, guest_of, hub_of, number_of, off_loop, playable_of
 from ihm.software import software_connections
 from router.observe.audit import Audit
 from router.settings.pack_folders import pack_folder
@@ -45,6 +47,8 @@ MOST_RUNS: Final = 500
 MOST_REPORT_BYTES: Final = 5_000_000
 """Of the runs of one report, as they are stored. In words they take some ten times as much memory."""
 
+_ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
+"""What a person may accept, with a reason."""
 _Line = Annotated[str, Meta(max_length=200)]
 _Handler = Callable[[Request, Hub, Party], Awaitable[Response]]
 
@@ -241,7 +245,7 @@ def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
     if asked.action == "rest":
         chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
     else:
-        markable = (Kind.SHOWN, Kind.DIFFERENT) if asked.mark is not Mark.RIGHT else (Kind.SHOWN,)
+        markable = (Kind.SHOWN, *_ACCEPTABLE) if asked.mark is not Mark.RIGHT else (Kind.SHOWN,)
         chosen = [value for value in attempt.values if value.kind in markable and value.path == asked.path]
     if asked.attempt != attempt.number or not chosen and asked.action == "mark":
         raise ApiError(409, "Cette valeur ne peut pas être marquée ainsi.", "This value cannot be marked so.")
@@ -267,11 +271,12 @@ async def write_report(request: Request, hub: Hub, party: Party) -> Response:
         if len({run.number for run in runs}) < len(runs):  # one easy case, played twenty times, is not the book
             raise ApiError(400, "Un rapport a un seul passage par cas.", "A report has one run of each case.")
         book = _books(request, party).get(runs[0].edition.key)
-        return await run_in_threadpool(_report, request, hub, runs, len(book.cases) if book else None)
+        facts = confirmation_of(runs, len(book.cases) if book else None, hub.parties.config.hub.id, time.time())
+        return await run_in_threadpool(_report, request, hub, runs, _runner(request).store.issue(facts))
 
 
-def _report(request: Request, hub: Hub, runs: list[Run], cases_in_book: int | None) -> Response:
-    summary = view.summarise([_described(request, hub, run) for run in runs], cases_in_book)
+def _report(request: Request, hub: Hub, runs: list[Run], issued: Confirmation) -> Response:
+    summary = view.summarise([_described(request, hub, run) for run in runs], issued, hub.parties.config.ihm.address)
     match request.path_params["form"]:
         case "json":
             return answer(summary)
@@ -281,6 +286,18 @@ def _report(request: Request, hub: Hub, runs: list[Run], cases_in_book: int | No
             page = report.as_html(summary, _lang(request))
             return HTMLResponse(page, headers={"content-security-policy": report.POLICY})
     raise ApiError(404, "Un rapport est html, json ou xml.", "A report is html, json or xml.")
+
+
+async def confirm_report(request: Request) -> Response:
+    """Say whether this hub has issued the report with an id, and what that report said. No invitation is needed."""
+    store = _runner(request).store
+    try:
+        issued = store.confirmation(request.path_params["id"].strip().upper())
+        verdicts_now = {} if issued is None else store.verdicts_now(issued)
+    except sqlite3.Error:
+        raise ApiError(503, "Le hub est indisponible.", "The hub is not available.") from None
+    page = await off_loop(request, lambda: report.as_confirmation(issued, verdicts_now, _lang(request)))
+    return HTMLResponse(page, 404 if issued is None else 200, {"content-security-policy": report.POLICY})
 
 
 def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
@@ -301,4 +318,5 @@ ROUTES: Final = [
     _route("/runs/{run}", follow),
     _route("/runs/{run}", act, "POST"),
     _route("/report.{form}", write_report),
+    Route("/rapport/{id}", confirm_report),
 ]

@@ -10,6 +10,7 @@ from itertools import product, zip_longest
 from typing import Any, Final, NamedTuple
 
 from ihm.recette.texts import as_seen
+from ihm.recette.times import Time, time_of
 from ihm.recette.values import (
     Ids,
     Kind,
@@ -67,6 +68,10 @@ class Comparison:
         """The other way round, by family and the run's id."""
         self._work_left = _MOST_WORK
         self._seen: dict[str, str] = {}
+        self.extras: list[Place] = []
+        """The places, in the received message, of the fields that the file does not have."""
+        self.times: dict[Time, str] = {}
+        """The times that both messages have, each with its text as it was received."""
 
     def compare(self, due: dict[str, Any], received: dict[str, Any]) -> list[Value]:
         """Return each compared value, in the order of the file. A path counts list elements as the file does."""
@@ -86,6 +91,7 @@ class Comparison:
                 if name in due:
                     yield from found[name]
                 elif self._counts(received[name], (*there, name), self._ignored_received):
+                    self.extras.append((*there, name))
                     yield Value(path_of((*place, name)), Kind.EXTRA, None, received[name])
         elif isinstance(due, list) and isinstance(received, list):
             for at, other in self._pair(due, received, place):
@@ -117,7 +123,9 @@ class Comparison:
         path = path_of(place)
         if place in self._fixed:
             due = self._fixed[place]
-        elif moment_of(place, due):  # the hub has checked its form
+        elif moment_of(place, due):  # the hub has checked its form, and `times` checks its order
+            if time := time_of(place, due, received):
+                self.times[time] = received
             return None if received is not None else Value(path, Kind.DIFFERENT, due)
         elif (key := id_key(place, due, "send")) and isinstance(received, str) and (own := received.strip()):
             family = family_of(place)

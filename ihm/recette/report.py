@@ -6,14 +6,15 @@ from hashlib import sha256
 from importlib.metadata import version
 from io import BytesIO
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 from junitparser import Error, Failure, JUnitXml, TestCase, TestSuite
 
 from clientlib.messages import printable, short_name
+from ihm.recette.confirmation import Confirmation
 from ihm.recette.run import Verdict
-from ihm.recette.view import View
+from ihm.recette.view import View, describe_book
 from validators import Lang
 
 _SCRIPT: Final = 'document.querySelector("button").onclick = () => print();'
@@ -41,15 +42,40 @@ def title_of(report: View) -> str:
 
 
 def as_html(report: View, lang: Lang) -> str:
-    return _TEMPLATES.get_template("recette/report.html").render(
-        report=report,
-        title=title_of(report),
+    """Write the summary and the differences. Only the JSON report has the values that are right."""
+    noted = [(run, steps) for run in report["runs"] if (steps := [*filter(_is_noteworthy, run["steps"])])]
+    unchecked = [(run, checks) for run in report["runs"] if (checks := _checks_not_made(run))]
+    return _render("report", lang, title=title_of(report), report=report, noted=noted, unchecked=unchecked)
+
+
+def as_confirmation(issued: Confirmation | None, verdicts_now: dict[str, Verdict], lang: Lang) -> str:
+    """Write what the hub knows of a report; `issued` is None for an id that it does not know."""
+    book = None if issued is None else describe_book(issued.edition, lang)
+    title = "Confirmation of a report" if lang == "en" else "Confirmation d'un rapport"
+    return _render("confirmation", lang, title=title, issued=issued, book=book, verdicts_now=verdicts_now)
+
+
+def _render(name: str, lang: Lang, **values: Any) -> str:
+    return _TEMPLATES.get_template(f"recette/{name}.html").render(
         lang=lang,
         say=lambda french, english: english if lang == "en" else french,
         time=_time,
         version=version("hubex"),
         script=_SCRIPT,
+        **values,
     )
+
+
+def _is_noteworthy(step: View) -> bool:
+    """Return whether a step has begun, and was not simply right at the first attempt."""
+    is_plain = step["verdict"] == Verdict.RIGHT and not step["remarks"] and step["number"] == 1
+    return bool(step["began_at"]) and not is_plain
+
+
+def _checks_not_made(run: View) -> list[str]:
+    """Return the statements that the book asks a person to check, and that nobody has marked."""
+    values = (value for step in run["steps"] for value in step["values"])
+    return [value["label"] for value in values if value["path"].startswith("#") and not value["mark"]]
 
 
 def as_junit(report: View) -> bytes:
@@ -60,6 +86,7 @@ def as_junit(report: View) -> bytes:
         suite.timestamp = _time(run["started_at"], "%Y-%m-%dT%H:%M:%S")
         for name, text in (("verdict", run["verdict"]), ("pack", run["pack"]), ("book", run["book"]["sha256"])):
             suite.add_property(name, str(text))
+        suite.add_property("report", report["id"])
         suite.add_property("book_origin", _plain(run["book"]["origin"]))
         suite.add_testcases([_test(suite.name, step) for step in run["steps"]])
         suites.add_testsuite(suite)
@@ -96,8 +123,11 @@ def lines_of(value: View) -> list[str]:
     sentence = value["label"] if value["kind"] == "fault" or not value["path"].startswith("$") else value["why"]
     lines = [text for text in (value["path"] if value["path"].startswith("$") else "", sentence) if text]
     if value["path"].startswith("$"):
-        lines.append(f"  due       {_marked(value, 'due')}")
+        lines += [f"  due       {_marked(value, 'due')}"] * (
+            value["kind"] != "contradiction" or bool(value["due_text"])
+        )
         lines += [f"  received  {_marked(value, 'received')}"] * (value["kind"] != "shown")
+    lines += [f"  received  {value['received_text']}"] * (value["kind"] == "surplus")
     lines += [f"  comment   {value['comment']}"] * bool(value["comment"])
     return [_plain(line) for line in lines]
 

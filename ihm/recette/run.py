@@ -12,11 +12,14 @@ import msgspec
 from msgspec import Struct
 
 from clientlib.acknowledge import RECEIVED
-from clientlib.messages import USE_CASES, Summary
+from clientlib.messages import USE_CASES, Summary, use_case_of
 from ihm.recette.book import MOST_PATH_CHARACTERS, MOST_SIZE, Case, Edition, Step
 from ihm.recette.comparison import Comparison, is_binding
+from ihm.recette.story import Story, abridged, envelope_faults, story_faults
+from ihm.recette.times import Time, times_written, too_early
 from ihm.recette.values import (
     CASE,
+    ONE_STORY_SECONDS,
     Clock,
     Ids,
     Kind,
@@ -37,13 +40,14 @@ from ihm.recette.values import (
     size_of,
 )
 from router.core.message_ids import ERROR_STEP
+from validators import Pack
 
 MOST_REMARKS: Final = 20
 MOST_EXTRAS: Final = 50
 MOST_SURPLUS_CHARACTERS: Final = 2000
 """A run keeps so much more of a received value than was due."""
-ONE_STORY_SECONDS: Final = 86_400
-"""A file that is so much older than the others of its case was written for another story: it is dated by itself."""
+MOST_SURPLUS_BYTES: Final = 10_000
+"""A use case that is so much larger than twice its file is left out of the story that a run keeps."""
 REFERENCES: Final[dict[str, Place]] = {
     "reference": ("reference", "distributionID"),
     "error": ("error", "referencedDistributionID"),
@@ -67,6 +71,8 @@ class Verdict(StrEnum):
 
     WRONG = "non conforme"
     INCOMPLETE = "incomplet"
+    UNSEEN = "sans contrôle visuel"
+    """Of a case or a book only: the hub has found no fault, and no person has looked at the software."""
     CLOSE = "avec réserves"
     RIGHT = "conforme"
 
@@ -77,6 +83,8 @@ class Remark(Struct, frozen=True):
     at: float
     text: tuple[str, str]
     distribution_id: str = ""
+    case_id: str = ""
+    """Of a message that came before the run knew its own case."""
 
 
 class Attempt(Struct):
@@ -98,10 +106,16 @@ class Attempt(Struct):
     """Those that were first mentioned in this step."""
     values: list[Value] = []
     remarks: list[Remark] = []
+    content: dict[str, Any] = {}
+    """The use case that was sent in this step, abridged. Later steps are judged against it."""
+    times: list[Time] = []
+    """The times in that use case that were right."""
+    status: str = ""
+    """The distributionStatus of the editor's message."""
 
-    def remark(self, now: float, french: str, english: str, distribution_id: str = "") -> None:
+    def remark(self, now: float, french: str, english: str, distribution_id: str = "", case_id: str = "") -> None:
         if all((each.text[0], each.distribution_id) != (french, distribution_id) for each in self.remarks):
-            self.remarks = [*self.remarks, Remark(now, (french, english), distribution_id)][-MOST_REMARKS:]
+            self.remarks = [*self.remarks, Remark(now, (french, english), distribution_id, case_id)][-MOST_REMARKS:]
 
     def fail(self, now: float, french: str, english: str, path: str = "", due: Any = None, got: Any = None) -> None:
         if all(value.kind is not Kind.FAULT for value in self.values):
@@ -187,7 +201,9 @@ def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
 
 
 def verdict_of(run: Run) -> Verdict:
-    return worst(verdict_of_step(attempt, run.is_attended) for attempt in run.attempts)
+    steps = worst(verdict_of_step(attempt, run.is_attended) for attempt in run.attempts)
+    # A script that echoes the examples passes every step, so only a person can call a run "conforme".
+    return steps if run.is_attended else worst((steps, Verdict.UNSEEN))
 
 
 # ---- the messages of a step ----------------------------------------------------------------------
@@ -201,7 +217,7 @@ def write(run: Run, at: int) -> tuple[dict[str, Any], dict[str, str]]:
     sent = [
         (moment, attempt.sent_at)
         for moment, earlier, attempt in zip(moments[:at], run.case.steps, run.attempts, strict=False)
-        if moment and attempt.sent_at and (earlier.type, step.type) == ("send", "receive")
+        if moment and attempt.sent_at and "send" in (earlier.type, step.type)
     ]
     clock = Clock(run.started_at - (own if latest - own > ONE_STORY_SECONDS else latest), sent)
     ids, author = dict(known), run.client if step.type == "send" else run.partner
@@ -277,6 +293,7 @@ def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
         return None
     content, attempt.ids = write(run, at)
     attempt.values = values_to_show(run, at, content)
+    attempt.content, attempt.times = abridged(content), times_written(run.case.steps[at].content, content)
     return content
 
 
@@ -340,9 +357,9 @@ def wants(run: Run, content: dict[str, Any]) -> bool:
     return not case_id or run.ids.get(CASE, case_id) == case_id
 
 
-def take(run: Run, read: Summary, content: dict[str, Any], now: float, supplier: Supplier) -> int | None:
-    """Take a message from the editor. Return the index of the `send` step whose message it is, if any."""
-    distribution_id = read.distribution_id
+def take(run: Run, read: Summary, envelope: dict[str, Any], pack: Pack, now: float, supplier: Supplier) -> int | None:
+    """Take a whole message from the editor. Return the index of the `send` step whose message it is, if any."""
+    distribution_id, content = read.distribution_id, use_case_of(envelope)
     if (earlier := step_that_sent(run, distribution_id)) is not None:
         french, english = "Reçu deux fois, compté une fois.", "It came twice, and counts once."
         run.attempts[earlier].remark(now, french, english, distribution_id)
@@ -350,8 +367,11 @@ def take(run: Run, read: Summary, content: dict[str, Any], now: float, supplier:
     at = _corrected_step(run, content) or (run.awaited if wants(run, content) else None)
     if content.keys() & REFERENCES.keys():
         _take_answer(run, read, content, now, supplier, is_awaited=at is not None)
+        answered = step_that_sent(run, reference_in(content))
+        if at is None and answered is not None:
+            _add_contradictions(run.attempts[answered], envelope_faults(envelope, now))
     elif at is None:
-        _remark_on_stray(run, distribution_id, content, now)
+        _take_stray(run, distribution_id, content, now, supplier)
     if at is not None:
         attempt = run.attempts[at]
         attempt.message_ids, attempt.supplier = [distribution_id], supplier
@@ -359,7 +379,10 @@ def take(run: Run, read: Summary, content: dict[str, Any], now: float, supplier:
         if size_of(content) > MOST_SIZE:
             attempt.fail(now, "Ce message a trop de valeurs.", "This message has too many values.")
         else:
-            _compare(run, at, read, content)
+            comparison = _compare(run, at, read, content)
+            _add_contradictions(attempt, envelope_faults(envelope, now))
+            _judge_in_story(run, at, content, comparison, pack, now)
+        _count_early_strays(run, attempt)
     return at
 
 
@@ -430,8 +453,20 @@ def _take_answer(
         attempt.fail(now, *texts, "$.distributionKind", "Ack", read.distribution_kind)
 
 
-def _remark_on_stray(run: Run, distribution_id: str, content: dict[str, Any], now: float) -> None:
+def _take_stray(run: Run, distribution_id: str, content: dict[str, Any], now: float, supplier: Supplier) -> None:
+    """Take a message that no step asks for. It counts if the software sent it in the run's case."""
     model, at = USE_CASES.get(next(iter(content), ""), "?"), run.awaited
+    case_id = case_of(content)[:300] if supplier == "software" else ""
+    if case_id and case_id == run.ids.get(CASE):
+        # The step that had this model is the one whose message the partner now sees replaced.
+        replaced = [
+            attempt
+            for step, attempt in zip(run.case.steps, run.attempts, strict=True)
+            if (step.type, step.model) == ("send", model) and attempt.ended_at
+        ]
+        _add_surplus(replaced[-1] if replaced else run.attempts[run.at], distribution_id, model)
+        if at is None or run.case.steps[at].model == model:
+            return
     if at is None:
         texts = f"Un {model} est arrivé, qui n'était pas attendu.", f"{model} came, and nothing was awaited."
     elif (due := run.case.steps[at].model) != model:
@@ -439,10 +474,80 @@ def _remark_on_stray(run: Run, distribution_id: str, content: dict[str, Any], no
     else:
         other, own = case_of(content)[:300], run.ids[CASE]
         texts = f"Un {model} du dossier {other} est arrivé, pas de {own}.", f"{model} came for {other}, not for {own}."
-    run.attempts[run.at if at is None else at].remark(now, *texts, distribution_id)
+    run.attempts[run.at if at is None else at].remark(now, *texts, distribution_id, "" if CASE in run.ids else case_id)
 
 
-def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> None:
+def _count_early_strays(run: Run, attempt: Attempt) -> None:
+    """Count the messages of the run's case that came before the message that named the case."""
+    for remark in attempt.remarks:
+        if remark.case_id and remark.case_id == run.ids.get(CASE):
+            _add_surplus(attempt, remark.distribution_id, "message")
+
+
+def _add_surplus(attempt: Attempt, distribution_id: str, model: str) -> None:
+    known = [value.received for value in attempt.values if value.kind is Kind.SURPLUS]
+    if distribution_id[:300] not in known and len(known) < MOST_REMARKS:
+        why = (
+            f"Un {model} de ce dossier est arrivé, qu'aucune étape ne demande.",
+            f"No step asks for this {model} of the case.",
+        )
+        attempt.values.append(Value(f"+{len(known) + 1}", Kind.SURPLUS, None, distribution_id[:300], why))
+
+
+def _add_contradictions(attempt: Attempt, found: list[Value]) -> None:
+    """Add contradictions to a step. A value that is already wrong is not blamed twice."""
+    blamed = {value.path for value in attempt.values if value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION)}
+    for value in found[:MOST_EXTRAS]:
+        if value.path not in blamed:
+            blamed.add(value.path)
+            attempt.values.append(_shortened(value))
+
+
+def _judge_in_story(run: Run, at: int, content: dict[str, Any], comparison: Comparison, pack: Pack, now: float) -> None:
+    """Judge a message against the earlier steps, and keep it for the later ones."""
+    attempt, due = run.attempts[at], run.case.steps[at].content
+    earlier = [(step, each) for step, each in zip(run.case.steps[:at], run.attempts, strict=False) if each.content]
+    told = [(each.content, step.type == "send") for step, each in earlier]
+    story = Story(told, [*(step.content for step, _ in earlier), due], pack, now)
+    faults = story_faults(story, content, comparison.extras)
+
+    editors = [time for step, each in earlier if step.type == "send" for time in each.times]
+    robots = [time for step, each in earlier if step.type == "receive" for time in each.times]
+    why = (
+        "Cette heure précède une heure qu'elle suit dans le cahier.",
+        "This time precedes one that it follows in the book.",
+    )
+    for time in too_early([*comparison.times], editors, robots):
+        faults.append(Value(path_of(time.place), Kind.CONTRADICTION, None, comparison.times[time], why))
+
+    # A wrong id also makes a note speak of nobody, and a wrong code disowns its label. One line for each is enough.
+    different = [value for value in attempt.values if value.kind is Kind.DIFFERENT]
+    labels = {value.path.removesuffix(".code") + ".label" for value in different}
+    named = [value.received for value in different]
+    _add_contradictions(attempt, [each for each in faults if each.received not in named and each.path not in labels])
+    wrong_values = [fault.received for fault in faults]
+    attempt.times = [time for time, text in comparison.times.items() if text not in wrong_values]
+    kept = abridged(content)
+    is_small = len(msgspec.json.encode(kept)) <= 2 * len(msgspec.json.encode(due)) + MOST_SURPLUS_BYTES
+    attempt.content = kept if is_small else {}
+
+
+def _status_due(run: Run, at: int) -> str:
+    """Return the distributionStatus that a step's message must have, or "" if either will do.
+
+    A test system may call everything an exercise, but a case does not become one halfway."""
+    step = run.case.steps[at]
+    if step.status == "Exercise":
+        return step.status
+    earlier = (
+        attempt.status
+        for other, attempt in zip(run.case.steps[:at], run.attempts, strict=False)
+        if attempt.status and other.status == step.status and not other.is_answer
+    )
+    return "" if step.is_answer else next(earlier, "")
+
+
+def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> Comparison:
     step, attempt, known, fixed = run.case.steps[at], run.attempts[at], run.ids, _fixed(run, at)
     if step.is_answer and at and (about := reference_in(content)) in run.attempts[at - 1].message_ids:
         fixed[REFERENCES[step.root]] = about
@@ -452,16 +557,20 @@ def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> None:
     if fixed.get(_OWNER) == run.client:  # the same organisation may own vehicles later
         ids.setdefault(id_key(_OWNER, due[step.root]["owner"], "send"), run.client)
     fixed = _new_owner(run, step, content) | fixed
-    values = Comparison(ids, fixed, _ignored(run, step), run.case.is_strict).compare(due, content)
-    if step.status == "Exercise":  # a test system may call everything an exercise, so the others are not compared
-        kind = Kind.EQUAL if read.status == step.status else Kind.DIFFERENT
-        values.insert(0, Value("$.distributionStatus", kind, step.status, read.status))
+    comparison = Comparison(ids, fixed, _ignored(run, step), run.case.is_strict)
+    values = comparison.compare(due, content)
+    attempt.status, status_due = read.status, _status_due(run, at)
+    if status_due:
+        kind = Kind.EQUAL if read.status == status_due else Kind.DIFFERENT
+        values.insert(0, Value("$.distributionStatus", kind, status_due, read.status))
     if read.distribution_kind not in step.right_kinds:
         values.insert(0, Value("$.distributionKind", Kind.DIFFERENT, step.distribution_kind, read.distribution_kind))
     unasked = sorted((value for value in values if value.due is None), key=lambda value: value.kind is Kind.EXTRA)
     kept = *(value for value in values if value.due is not None), *unasked[:MOST_EXTRAS]
-    attempt.values = [_shortened(value) for value in kept]
+    surplus = [value for value in attempt.values if value.kind is Kind.SURPLUS]
+    attempt.values = [*map(_shortened, kept), *surplus]
     attempt.ids = {key: value for key, value in ids.items() if key not in known}
+    return comparison
 
 
 def _shortened(value: Value) -> Value:

@@ -15,7 +15,7 @@ from admin.health import fetch_health
 from admin.trace.story import describe
 from clientlib.connect import ClientError
 from clientlib.inboxes import Received
-from clientlib.messages import Summary, summary
+from clientlib.messages import Summary, summary, use_case_of
 from ihm import stories
 from ihm.fairness import resting
 from ihm.history import History
@@ -23,6 +23,7 @@ from ihm.parties import Parties, Party
 from ihm.recette import run as rules
 from ihm.recette.run import Run
 from ihm.recette.store import Store
+from ihm.recette.story import MESSAGE_PATH
 from ihm.recette.values import CASE, case_of
 from ihm.robot.partner import Claim, Robots, surviving
 from router.settings.strict import SettingsError
@@ -32,10 +33,8 @@ from watch.state import State
 TICK_SECONDS: Final = 1.0
 IDLE_SECONDS: Final = 3600.0
 """A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
-_ENVELOPE: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
-"""The book's paths begin at the use case."""
 LATE_SECONDS: Final = 600.0
-"""For so long, a run that has ended takes late answers and second copies."""
+"""For so long, a run that has ended takes late answers, second copies and further messages of its case."""
 
 
 class Runner:
@@ -130,7 +129,8 @@ class Runner:
 
     # ---- what the robot receives -----------------------------------------------------------------
 
-    def _take(self, robot: Party, received: Received, read: Summary, content: dict[str, Any]) -> Claim:
+    def _take(self, robot: Party, received: Received, read: Summary, envelope: dict[str, Any]) -> Claim:
+        content, pack = use_case_of(envelope), self._parties.packs[robot.vhost]
         now, about = time.time(), rules.reference_in(content)
         if not received.publisher:  # the hub's own report
             for run in self.store.open_since(now - IDLE_SECONDS) if "error" in content else ():
@@ -145,15 +145,17 @@ class Runner:
         for run in self.store.closed_with(received.publisher, now - LATE_SECONDS, about or read.distribution_id):
             if rules.step_that_sent(run, about or read.distribution_id) is not None:
                 if about and not run.is_attended and run.awaited is None:  # it may be a refusal after the receipt
-                    rules.take(run, read, content, now, supplier)
+                    rules.take(run, read, envelope, pack, now, supplier)
                     self.save(run)
                 return Claim.ACKNOWLEDGE
         runs = [run for run in self.store.open_runs(received.publisher) if run.partner == robot.client.id]
-        if not content or (found := _choose(runs, read.distribution_id, content, now)) is None:
+        ended = self.store.ended_in_case(received.publisher, now - LATE_SECONDS, case_of(content))
+        ended = [run for run in ended if run.partner == robot.client.id]
+        if not content or (found := _choose(runs, ended, read.distribution_id, content, now)) is None:
             return Claim.NONE
         at = None
         with self._closing_on_error(found):
-            at = rules.take(found, read, content, now, supplier)
+            at = rules.take(found, read, envelope, pack, now, supplier)
             self.save(found)
         following = () if at is None else found.case.steps[at + 1 : at + 2]
         is_refused_next = any((step.type, step.model) == ("receive", "RS-ERROR") for step in following)
@@ -231,7 +233,9 @@ class Runner:
         refused = [each for each in changed if each.publisher == client and each.state == State.REFUSED]
         for message in refused[-rules.MOST_REMARKS :]:
             if status := self._history.status(message, client):
-                french, _, english = (describe(status).cause or message.reason).replace(_ENVELOPE, "$").partition(" / ")
+                french, _, english = (
+                    (describe(status).cause or message.reason).replace(MESSAGE_PATH, "$").partition(" / ")
+                )
                 texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
                 yield rules.Remark(message.at, texts, message.id)
 
@@ -249,8 +253,12 @@ def _has_waited(run: Run) -> bool:
     return any(time.time() - attempt.began_at > TICK_SECONDS for _, attempt in run.timed)
 
 
-def _choose(runs: list[Run], distribution_id: str, content: dict[str, Any], now: float) -> Run | None:
-    """Return the run that an editor's message belongs to. `runs` has the one that changed last first."""
+def _choose(runs: list[Run], ended: list[Run], distribution_id: str, content: dict[str, Any], now: float) -> Run | None:
+    """Return the run that an editor's message belongs to.
+
+    `runs` are the open ones, the one that changed last first. `ended` are those of the message's case that
+    have just ended.
+    """
     ids, case_id = {distribution_id, rules.reference_in(content)} - {""}, case_of(content)
     live = [run for run in runs if _is_live(run, now)]
     of_case = [run for run in runs if case_id and run.ids.get(CASE) == case_id]
@@ -258,6 +266,7 @@ def _choose(runs: list[Run], distribution_id: str, content: dict[str, Any], now:
         *(run for run in runs if any(rules.step_that_sent(run, each) is not None for each in ids)),
         *(run for run in (*of_case, *live) if rules.wants(run, content)),
         *of_case,
+        *ended,
         *(run for run in live if not run.attempts[run.at].ended_at),
     )
     return next(iter(choices), None)

@@ -1,4 +1,4 @@
-"""Runs and imported books, in an SQLite file of their own. For one thread; a command may use the same file."""
+"""Runs, imported books and issued reports, in an SQLite file of their own. For one thread; a command may use it too."""
 
 import time
 from pathlib import Path
@@ -9,7 +9,9 @@ from msgspec import Struct
 
 from ihm.database import RECETTE_STEPS, open_database
 from ihm.recette.book import Book, Shelved, shelved
+from ihm.recette.confirmation import Confirmation
 from ihm.recette.run import Run, Verdict, verdict_of
+from ihm.recette.values import CASE
 from watch.database import transaction
 
 EVERYBODY: Final = ""
@@ -18,6 +20,7 @@ CLIENT_MAX_BYTES, CLIENT_MAX_RUNS = 50_000_000, 5000
 OPEN_MAX_BYTES, OPEN_MAX_RUNS = 3_000_000, 100
 """Of one client's open runs, which are read for each of its messages. Beyond that, the oldest are closed."""
 CLIENT_MAX_BOOKS: Final = 5
+CLIENT_MAX_REPORTS: Final = 1000
 
 _SURPLUS: Final = """id IN (
     SELECT id FROM (
@@ -81,10 +84,38 @@ class Store:
         self._database.execute(query, (client, CLIENT_MAX_BYTES, CLIENT_MAX_RUNS))
 
     def forget(self, before: dict[str, float]) -> None:
-        """Drop the runs and books of these clients, each before its epoch seconds."""
+        """Drop the runs, books and reports of these clients, each before its epoch seconds."""
         with transaction(self._database) as database:
             database.executemany("DELETE FROM recette_run WHERE client = ? AND started_at < ?", before.items())
             database.executemany("DELETE FROM recette_book WHERE client = ? AND at < ?", before.items())
+            database.executemany("DELETE FROM recette_report WHERE client = ? AND at < ?", before.items())
+
+    def issue(self, report: Confirmation) -> Confirmation:
+        """Keep the facts of a report, and return them as they were first issued. The client's oldest ones go."""
+        if (known := self.confirmation(report.id)) is not None:
+            return known
+        with transaction(self._database) as database:
+            row = report.id, report.client, report.issued_at, msgspec.json.encode(report)
+            database.execute("INSERT OR IGNORE INTO recette_report VALUES (?, ?, ?, ?)", row)
+            database.execute(
+                "DELETE FROM recette_report WHERE id IN"
+                " (SELECT id FROM recette_report WHERE client = ? ORDER BY at DESC LIMIT -1 OFFSET ?)",
+                (report.client, CLIENT_MAX_REPORTS),
+            )
+        return report
+
+    def confirmation(self, report_id: str) -> Confirmation | None:
+        row = self._database.execute("SELECT report FROM recette_report WHERE id = ?", (report_id,)).fetchone()
+        return None if row is None else msgspec.json.decode(row[0], type=Confirmation)
+
+    def verdicts_now(self, report: Confirmation) -> dict[str, Verdict]:
+        """Return the present verdict of each run of a report that is still kept, by the run's id."""
+        query = "SELECT verdict FROM recette_run WHERE id = ?"
+        return {
+            case.run_id: Verdict(verdict)
+            for case in report.cases
+            for (verdict,) in self._database.execute(query, (case.run_id,))
+        }
 
     def run(self, client: str, identifier: str) -> Run | None:
         return next(iter(self._runs("client = ? AND id = ?", client, identifier)), None)
@@ -112,6 +143,17 @@ class Store:
         """Return a client's first closed runs that have changed since then, and mention this id somewhere."""
         where = "client = ? AND is_closed AND changed_at > ? AND instr(run, ?) ORDER BY started_at LIMIT 3"
         return self._runs(where, client, since, msgspec.json.encode(distribution_id))
+
+    def ended_in_case(self, client: str, since: float, case_id: str) -> list[Run]:
+        """Return the client's newest run in a case, if it went to its end without a person since then."""
+        if not case_id:
+            return []
+        where = "client = ? AND is_closed AND changed_at > ? AND instr(run, ?) ORDER BY started_at DESC LIMIT 1"
+        return [
+            run
+            for run in self._runs(where, client, since, msgspec.json.encode(case_id))
+            if run.ids.get(CASE) == case_id and not run.is_attended and all(each.ended_at for each in run.attempts)
+        ]
 
     def latest(self, client: str, most: int) -> list[Run]:
         return self._runs("client = ? ORDER BY started_at DESC LIMIT ?", client, most)

@@ -42,8 +42,10 @@ _FAMILIES: Final = {
 }
 """The fields that hold ids. Each side has its own "local" ones, and the "free" ones may change with each message."""
 _DATE_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d")
-_MAY_LIE_AHEAD: Final = ("start", "end", "START_TIME", "END_TIME")
+MAY_LIE_AHEAD: Final = ("start", "end", "START_TIME", "END_TIME")
 _MOST_AHEAD_SECONDS: Final = 120
+ONE_STORY_SECONDS: Final = 86_400
+"""A file that is so much older than the others of its case was written for another story: it is dated by itself."""
 MOST_DEPTH: Final = 16
 _MOST_SEARCHED_VALUES: Final = 20_000
 _WILDCARD: Final = re.compile(r"\.\.|[*:~]")
@@ -57,7 +59,11 @@ class Kind(StrEnum):
     EQUAL = "equal"
     DIFFERENT = "different"
     EXTRA = "extra"
-    """The editor filled a field of which the book says nothing. That is no fault."""
+    """The editor filled a field of which the book says nothing. That alone is no fault."""
+    CONTRADICTION = "contradiction"
+    """A value cannot be true together with the rest of its message, or with the earlier messages."""
+    SURPLUS = "surplus"
+    """The editor sent a message of the case that no step asks for. `received` is its distributionID."""
     FAULT = "fault"
     """An acknowledgement or a message is missing or wrong. No person can let that pass."""
 
@@ -182,16 +188,16 @@ def moment_of(place: Place, value: Any) -> datetime | None:
 
 def latest_moment(content: Any) -> float:
     """Return the latest time of things that have happened, in epoch seconds; 0 if there is none."""
-    moments = (moment_of(place, value) for place, value in leaves(content) if place[-1] not in _MAY_LIE_AHEAD)
+    moments = (moment_of(place, value) for place, value in leaves(content) if place[-1] not in MAY_LIE_AHEAD)
     return max((moment.timestamp() for moment in moments if moment), default=0.0)
 
 
 class Clock(Struct, frozen=True):
     """Turns the times of a story into those of a run.
 
-    `sent` has, for each message that the editor has sent, its latest time in the story and when it came. Software dates
-    its own messages with the real time, and rightly keeps the newer of two statuses: so what follows such a message in
-    the story must follow it in the run, by a second for each minute."""
+    `sent` has, for earlier messages, the latest time in the story and when the message was sent. Software dates its
+    own messages with the real time, and rightly keeps the newer of two statuses: so what follows such a message in the
+    story must follow it in the run, by a second for each minute."""
 
     shift_seconds: float
     sent: Sequence[tuple[float, float]] = ()
@@ -201,7 +207,7 @@ class Clock(Struct, frozen=True):
         after = (
             ceil(came + min((told - then) / 60, _MOST_AHEAD_SECONDS)) - told
             for then, came in self.sent
-            if told > then and place[-1] not in _MAY_LIE_AHEAD
+            if told > then and place[-1] not in MAY_LIE_AHEAD
         )
         return moment + timedelta(seconds=max((round(self.shift_seconds), *after)))
 

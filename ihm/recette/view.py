@@ -11,6 +11,7 @@ from msgspec.structs import asdict
 
 from ihm.recette import run as rules
 from ihm.recette.book import Edition
+from ihm.recette.confirmation import Confirmation
 from ihm.recette.run import Run, Verdict
 from ihm.recette.texts import difference
 from ihm.recette.values import CASE, Kind, Mark, Value, leaves
@@ -48,7 +49,7 @@ def _labels_of(models: Models, nomenclature: str) -> dict[str, str]:
 
 
 def describe_book(edition: Edition, lang: Lang) -> View:
-    origin = _SUPPLIERS[edition.supplier][lang == "en"].format(edition.guest or "?")
+    origin = _SUPPLIERS[edition.supplier][lang == "en"].format(edition.guest).replace(" ()", "")
     return {"key": edition.key, **asdict(edition), "origin": origin}
 
 
@@ -68,8 +69,8 @@ def describe(run: Run, models: Models, lang: Lang) -> View:
     }
 
 
-def summarise(runs: Sequence[View], cases_in_book: int | None) -> View:
-    """Return the report of some runs of one book."""
+def summarise(runs: Sequence[View], issued: Confirmation, address: str) -> View:
+    """Return the report of some runs of one book. `address` is that of the hub's pages."""
     steps = [step for run in runs for step in run["steps"]]
     values = [value for step in steps for value in step["values"]]
 
@@ -81,13 +82,17 @@ def summarise(runs: Sequence[View], cases_in_book: int | None) -> View:
         return list(dict.fromkeys(run[name] for run in runs if run[name]))
 
     return {
+        "id": issued.id,
+        "issued_at": issued.issued_at,
+        "hub": issued.hub,
+        "confirmation": f"{address}/rapport/{issued.id}",
         "verdict": rules.worst(run["verdict"] for run in runs),
         "client": runs[0]["client"],
         "people": list(dict.fromkeys(person for run in runs for person in run["people"])),
         "software": each("software"),
         "connected_as": each("connected_as"),
         "packs": each("pack"),
-        "book": runs[0]["book"] | {"cases": cases_in_book},
+        "book": runs[0]["book"] | {"cases": issued.cases_in_book},
         "cases": count(runs),
         "steps": count(steps),
         "steps_by_page": sum(step["supplier"] == "page" for step in steps),
@@ -138,9 +143,9 @@ def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
         titles[-2:] = [titles[-2] + " (code)" * (dotted[-1] == "code")]
     labels = _labels_of(models, field.nomenclature) if field is not None and field.nomenclature else {}
     why = value.why[lang == "en"]
-    is_sentence = value.kind is Kind.FAULT or not titles and bool(why)
+    is_sentence = value.kind is Kind.FAULT or not value.path.startswith("$") and bool(why)
     due, received = _text(value.due, labels, lang), _text(value.received, labels, lang)
-    is_spelled = value.kind in (Kind.DIFFERENT, Kind.FAULT) and due and received
+    is_spelled = value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.FAULT) and due and received
     due_pieces, received_pieces = difference(due, received) if is_spelled else ([], [])
     return {
         "path": value.path,

@@ -72,7 +72,7 @@ class Claim(Enum):
 
 
 Script = Callable[[Party, Received, Summary, dict[str, Any]], Claim]
-"""Gets the robot, its delivery, and the message's envelope and use case. An sqlite3.Error causes a redelivery."""
+"""Gets the robot, its delivery, and the message's summary and parsed JSON. An sqlite3.Error causes a redelivery."""
 
 
 class MessageTooLarge(ValueError):
@@ -215,8 +215,9 @@ class Robots:
         if guest:
             self._keep_copy(robot, guest, guest, received.body)
         text = judge(pack, received.body).json or b"{}"
-        read, content = summary(text), use_case_of(orjson.loads(text))
-        claim = self.script(robot, received, read, content)
+        envelope = orjson.loads(text)
+        read, content = summary(text), use_case_of(envelope)
+        claim = self.script(robot, received, read, envelope)
         behaviour = self.behaviours.get(guest, Behaviour.ANSWERS) if claim is Claim.NONE else Behaviour.ANSWERS
         if received.kind != names.MESSAGE or claim is Claim.SILENCE or behaviour is Behaviour.SILENT:
             return

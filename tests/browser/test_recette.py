@@ -3,7 +3,8 @@
 import json
 import re
 import subprocess
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
@@ -39,6 +40,7 @@ CLIENTS = (
     Client(FENCE, vhosts=(HEALTH,)),
 )
 RUN_SECONDS = 600
+UNSEEN = "sans contrôle visuel"
 
 
 @pytest.fixture(scope="module")
@@ -67,7 +69,7 @@ def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[
         counts["incomplet"],
     )
     assert f'">{report["verdict"]}</b></p>' in (folder / "report.html").read_text()
-    assert (running.returncode == 0) == (report["verdict"] == "conforme") and f"\n{report['verdict']}: " in said, said
+    assert (running.returncode == 0) == (report["verdict"] == UNSEEN) and f"\n{report['verdict']}: " in said, said
     return running.returncode, said, report
 
 
@@ -299,10 +301,91 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(sit
         page.pdf(path=(file := ARTEFACTS / "recette.pdf"), prefer_css_page_size=True)
         report = json.loads(guest.ask(page.url.partition(site.url)[2].replace(".html", ".json")))
     printed = " ".join(subprocess.run(["pdftotext", file, "-"], capture_output=True, text=True).stdout.split())
-    steps = report["runs"][0]["steps"]
+    steps, first_page = report["runs"][0]["steps"], printed.partition("Signature")[0]
+    assert report["id"] in first_page and report["hub"] in first_page and report["confirmation"].endswith(report["id"])
     for words in ("Marie, Karim", "affiché sans accent", "seul choix de notre écran", "Signature", "essai n° 2"):
         assert words in printed
     assert all(words in printed for words in ("livré avec hubex", "par le robot", "par le logiciel de l'éditeur"))
-    assert all(f"{step['id']} · Le logiciel" in printed and step["message_ids"][0][-12:] in printed for step in steps)
-    rights = [value for step in steps for value in step["values"] if value["verdict"] == "conforme"]
-    assert (printed.count("✓ juste"), printed.count("≈ approché")) == (len(rights), 2)
+    assert [step["id"] for step in steps if f"{step['id']} · Le logiciel" in printed] == ["01", "03"]
+    assert printed.count("≈ approché") == 2
+
+
+def test_mistakes_against_the_story_fail_a_run_and_the_hub_confirms_its_report(site: Site, browser: Browser) -> None:
+    software, guest = site.hub.party(BY_HAND), Guest(site.invite(BY_HAND))
+    api, case_id = f"/api/c/{BY_HAND}/recette", f"{BY_HAND}.STORY1"
+    names = ("chest-case", "chest-engaged", "chest-arrived", "chest-answer")
+    contents = {name: stories.content(name, BY_HAND, case_id) for name in names}
+    contents["update"] = {"createCaseHealthUpdate": {"caseId": case_id, "freetext": "Massage en cours"}}
+    case = {"label": "Histoire", "steps": [{"id": name, "type": "send", "file": name} for name in contents]}
+    book = json.dumps([{"categoryLabel": "15-15", "testCases": [case]}]).encode()
+    files = {name: json.dumps(content).encode() for name, content in contents.items()}
+    key = json.loads(guest.ask(f"{api}/books", msgspec.json.encode({"name": "story", "book": book, "files": files})))
+    asked = {"book": key["key"], "number": 0, "is_attended": False}
+    run = json.loads(guest.ask(f"{api}/runs", json.dumps(asked).encode()))
+
+    def send_until(contents: Iterable[dict[str, Any]], is_done: Callable[[], bool]) -> None:
+        for content in contents:
+            software.send(stories.wrap(content, PACK, BY_HAND, HEALTH_ROBOT, "Report"))
+        ends_at = time.monotonic() + 60
+        while not is_done():
+            assert time.monotonic() < ends_at
+            run.update(json.loads(guest.ask(f"{api}/runs/{run['id']}?after={run['changed_at']}")))
+
+    contents["chest-arrived"]["resourcesStatus"]["state"]["datetime"] = "2026-01-01T08:00:00+01:00"
+    contents["update"]["createCaseHealthUpdate"]["qualification"] = {"details": {"priority": "P3", "status": "CLOTURE"}}
+    send_until(contents.values(), lambda: run["is_closed"])
+    assert [step["verdict"] == "conforme" for step in run["steps"]] == [True, True, False, True, False]
+    contents["chest-answer"]["resourcesResponse"]["response"]["answer"] = "REFUSEE"
+    send_until([contents["chest-answer"]], lambda: run["steps"][3]["verdict"] == "non conforme")
+
+    with window(browser, bypass_csp=True) as context:
+        page = enter(context, site.invite(BY_HAND))
+        page.goto(f"{site.url}/recette/{BY_HAND}/{run['id']}")
+        for step, name, words in (
+            ("chest-arrived", "stale", "daté d'avant le statut précédent"),
+            ("chest-answer", "surplus", "aucune étape ne demande"),
+            ("update", "extra", "clôt le dossier"),
+        ):
+            page.get_by_role("button", name=f"Étape {step},").click()
+            expect(page.locator(".work")).to_contain_text(words)
+            look(page, f"recette-{name}", "light")
+        follow(page, "Voir le rapport")
+        expect(page.locator(".verdict")).to_have_text("Verdict : non conforme")
+        look(page, "recette-report-failed", "light")
+        report_id = page.locator("dd a").inner_text().rpartition("/")[2]
+
+    with window(browser, bypass_csp=True) as context:  # without an invitation
+        page = context.new_page()
+        page.goto(f"{site.url}/rapport/{report_id}")
+        expect(page.locator(".verdict")).to_have_text("Verdict : non conforme")
+        expect(page.locator("dl")).to_contain_text(BY_HAND)
+        look(page, "recette-confirmation", "light")
+        assert page.request.get(f"{site.url}/rapport/0000-{report_id[5:]}").status == 404
+
+
+def test_the_printed_report_of_an_unattended_book_has_its_own_verdict_and_few_pages(
+    site: Site, browser: Browser, tmp_path: Path
+) -> None:
+    need(PDF_READER)
+    with recette(site, "play", OWN), recette(site, "run", OWN, "--report", tmp_path) as running:
+        assert ended(running, tmp_path)[2]["verdict"] == UNSEEN
+    with window(browser, bypass_csp=True) as context:
+        page = context.new_page()
+        page.goto((tmp_path / "report.html").as_uri())
+        look(page, "recette-report-unattended", "light")
+        page.pdf(path=(file := ARTEFACTS / "recette-unattended.pdf"), prefer_css_page_size=True)
+    pages = subprocess.run(["pdftotext", file, "-"], capture_output=True, text=True).stdout.split("\f")[:-1]
+    assert UNSEEN in pages[0] and len(pages) <= 3
+
+
+def test_the_check_page_warns_about_a_note_for_a_patient_who_is_not_in_the_case(site: Site, browser: Browser) -> None:
+    content = stories.content("chest-case", BY_HAND)
+    content["createCaseHealth"]["medicalNote"][0]["patientId"] += "9"
+    with window(browser, bypass_csp=True) as context:
+        page = context.new_page()
+        page.goto(f"{site.url}/verifier")
+        file = {"name": "a.json", "mimeType": "", "buffer": json.dumps(content, indent=2).encode()}
+        page.set_input_files("input[type=file]", file)  # type: ignore[arg-type]
+        expect(page.locator(".form h1")).to_have_text("Valide, 1 avertissement")
+        expect(page.locator(".form li")).to_contain_text("ce patient n'est pas dans le dossier")
+        look(page, "check-contradiction", "light")

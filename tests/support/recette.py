@@ -2,18 +2,23 @@
 
 import json
 from collections.abc import Iterator
+from datetime import UTC, datetime
 from itertools import cycle, islice
 from pathlib import Path
 from typing import Any, Final
 
-from clientlib.messages import Summary
+import orjson
+
+from clientlib.messages import MessageIdentity, new_message, summary
 from ihm import stories
 from ihm.recette import run as rules
+from ihm.recette import view
 from ihm.recette.book import Case, Edition, Step
+from ihm.recette.confirmation import confirmation_of
 from ihm.recette.run import Attempt, Run
 from ihm.recette.view import models_in
 from router.settings.pack_folders import shipped_packs
-from validators import load_pack
+from validators import Lang, load_pack
 
 EDITOR, ROBOT = "fr.health.samu094", "fr.health.robot"
 PACK: Final = load_pack(shipped_packs() / "v3")
@@ -78,23 +83,45 @@ def _content(name: str) -> dict[str, Any]:
     return stories.content(name, "fr.health.samu770", "fr.health.samu770.DRFR1")
 
 
-def send(run: Run, at: int) -> dict[str, Any] | None:
+def send(run: Run, at: int, now: float = 0.0) -> dict[str, Any] | None:
     """Begin a step, as the runner does. Return what the robot sends in it, under the id `robot_<at>`."""
-    content = rules.begin(run, at, NOW)
+    content = rules.begin(run, at, now or NOW)
     if content is not None:
         run.attempts[at].message_ids = [f"robot_{at}"]
-        rules.confirm(run, at, NOW)
+        rules.confirm(run, at, now or NOW)
     return content
+
+
+def envelope_of(
+    distribution_id: str, content: dict[str, Any], now: float = NOW, kind: str = "", status: str = "Actual"
+) -> dict[str, Any]:
+    """Return a whole message of the editor, by default with the usual kind of its model."""
+    kind = kind or stories.KIND_OF_ROOT.get(next(iter(content)), "Report")
+    identity = MessageIdentity(distribution_id, EDITOR, datetime.fromtimestamp(now, UTC))
+    envelope: dict[str, Any] = orjson.loads(new_message(identity, ROBOT, kind, status, content))
+    return envelope
+
+
+def header_of(envelope: dict[str, Any]) -> dict[str, Any]:
+    header: dict[str, Any] = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+    return header
+
+
+def take_whole(run: Run, envelope: dict[str, Any], now: float = NOW) -> int | None:
+    return rules.take(run, summary(orjson.dumps(envelope)), envelope, PACK, now, "software")
 
 
 def take(
     run: Run, distribution_id: str, content: dict[str, Any], now: float = NOW, kind: str = "", status: str = "Actual"
 ) -> int | None:
-    """Hand a message of the editor to a run, by default with the usual kind of its model."""
-    kind = kind or stories.KIND_OF_ROOT.get(next(iter(content)), "Report")
-    return rules.take(
-        run, Summary("", distribution_id, status=status, distribution_kind=kind), content, now, "software"
-    )
+    """Hand a use case of the editor to a run, in a right envelope."""
+    return take_whole(run, envelope_of(distribution_id, content, now, kind, status), now)
+
+
+def report_of(*runs: Run, lang: Lang = "fr") -> view.View:
+    """Return the JSON report of some runs."""
+    issued = confirmation_of(runs, len(runs), "fr.health.hub", NOW)
+    return view.summarise([view.describe(run, MODELS, lang) for run in runs], issued, "https://hub.example")
 
 
 def acknowledge(run: Run, about: str, kind: str = "Ack", **more: Any) -> None:

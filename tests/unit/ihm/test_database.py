@@ -14,10 +14,10 @@ from ihm.access import Access
 from ihm.database import IHM_STEPS, RECETTE_STEPS, open_database
 from ihm.history import History
 from ihm.players import Player, Players
-from ihm.recette import report, view
+from ihm.recette import report
 from ihm.recette.store import Store
 from router.settings.strict import SettingsError
-from tests.support.recette import EDITOR, MODELS, PACK
+from tests.support.recette import EDITOR, PACK, report_of
 from watch.state import State
 
 DUMPS = Path(__file__).with_name("files_of_1_0_0")
@@ -51,7 +51,7 @@ def test_web_ui_databases_of_the_first_release_are_migrated_without_data_loss(tm
     assert rows(file, "SELECT * FROM session") == [], "a session goes with its invitation"
     with closing(Store(file)) as store:
         (run,) = store.latest(EDITOR, 9)
-    assert "Book of unrecorded origin" in report.as_html(view.summarise([view.describe(run, MODELS, "en")], 1), "en")
+    assert "Book of unrecorded origin" in report.as_html(report_of(run, lang="en"), "en")
     assert run.case.steps[0].is_valid_in(PACK)
 
 

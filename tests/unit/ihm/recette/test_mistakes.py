@@ -8,6 +8,7 @@ import os
 import unicodedata
 from collections.abc import Callable, Iterator
 from copy import deepcopy
+from datetime import UTC, datetime
 from functools import cache, reduce
 from itertools import combinations
 from operator import getitem
@@ -16,15 +17,39 @@ from typing import Any, Final
 
 import orjson
 import pytest
-from hypothesis import given, settings
+from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
+from clientlib.messages import date_time
 from ihm.recette import run as rules
 from ihm.recette.book import OWN_BOOK, Case, Step, find_files, read_book
-from ihm.recette.run import Verdict
-from ihm.recette.values import Place, changed, family_of, is_within, leaves, moment_of, path_of, select
-from tests.support.recette import EDITOR, PACK, ROBOT, acknowledge, new_run, send, take
+from ihm.recette.run import Run, Verdict
+from ihm.recette.values import (
+    MAY_LIE_AHEAD,
+    Place,
+    case_of,
+    changed,
+    family_of,
+    is_within,
+    leaves,
+    moment_of,
+    path_of,
+    select,
+)
+from tests.support.recette import (
+    EDITOR,
+    NOW,
+    PACK,
+    ROBOT,
+    acknowledge,
+    envelope_of,
+    header_of,
+    new_run,
+    send,
+    take,
+    take_whole,
+)
 
 PUBLISHED: Final = os.environ.get("HUBEX_PUBLISHED_BOOK", "")
 BOOKS: Final = (
@@ -34,6 +59,8 @@ BOOKS: Final = (
 )
 WORDS: Final = {"patient": "patient", "note": "medicalNote", "resource": "resource", "requestId": "request"}
 HABITS: Final = ("trims", "retypes", "reorders", "xml")
+STEP_SECONDS: Final = 90
+"""How long the tester takes for each step."""
 
 Content = dict[str, Any]
 Mistake = Callable[[Step, Content, set[str]], Iterator[Content]]
@@ -60,11 +87,12 @@ def ids_in(content: Any) -> dict[Place, str]:
 def right_messages(book: str, number: int) -> list[tuple[Content, set[str]]]:
     """Return each step's message as it should be, with the ids before it. Check that the robot keeps all ids."""
     run, own, found = new_run(cases_of(book)[number]), dict[str, str](), []
+    times: dict[str, str] = {}
     for at, step in enumerate(run.case.steps):
         known = set(own.values())
-        if (content := send(run, at)) is None:
-            content = written(step, at, own)
-            take(run, f"editor_{at}", content)
+        if (content := send(run, at, clock(at))) is None:
+            content = dated(written(step, at, own), at, times)
+            take(run, f"editor_{at}", content, clock(at))
         else:
             for (place, old), (_, new) in zip(leaves(step.content), leaves(content), strict=True):
                 if family_of(place) not in ("", "organisation", "local", "free"):
@@ -88,6 +116,31 @@ def written(step: Step, at: int, own: dict[str, str]) -> Content:
     return content
 
 
+def clock(at: int) -> float:
+    return NOW + STEP_SECONDS * at
+
+
+def as_text(seconds: float) -> str:
+    return date_time(datetime.fromtimestamp(seconds, UTC))
+
+
+def times_in(content: Content) -> dict[Place, float]:
+    moments = {place: moment_of(place, value) for place, value in leaves(content) if place[-1] not in MAY_LIE_AHEAD}
+    return {place: moment.timestamp() for place, moment in moments.items() if moment}
+
+
+def dated(content: Content, at: int, known: dict[str, str]) -> Content:
+    """Date with the real time whatever the software learns in this step. What it knew keeps its time."""
+    values, times = dict(leaves(content)), times_in(content)
+    newest_first = sorted(times, key=times.__getitem__, reverse=True)
+    news = {
+        place: known.setdefault(values[place], as_text(clock(at) - min(rank, 20)))
+        for rank, place in enumerate(newest_first)
+    }
+    result: Content = changed(content, news)
+    return result
+
+
 def with_habits(content: Content, habits: set[str], is_strict: bool) -> Content:
     texts = {place: value for place, value in leaves(content) if isinstance(value, str)}
     if "trims" in habits:
@@ -103,17 +156,21 @@ def with_habits(content: Content, habits: set[str], is_strict: bool) -> Content:
     return content
 
 
-def failed_steps(book: str, number: int, habits: set[str], wrong: dict[int, Content]) -> list[int]:
-    """Play a case, up to the step whose message is in `wrong` if there is one."""
+def played(book: str, number: int, habits: set[str], wrong: dict[int, Content], last: int | None = None) -> Run:
+    """Play a case up to the step `last`, or to its end. `wrong` replaces the use cases of some steps."""
     run = new_run(cases_of(book)[number])
-    steps = run.case.steps[: min(wrong) + 1 if wrong else None]
-    for at, step in enumerate(steps):
-        if send(run, at) is None:
+    for at, step in enumerate(run.case.steps[: None if last is None else last + 1]):
+        if send(run, at, clock(at)) is None:
             content = with_habits(wrong.get(at) or right_messages(book, number)[at][0], habits, run.case.is_strict)
-            take(run, f"editor_{at}", content, kind=step.distribution_kind, status=step.status)
+            take(run, f"editor_{at}", content, clock(at), step.distribution_kind, step.status)
         elif not step.is_answer:
             acknowledge(run, f"robot_{at}")
-    return [at for at in range(len(steps)) if rules.verdict_of_step(run.attempts[at], False) is not Verdict.RIGHT]
+    return run
+
+
+def failed_steps(run: Run) -> list[int]:
+    begun = ((at, attempt) for at, attempt in enumerate(run.attempts) if attempt.began_at)
+    return [at for at, attempt in begun if rules.verdict_of_step(attempt, False) is not Verdict.RIGHT]
 
 
 def without(content: Content, place: Place) -> Content:
@@ -172,13 +229,61 @@ def all_of(book: str, mistake: Mistake) -> list[tuple[int, int, Content]]:
     ]
 
 
+def wrong_times(book: str) -> Iterator[tuple[int, int, Content]]:
+    """Date each time tomorrow. Date each step's newest time two hours before the run, if it is the story's newest."""
+    for number, at, right in sent_steps(book):
+        steps = cases_of(book)[number].steps
+        times = times_in(steps[at].content)
+        for place in times:
+            if place[-1] not in ("OCC_DATIME", "DATIME"):  # EMSI may foresee an event
+                yield number, at, changed(right, {place: as_text(NOW + 86_400)})
+        earlier = [seconds for step in steps[:at] for seconds in times_in(step.content).values()]
+        if times and earlier and max(times.values()) > max(earlier):
+            too_early = clock(0) - 7200 - (max(earlier) - min(earlier))
+            yield number, at, changed(right, {max(times, key=times.__getitem__): as_text(too_early)})
+
+
+def extra_fields(book: str) -> Iterator[tuple[int, int, Content]]:
+    """Add a field that the step lacks: it closes the case, cancels the request, or changes the priority or owner."""
+    for number, at, right in sent_steps(book):
+        steps = cases_of(book)[number].steps
+        said = {place[1:]: value for step in steps[:at] for place, value in leaves(step.content)}
+        extras: dict[Place, str] = {("qualification", "details", "status"): "CLOTURE", ("status",): "ANNULEE"}
+        if (priority := ("qualification", "details", "priority")) in said:
+            extras[priority] = "P3" if said[priority] != "P3" else "P0"
+        if ("owner",) in said:
+            extras["owner",] = "fr.health.samu999"
+        for path, value in extras.items():
+            place, wrong = (steps[at].root, *path), deepcopy(right)
+            is_free = any(
+                place[:length] in select(steps[at].ignored, {place[0]: nested(path, value)}) for length in range(5)
+            )
+            if place not in dict(leaves(right)) and said.get(path) != value and not is_free:
+                reduce(lambda parent, name: parent.setdefault(name, {}), place[:-1], wrong)[place[-1]] = value
+                yield number, at, wrong
+
+
+def nested(path: Place, value: Any) -> Any:
+    return {path[0]: nested(path[1:], value)} if path else value
+
+
+def sent_steps(book: str) -> list[tuple[int, int, Content]]:
+    """Return each right message of the editor that is part of a case, with the indexes of its case and its step."""
+    return [
+        (number, at, right_messages(book, number)[at][0])
+        for number, case in enumerate(cases_of(book))
+        for at, step in enumerate(case.steps)
+        if step.type == "send" and case_of(step.content)
+    ]
+
+
 @pytest.mark.parametrize("habits", [(), *zip(HABITS), HABITS], ids="+".join)
 @pytest.mark.parametrize("book", BOOKS)
 def test_correct_client_software_passes_every_acceptance_step_in_any_writing_style(
     book: str, habits: tuple[str, ...]
 ) -> None:
     for number, case in enumerate(cases_of(book)):
-        assert failed_steps(book, number, set(habits), {}) == [], case.label
+        assert failed_steps(played(book, number, set(habits), {})) == [], case.label
 
 
 @pytest.mark.parametrize("mistake", [swap_two_ids, change_a_value, answer_no_request, drop_an_element])
@@ -190,6 +295,94 @@ def test_an_injected_mistake_fails_exactly_its_acceptance_step(
     @given(st.sampled_from(all_of(book, mistake)), st.sets(st.sampled_from(HABITS)))
     def is_found(seeded: tuple[int, int, Content], habits: set[str]) -> None:
         number, at, wrong = seeded
-        assert failed_steps(book, number, habits, {at: wrong}) == [at]
+        assert failed_steps(played(book, number, habits, {at: wrong}, at)) == [at]
+
+    is_found()
+
+
+@pytest.mark.parametrize("dates", ["the book's", "the example's"])
+@pytest.mark.parametrize("book", BOOKS)
+def test_client_software_that_copies_its_dates_passes_every_acceptance_step(book: str, dates: str) -> None:
+    for number, case in enumerate(cases_of(book)):
+        run = new_run(case)
+        for at, step in enumerate(case.steps):
+            if send(run, at) is None:
+                source = step.content if dates == "the book's" else rules.write(run, at)[0]
+                times = {place: value for place, value in leaves(source) if moment_of(place, value)}
+                content = changed(right_messages(book, number)[at][0], times)
+                take(run, f"editor_{at}", content, kind=step.distribution_kind, status=step.status)
+            elif not step.is_answer:
+                acknowledge(run, f"robot_{at}")
+        assert failed_steps(run) == [], case.label
+
+
+@pytest.mark.parametrize("mistakes", [wrong_times, extra_fields])
+@pytest.mark.parametrize("book", BOOKS)
+def test_an_injected_mistake_against_the_story_fails_exactly_its_acceptance_step(
+    book: str, mistakes: Callable[[str], Iterator[tuple[int, int, Content]]], scale: Callable[[int, int], int]
+) -> None:
+    valid = [each for each in mistakes(book) for root, body in each[2].items() if not PACK.check_case(root, body, "$")]
+
+    @settings(max_examples=scale(60, 5000), deadline=None)
+    @given(st.sampled_from(valid), st.sets(st.sampled_from(HABITS)))
+    def is_found(seeded: tuple[int, int, Content], habits: set[str]) -> None:
+        number, at, wrong = seeded
+        assert failed_steps(played(book, number, habits, {at: wrong}, at)) == [at]
+
+    is_found()
+
+
+@pytest.mark.parametrize("book", BOOKS)
+def test_an_injected_surplus_message_fails_its_acceptance_run(book: str, scale: Callable[[int, int], int]) -> None:
+    @settings(max_examples=scale(60, 2000), deadline=None)
+    @given(st.sampled_from(sent_steps(book)), st.data())
+    def is_found(seeded: tuple[int, int, Content], data: st.DataObject) -> None:
+        number, at, surplus = seeded
+        steps = cases_of(book)[number].steps
+        # Before a step with the same model, the surplus message would be taken for that step's.
+        moments = [
+            last
+            for last in range(at, len(steps))
+            if steps[at].model not in [each.model for each in steps[last + 1 : last + 2]]
+        ]
+        run = played(book, number, set(), {}, data.draw(st.sampled_from(moments)))
+        assert take(run, "surplus", surplus) is None
+        assert len(failed_steps(run)) == 1 and rules.verdict_of(run) is Verdict.WRONG
+
+    is_found()
+
+
+WRONG_HEADERS: Final = {
+    "messageId": f"{EDITOR}_other",
+    "sender": {"name": "samu999", "URI": "hubex:fr.health.samu999"},
+    "recipient": [{"name": "samu999", "URI": "hubex:fr.health.samu999"}],
+    "sentAt": as_text(NOW - 7200),
+    "kind": "Cancel",
+    "status": "Exercise",
+}
+
+
+@pytest.mark.parametrize("book", BOOKS)
+def test_an_injected_wrong_envelope_fails_exactly_its_acceptance_step(
+    book: str, scale: Callable[[int, int], int]
+) -> None:
+    steps = [(number, at) for number, case in enumerate(cases_of(book)) for at in range(len(case.steps))]
+
+    @settings(max_examples=scale(60, 2000), deadline=None)
+    @given(st.sampled_from(steps), st.sampled_from(sorted(WRONG_HEADERS)))
+    def is_found(seeded: tuple[int, int], field: str) -> None:
+        number, at = seeded
+        run = played(book, number, set(), {}, at - 1)
+        step = run.case.steps[at]
+        if send(run, at, clock(at)) is None:
+            content, kind = right_messages(book, number)[at][0], step.distribution_kind
+        else:
+            assume(not step.is_answer)
+            content, kind = {"reference": {"distributionID": f"robot_{at}", "step": "RECU"}}, "Ack"
+        envelope = envelope_of("editor_wrong", content, clock(at), kind, step.status)
+        assume(header_of(envelope)[field] != WRONG_HEADERS[field])
+        header_of(envelope)[field] = WRONG_HEADERS[field]
+        take_whole(run, envelope, clock(at))
+        assert failed_steps(run) == [at]
 
     is_found()

@@ -16,7 +16,7 @@ from ihm.recette.run import Run, Verdict
 from ihm.recette.values import Kind, Mark, latest_moment
 from ihm.recette.values import case_of as case_id_of
 from router.names import KIND_OF_DISTRIBUTION
-from tests.support.recette import EDITOR, MODELS, NOW, PACK, ROBOT, acknowledge, case_of, new_run, send, take
+from tests.support.recette import EDITOR, MODELS, NOW, PACK, ROBOT, acknowledge, case_of, new_run, report_of, send, take
 
 BOOK = own_book(PACK)
 assert BOOK is not None
@@ -50,7 +50,7 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
 
 @pytest.mark.parametrize("case", BOOK.cases, ids=lambda case: case.label)
 def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_step(case: Case) -> None:
-    assert rules.verdict_of(play(case)[0]) is Verdict.RIGHT
+    assert rules.verdict_of(play(case)[0]) is Verdict.UNSEEN
     for at, step in enumerate(case.steps):
         for seed in range(2 if step.type == "send" else not step.is_answer):
             run, path = play(case, at, seed)
@@ -179,7 +179,7 @@ def test_an_acceptance_run_takes_an_early_client_message_only_if_no_robot_step_c
 @pytest.mark.parametrize(
     ("is_attended", "mark", "comment", "verdict", "failures", "errors"),
     [
-        (False, Mark.NONE, "", Verdict.RIGHT, 0, 0),
+        (False, Mark.NONE, "", Verdict.UNSEEN, 0, 0),
         (True, Mark.NONE, "", Verdict.INCOMPLETE, 0, 1),
         (True, Mark.RIGHT, "", Verdict.RIGHT, 0, 0),
         (True, Mark.CLOSE, " ", Verdict.INCOMPLETE, 0, 1),
@@ -198,7 +198,7 @@ def test_html_json_and_junit_acceptance_reports_give_the_same_result(
     first.mark, first.comment = mark, comment
     for value in others if is_attended else ():
         value.mark = Mark.RIGHT
-    summary = view.summarise([view.describe(run, MODELS, "fr")], 1)
+    summary = report_of(run)
     html, junit = report.as_html(summary, "fr"), JUnitXml.fromstring(report.as_junit(summary))
     assert summary["verdict"] is verdict and summary["values_unseen"] == (mark is Mark.NONE) + len(others) * (
         not is_attended
@@ -284,7 +284,7 @@ def test_reports_of_a_strict_acceptance_case_highlight_the_differing_character()
     content = rules.write(run, 0)[0]
     content["createCaseHealthUpdate"]["freetext"] += " "
     take(run, "e", content)
-    summary = view.summarise([view.describe(run, MODELS, "fr")], 1)
+    summary = report_of(run)
     html, junit = report.as_html(summary, "fr"), report.as_junit(summary).decode()
     assert "<mark>␣</mark>" in html and "[␣]" in junit and all("Comparaison stricte" in each for each in (html, junit))
 

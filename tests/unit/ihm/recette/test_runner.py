@@ -9,11 +9,13 @@ from types import SimpleNamespace
 from typing import Any
 from unittest.mock import Mock
 
+import orjson
 import pytest
 from msgspec.structs import replace
 
 from clientlib.inboxes import Received
-from clientlib.messages import Summary
+from clientlib.messages import Summary, summary
+from ihm import stories
 from ihm.parties import Party
 from ihm.recette import run as rules
 from ihm.recette import runner as running
@@ -24,7 +26,7 @@ from ihm.robot.partner import Claim
 from router.broker.connection import cancel_all
 from router.core.clients import Client
 from router.status.health import Health
-from tests.support.recette import EDITOR, PACK, ROBOT, case_of, new_run, send
+from tests.support.recette import EDITOR, PACK, ROBOT, case_of, envelope_of, new_run, send
 
 
 class Played:
@@ -42,8 +44,17 @@ class Played:
     def answer(self, step: str, publisher: str = EDITOR) -> Claim:
         read = Summary("application/json", distribution_id=f"{publisher}_{step}", distribution_kind="Ack")
         content = {"reference": {"distributionID": self.run.attempts[0].message_ids[0], "step": step}}
+        envelope = envelope_of(read.distribution_id, content, time.time())
         received = Received("q", "ack", b"", read, False, False, 1, publisher=publisher)
-        claim: Claim = self._around.script(Party(Client(ROBOT), "v", "v3", False), received, read, content)
+        claim: Claim = self._around.script(Party(Client(ROBOT), "v", "v3", False), received, read, envelope)
+        return claim
+
+    def send_status(self, distribution_id: str, case_id: str) -> Claim:
+        content = stories.content("chest-arrived", EDITOR, case_id)
+        envelope = envelope_of(distribution_id, content, time.time())
+        read = summary(orjson.dumps(envelope))
+        received = Received("q", "message", b"", read, False, False, 1, publisher=EDITOR)
+        claim: Claim = self._around.script(Party(Client(ROBOT), "v", "v3", False), received, read, envelope)
         return claim
 
 
@@ -56,8 +67,16 @@ def played(tmp_path: Path) -> Iterator[Played]:
 def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_acceptance_run(played: Played) -> None:
     played.answer("RECU")
     assert played.answer("ERREUR", "fr.health.other") is Claim.NONE
-    assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.RIGHT
+    assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.UNSEEN
     played.answer("ERREUR")
+    assert rules.verdict_of(played.run) is Verdict.WRONG
+
+
+def test_a_further_message_of_its_case_fails_a_finished_acceptance_run(played: Played) -> None:
+    played.answer("RECU")
+    assert played.send_status("elsewhere", f"{EDITOR}.other") is Claim.NONE
+    assert rules.verdict_of(played.run) is Verdict.UNSEEN
+    assert played.send_status("surplus", played.run.ids["case"]) is Claim.ACKNOWLEDGE
     assert rules.verdict_of(played.run) is Verdict.WRONG
 
 
