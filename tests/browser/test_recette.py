@@ -277,10 +277,11 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(sit
         look(page, "recette-awaited", "light")
         answer["resourcesResponse"]["response"]["answer"] = "PARTIELLE"
         send(answer)
-        expect(page.locator(".work h3")).to_contain_text("1 différence")
+        expect(page.locator(".work h3")).to_contain_text(["Contraire au déroulé du cas", "1 différence"])
         expect(page.locator(".work mark").first).to_be_visible()
         look(page, "recette-send", "light")
         follow(page, "Recommencer")
+        expect(page.locator(".work")).not_to_contain_text("Contraire au déroulé du cas")
         expect(page.locator(".work h3")).to_contain_text("nous attendons")
         send(answer)
         expect(page.locator(".work h3")).to_contain_text("1 différence")  # until then the only ≈ is the first step's
