@@ -23,6 +23,7 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.PrintStream;
+import java.net.URLEncoder;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.charset.CharacterCodingException;
@@ -59,18 +60,24 @@ import org.w3c.dom.Node;
 import org.xml.sax.SAXException;
 
 public class Client {
-    static final String HOST = "@HOST@", VHOST = "@VHOST@", CLIENT = "@CLIENT@";
+    static final String HOST = "@HOST@", CLIENT = "@CLIENT@";
+    static final String VHOST = "@VHOST@"; // celui de vos envois
+    static final List<String> VHOSTS = List.of("@VHOSTS@".split(", ")); // avec ceux où vous recevez
+    // Le RC-REF des modèles v1 et v2 n'a pas de step.
+    static final List<String> VHOSTS_WITH_STEP = List.of("@VHOSTS_WITH_STEP@".split(", "));
     static final int PORT = Integer.parseInt("@PORT@"), MAX_BYTES = Integer.parseInt("@MAX_BYTES@");
     static final Map<String, String> KEYS = Map.of("message", "@KEY_MESSAGE@", "Ack", "@KEY_ACK@", "Error", "@KEY_INFO@");
     static final String[] QUEUES = {"@QUEUE_MESSAGE@", "@QUEUE_ACK@", "@QUEUE_INFO@"};
     static final String SAMPLE = "@SAMPLE@";
-    static final String STEP = "@STEP@"; // vide pour les modèles v1 et v2
     static final char[] PASSWORD = "changeit".toCharArray();
     static final int CONFIRM_MS = 30_000, REMIND_MS = 30_000, RESUBSCRIBE_MS = 600_000, MAX_PAUSE_MS = 30_000;
-    static final int CONNECT_MS = 4_000;
+    static final int HEARTBEAT_SECONDS = 5; // amqp-client voit une machine morte en 2,25 × 5 s
+    static final int CONNECT_MS = 4_000; // puis la bibliothèque essaie l'adresse suivante du hub
     static final List<String> ANSWERS = List.of("Ack", "Error");
+    static final Map<String, String> KIND_NAMES =
+        Map.of("Update", "mise à jour", "Cancel", "annulation", "Ack", "acquittement", "Error", "rapport d'erreur");
 
-    static final Path BOX = Path.of("boite"), OUTBOX = BOX.resolve("a-envoyer"), RECEIVED = BOX.resolve("recus");
+    static final Path BOX = Path.of("boite"), RECEIVED = BOX.resolve("recus");
     static final Path UNACKNOWLEDGED = BOX.resolve("sans-acquittement");
     static final AtomicLong SEQUENCE = new AtomicLong();
     static final PrintStream OUT = new PrintStream(System.out, true, UTF_8);
@@ -172,8 +179,13 @@ public class Client {
         }
     }
 
-    /** Donne au message un identifiant et des dates, et le met dans la boîte d'envoi. */
-    static void send(Message message) throws Exception {
+    /** Chaque vhost a sa boîte d'envoi, car un message est écrit dans les modèles d'un vhost. */
+    static Path outbox(String vhost) {
+        return BOX.resolve(vhost.equals(VHOST) ? "a-envoyer" : "a-envoyer-" + URLEncoder.encode(vhost, UTF_8));
+    }
+
+    /** Donne au message un identifiant et des dates, et le met dans la boîte d'envoi du vhost. */
+    static void send(Message message, String vhost) throws Exception {
         String id = CLIENT + "_" + UUID.randomUUID();
         OffsetDateTime now = OffsetDateTime.now();
         DateTimeFormatter form = DateTimeFormatter.ofPattern("yyyy-MM-dd'T'HH:mm:ssxxx"); // les modèles refusent « Z »
@@ -190,10 +202,11 @@ public class Client {
             return;
         }
         if (!ANSWERS.contains(message.get("distributionKind"))) store(UNACKNOWLEDGED.resolve(fileName(id)), id.getBytes(UTF_8));
-        store(OUTBOX.resolve("%d-%09d".formatted(System.currentTimeMillis(), SEQUENCE.getAndIncrement())), body);
+        store(outbox(vhost).resolve("%d-%09d".formatted(System.currentTimeMillis(), SEQUENCE.getAndIncrement())), body);
     }
 
-    static Message acknowledgement(Message message) {
+    static Message acknowledgement(Message message, String vhost) {
+        boolean hasStep = VHOSTS_WITH_STEP.contains(vhost);
         String sender = message.get("senderID"), id = message.get("distributionID");
         String status = message.get("distributionStatus").equals("Exercise") ? "Exercise" : "Actual";
         Map<String, Object> content = Map.of(
@@ -203,7 +216,7 @@ public class Client {
             "kind", "Ack",
             "status", status,
             "recipient", List.of(Map.of("name", sender, "URI", "hubex:" + sender)),
-            "reference", STEP.isEmpty() ? Map.of("distributionID", id) : Map.of("distributionID", id, "step", STEP));
+            "reference", hasStep ? Map.of("distributionID", id, "step", "RECU") : Map.of("distributionID", id));
         Map<String, Object> address = Map.of("explicitAddressScheme", "hubex", "explicitAddressValue", sender);
         Map<String, Object> envelope = Map.of(
             "distributionID", "",
@@ -251,8 +264,11 @@ public class Client {
         }
     }
 
-    /** Un message à la fois : l'ancienne connexion peut en traiter un quand la nouvelle reçoit sa copie. */
-    static synchronized void process(Message message, byte[] body, Map<String, Object> headers) throws Exception {
+    /**
+     * Traite un message, qui est dans les modèles de ce vhost, et l'acquitte sur le même vhost.
+     * Un message à la fois : une connexion peut en traiter un quand une autre reçoit sa copie.
+     */
+    static synchronized void process(Message message, byte[] body, Map<String, Object> headers, String vhost) throws Exception {
         String kind = message.get("distributionKind"), id = message.get("distributionID");
         Path file = RECEIVED.resolve(fileName(message.get("senderID") + " " + id));
         if (Files.exists(file)) { // règle 3 : une seule fois, même après un redémarrage
@@ -263,38 +279,40 @@ public class Client {
                 for (Message error : content.all("error")) showError(error, headers);
             }
             store(file, body); // votre logiciel traite ici chaque contenu, dans la même transaction
-            say("reçu " + kind + " " + id);
+            say("reçu " + KIND_NAMES.getOrDefault(kind, "message") + " " + id);
         }
         // Règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse.
-        if (!ANSWERS.contains(kind)) send(acknowledgement(message));
+        if (!ANSWERS.contains(kind)) send(acknowledgement(message, vhost), vhost);
     }
 
     /** Ce que fait une connexion, jusqu'à ce que `end` reçoive une raison de finir. */
     interface Work {
-        void run(Channel channel, CompletableFuture<String> end) throws Exception;
+        void run(Channel channel, String vhost, CompletableFuture<String> end) throws Exception;
     }
 
-    /** Règle 2 : lit les trois files, et n'acquitte un message qu'une fois enregistré. */
-    static void readInboxes(Channel channel, CompletableFuture<String> end) throws Exception {
+    /** Règle 2 : lit les trois files du vhost, et n'acquitte un message qu'une fois enregistré. */
+    static void readInboxes(Channel channel, String vhost, CompletableFuture<String> end) throws Exception {
         channel.basicQos(100);
         for (String queue : QUEUES) {
             channel.basicConsume(queue, false, (tag, delivery) -> {
                 try {
-                    if (!end.isDone()) delivered(channel, delivery);
+                    if (!end.isDone()) delivered(channel, vhost, delivery);
                 } catch (Exception error) {
-                    end.complete(error.toString());
+                    end.complete(explain(error));
                 }
             }, tag -> end.complete("abonnement annulé par le broker"));
         }
+        say("à l'écoute sur " + vhost);
         // Après une panne entre ses nœuds, le broker peut se taire sur un ancien canal.
         end.completeOnTimeout("réabonnement périodique", RESUBSCRIBE_MS, TimeUnit.MILLISECONDS);
     }
 
-    static void delivered(Channel channel, Delivery delivery) throws Exception {
+    static void delivered(Channel channel, String vhost, Delivery delivery) throws Exception {
         long tag = delivery.getEnvelope().getDeliveryTag();
         Map<String, Object> headers = delivery.getProperties().getHeaders();
         try {
-            process(parse(delivery.getBody(), Client::withPlainNames), delivery.getBody(), headers == null ? Map.of() : headers);
+            Message message = parse(delivery.getBody(), Client::withPlainNames);
+            process(message, delivery.getBody(), headers == null ? Map.of() : headers, vhost);
             channel.basicAck(tag, false);
         } catch (CharacterCodingException | SAXException | JsonParseException error) {
             say("message illisible, rendu à son expéditeur");
@@ -303,7 +321,7 @@ public class Client {
     }
 
     /** Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel. */
-    static void publishOutbox(Channel channel, CompletableFuture<String> end) throws Exception {
+    static void publishOutbox(Channel channel, String vhost, CompletableFuture<String> end) throws Exception {
         AtomicBoolean isBlocked = new AtomicBoolean();
         channel.getConnection().addBlockedListener(reason -> {
             isBlocked.set(true);
@@ -315,13 +333,13 @@ public class Client {
         channel.confirmSelect();
         channel.addReturnListener(returned -> end.complete("le broker a rendu le message"));
         while (!end.isDone()) {
-            for (Path file : files(OUTBOX)) {
+            for (Path file : files(outbox(vhost))) {
                 byte[] body = Files.readAllBytes(file);
                 Message message = parse(body, xml -> xml);
                 String key = KEYS.getOrDefault(message.get("distributionKind"), KEYS.get("message"));
                 String type = message.xml != null ? "application/xml" : "application/json";
                 channel.basicPublish("hubsante", key, true, new AMQP.BasicProperties.Builder().contentType(type).deliveryMode(2).build(), body);
-                if (!isConfirmed(channel, isBlocked)) end.complete("le broker n'a pas pris le message");
+                awaitConfirm(channel, isBlocked, end);
                 if (end.isDone()) return;
                 Files.delete(file);
                 say("envoyé " + message.get("distributionID"));
@@ -331,12 +349,13 @@ public class Client {
     }
 
     /** Attend tant que dure une alarme : une nouvelle connexion serait bloquée aussi. */
-    static boolean isConfirmed(Channel channel, AtomicBoolean isBlocked) throws Exception {
-        while (true) {
+    static void awaitConfirm(Channel channel, AtomicBoolean isBlocked, CompletableFuture<String> end) throws Exception {
+        while (!end.isDone()) {
             try {
-                return channel.waitForConfirms(CONFIRM_MS);
+                if (channel.waitForConfirms(CONFIRM_MS)) return;
+                end.complete("le broker n'a pas pris le message");
             } catch (TimeoutException late) {
-                if (!isBlocked.get()) throw new TimeoutException("sans confirmation");
+                if (!isBlocked.get()) end.complete("sans confirmation");
             }
         }
     }
@@ -349,8 +368,13 @@ public class Client {
         return store;
     }
 
+    /** Cite l'erreur de la bibliothèque telle quelle : documentation/premier-jour.md explique ces textes. */
+    static String explain(Throwable error) {
+        return "connexion impossible ou perdue, la bibliothèque dit « " + (error.getCause() == null ? error : error.getCause()) + " »";
+    }
+
     /** Donne un canal à `work`, et rend la raison pour laquelle la connexion a fini. */
-    static String connectAnd(Work work) throws Exception {
+    static String connectAnd(Work work, String vhost) throws Exception {
         KeyManagerFactory own = KeyManagerFactory.getInstance("PKIX");
         own.init(keyStore("certificat.p12"), PASSWORD);
         TrustManagerFactory authority = TrustManagerFactory.getInstance("PKIX");
@@ -360,20 +384,21 @@ public class Client {
         ConnectionFactory factory = new ConnectionFactory();
         factory.setHost(HOST);
         factory.setPort(PORT);
-        factory.setConnectionTimeout(CONNECT_MS); // puis l'adresse suivante : la bibliothèque attendrait 60 s
-        factory.setVirtualHost(VHOST);
+        factory.setConnectionTimeout(CONNECT_MS); // la bibliothèque attendrait 60 s
+        factory.setHandshakeTimeout(CONNECT_MS); // une machine figée accepte encore la connexion
+        factory.setVirtualHost(vhost);
         factory.setSaslConfig(DefaultSaslConfig.EXTERNAL); // l'utilisateur est le CN du certificat
         factory.useSslProtocol(tls);
         factory.enableHostnameVerification();
-        factory.setRequestedHeartbeat(30);
+        factory.setRequestedHeartbeat(HEARTBEAT_SECONDS);
         factory.setChannelRpcTimeout(CONFIRM_MS);
         factory.setAutomaticRecoveryEnabled(false); // elle ne renvoie rien, et ne rouvre pas un canal fermé
         Connection connection = factory.newConnection();
         try {
             CompletableFuture<String> end = new CompletableFuture<>();
             Channel channel = connection.createChannel();
-            channel.addShutdownListener(cause -> end.complete(cause.getMessage()));
-            work.run(channel, end);
+            channel.addShutdownListener(cause -> end.complete(explain(cause)));
+            work.run(channel, vhost, end);
             return end.get();
         } finally {
             connection.abort(5_000);
@@ -381,17 +406,17 @@ public class Client {
     }
 
     /** Se reconnecte sans fin, après une pause qui grandit et qui a une part de hasard. */
-    static void keepConnected(String name, Work work) {
+    static void keepConnected(String name, Work work, String vhost) {
         for (long pause = 1000; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
             long began = System.currentTimeMillis();
             String reason;
             try {
-                reason = connectAnd(work);
+                reason = connectAnd(work, vhost);
             } catch (Exception error) {
-                reason = String.valueOf(error.getCause() == null ? error : error.getCause());
+                reason = explain(error);
             }
             if (System.currentTimeMillis() - began > MAX_PAUSE_MS) pause = 1000;
-            say("reconnexion (" + name + ") : " + reason);
+            say("reconnexion (" + name + ", " + vhost + ") : " + reason);
             try {
                 Thread.sleep((long) (pause * (0.5 + Math.random() / 2)));
             } catch (InterruptedException stopped) {
@@ -412,19 +437,22 @@ public class Client {
     }
 
     public static void main(String[] arguments) throws Exception {
-        for (Path folder : List.of(OUTBOX, RECEIVED, UNACKNOWLEDGED)) Files.createDirectories(folder);
+        for (Path folder : List.of(RECEIVED, UNACKNOWLEDGED)) Files.createDirectories(folder);
+        for (String vhost : VHOSTS) Files.createDirectories(outbox(vhost));
         remind();
         for (String name : arguments.length > 0 ? List.of(arguments) : List.of(SAMPLE)) {
             try {
-                send(parse(Files.readAllBytes(Path.of(name)), xml -> xml));
+                send(parse(Files.readAllBytes(Path.of(name)), xml -> xml), VHOST);
             } catch (IOException | SAXException | JsonParseException error) {
-                System.err.println(name + " : " + error);
+                say(name + " : fichier absent ou illisible, la bibliothèque dit « " + error + " »");
                 System.exit(1);
             }
         }
-        // Deux connexions : quand le broker freine celle qui publie, l'autre lit encore.
-        new Thread(() -> keepConnected("lecture", Client::readInboxes)).start();
-        new Thread(() -> keepConnected("envoi", Client::publishOutbox)).start();
+        // Deux connexions par vhost : quand le broker freine celle qui publie, l'autre lit encore.
+        for (String vhost : VHOSTS) {
+            new Thread(() -> keepConnected("lecture", Client::readInboxes, vhost)).start();
+            new Thread(() -> keepConnected("envoi", Client::publishOutbox, vhost)).start();
+        }
         while (true) {
             Thread.sleep(REMIND_MS);
             remind();

@@ -8,23 +8,28 @@
 const amqp = require('amqplib');
 const { DOMParser, XMLSerializer } = require('@xmldom/xmldom');
 const { createHash, randomUUID } = require('crypto');
+const dns = require('dns/promises');
 const fs = require('fs');
 const { dirname, join } = require('path');
 const { setTimeout: sleep } = require('timers/promises');
 
 const HOST = '@HOST@', PORT = Number('@PORT@');
-const VHOST = '@VHOST@';
+const VHOST = '@VHOST@'; // celui de vos envois
+const VHOSTS = '@VHOSTS@'.split(', '); // avec ceux où vous recevez
+const VHOSTS_WITH_STEP = '@VHOSTS_WITH_STEP@'.split(', '); // le RC-REF des modèles v1 et v2 n'a pas de step
 const CLIENT = '@CLIENT@';
 const KEYS = new Map([['message', '@KEY_MESSAGE@'], ['Ack', '@KEY_ACK@'], ['Error', '@KEY_INFO@']]);
 const QUEUES = ['@QUEUE_MESSAGE@', '@QUEUE_ACK@', '@QUEUE_INFO@'];
 const SAMPLE = '@SAMPLE@';
-const STEP = '@STEP@'; // vide pour les modèles v1 et v2
 const MAX_BYTES = Number('@MAX_BYTES@');
 const CONFIRM_MS = 30_000, REMIND_MS = 30_000, RESUBSCRIBE_MS = 600_000, MAX_PAUSE_MS = 30_000, DAY_MS = 86_400_000;
+const HEARTBEAT_SECONDS = 5; // amqplib voit une machine morte en 3 × 5 s au plus
+const CONNECT_MS = 4_000; // puis l'adresse suivante du hub
 const ANSWERS = ['Ack', 'Error'];
+const KIND_NAMES = { Update: 'mise à jour', Cancel: 'annulation', Ack: 'acquittement', Error: "rapport d'erreur" };
 
 const BOX = join(__dirname, 'boite');
-const OUTBOX = join(BOX, 'a-envoyer'), RECEIVED = join(BOX, 'recus'), UNACKNOWLEDGED = join(BOX, 'sans-acquittement');
+const RECEIVED = join(BOX, 'recus'), UNACKNOWLEDGED = join(BOX, 'sans-acquittement');
 let sequence = 0;
 
 /** Un message JSON ou XML, ou une de ses parties. Un chemin s'écrit 'errorCode/statusCode'. */
@@ -106,8 +111,11 @@ function store(file, body) {
   if (process.platform !== 'win32') flush(dirname(file), 'r');
 }
 
-/** Donne au message un identifiant et des dates, et le met dans la boîte d'envoi. */
-function send(message) {
+/** Chaque vhost a sa boîte d'envoi, car un message est écrit dans les modèles d'un vhost. */
+const outbox = (vhost) => join(BOX, vhost === VHOST ? 'a-envoyer' : `a-envoyer-${encodeURIComponent(vhost)}`);
+
+/** Donne au message un identifiant et des dates, et le met dans la boîte d'envoi du vhost. */
+function send(message, vhost) {
   const id = `${CLIENT}_${randomUUID()}`, now = Date.now();
   message.replace('distributionID', id);
   message.replace('dateTimeSent', dateTime(now));
@@ -120,10 +128,11 @@ function send(message) {
   // Le broker fermerait le canal à chaque essai.
   if (body.length > MAX_BYTES) return say(`non envoyé : plus de ${MAX_BYTES} octets`);
   if (!ANSWERS.includes(message.get('distributionKind'))) store(join(UNACKNOWLEDGED, fileName(id)), id);
-  store(join(OUTBOX, `${now}-${String(sequence++).padStart(9, '0')}`), body);
+  store(join(outbox(vhost), `${now}-${String(sequence++).padStart(9, '0')}`), body);
 }
 
-function acknowledgement(message) {
+function acknowledgement(message, vhost) {
+  const step = VHOSTS_WITH_STEP.includes(vhost) ? { step: 'RECU' } : {};
   const sender = message.get('senderID');
   const status = message.get('distributionStatus') === 'Exercise' ? 'Exercise' : 'Actual';
   const content = {
@@ -133,7 +142,7 @@ function acknowledgement(message) {
     kind: 'Ack',
     status,
     recipient: [{ name: sender, URI: `hubex:${sender}` }],
-    reference: { distributionID: message.get('distributionID'), ...(STEP ? { step: STEP } : {}) },
+    reference: { distributionID: message.get('distributionID'), ...step },
   };
   return new Message({
     distributionID: '',
@@ -176,7 +185,8 @@ function showError(error, headers) {
   }
 }
 
-function processMessage(message, body, headers) {
+/** Traite un message, qui est dans les modèles de ce vhost, et l'acquitte sur le même vhost. */
+function processMessage(message, body, headers, vhost) {
   const kind = message.get('distributionKind'), id = message.get('distributionID');
   const file = join(RECEIVED, fileName(`${message.get('senderID')} ${id}`));
   if (fs.existsSync(file)) { // règle 3 : une seule fois, même après un redémarrage
@@ -187,16 +197,16 @@ function processMessage(message, body, headers) {
       for (const error of content.all('error')) showError(error, headers);
     }
     store(file, body); // votre logiciel traite ici chaque contenu, dans la même transaction
-    say(`reçu ${kind} ${id}`);
+    say(`reçu ${KIND_NAMES[kind] ?? 'message'} ${id}`);
   }
   // Règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse.
-  if (!ANSWERS.includes(kind)) send(acknowledgement(message));
+  if (!ANSWERS.includes(kind)) send(acknowledgement(message, vhost), vhost);
 }
 
-/** Règle 2 : lit les trois files, et n'acquitte un message qu'une fois enregistré. */
-async function readInboxes(channel, signal, end) {
+/** Règle 2 : lit les trois files du vhost, et n'acquitte un message qu'une fois enregistré. */
+async function readInboxes(channel, vhost, signal, end) {
   function delivered(delivery) {
-    if (delivery === null) throw new Error('abonnement annulé par le broker');
+    if (delivery === null) return end('abonnement annulé par le broker');
     let message;
     try {
       message = parse(delivery.content, withPlainNames);
@@ -204,7 +214,7 @@ async function readInboxes(channel, signal, end) {
       say('message illisible, rendu à son expéditeur');
       return channel.reject(delivery, false);
     }
-    processMessage(message, delivery.content, delivery.properties.headers ?? {});
+    processMessage(message, delivery.content, delivery.properties.headers ?? {}, vhost);
     channel.ack(delivery);
   }
   await channel.prefetch(100);
@@ -217,13 +227,14 @@ async function readInboxes(channel, signal, end) {
       }
     });
   }
+  say(`à l'écoute sur ${vhost}`);
   // Après une panne entre ses nœuds, le broker peut se taire sur un ancien canal.
   await sleep(RESUBSCRIBE_MS, null, { signal });
   end('réabonnement périodique');
 }
 
 /** Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel. */
-async function publishOutbox(channel, signal, end) {
+async function publishOutbox(channel, vhost, signal, end) {
   let isBlocked = false;
   function alarm(hasBegun) {
     isBlocked = hasBegun;
@@ -232,8 +243,8 @@ async function publishOutbox(channel, signal, end) {
   channel.connection.on('blocked', () => alarm(true)).on('unblocked', () => alarm(false));
   channel.on('return', () => end('le broker a rendu le message'));
   for (;;) {
-    for (const name of fs.readdirSync(OUTBOX).sort()) {
-      const body = fs.readFileSync(join(OUTBOX, name)), message = parse(body);
+    for (const name of fs.readdirSync(outbox(vhost)).sort()) {
+      const body = fs.readFileSync(join(outbox(vhost), name)), message = parse(body);
       const key = KEYS.get(message.get('distributionKind')) ?? KEYS.get('message');
       const contentType = message.isXml ? 'application/xml' : 'application/json';
       channel.publish('hubsante', key, body, { contentType, persistent: true, mandatory: true });
@@ -241,28 +252,44 @@ async function publishOutbox(channel, signal, end) {
       const timer = setInterval(() => isBlocked || end('sans confirmation'), CONFIRM_MS);
       await channel.waitForConfirms().finally(() => clearInterval(timer));
       signal.throwIfAborted();
-      fs.rmSync(join(OUTBOX, name));
+      fs.rmSync(join(outbox(vhost), name));
       say(`envoyé ${message.get('distributionID')}`);
     }
     await sleep(100, null, { signal });
   }
 }
 
+/** Cite l'erreur de la bibliothèque telle quelle : documentation/premier-jour.md explique ces textes. */
+const explain = (error) => `connexion impossible ou perdue, la bibliothèque dit « ${error} »`;
+
+/** Rend l'adresse du hub qui n'a pas servi depuis le plus longtemps : celle qui vient d'échouer passe en dernier. */
+async function nextAddress(triedAt) {
+  const lastTry = ({ address }) => triedAt.get(address) ?? 0;
+  const [next] = (await dns.lookup(HOST, { all: true })).sort((one, other) => lastTry(one) - lastTry(other));
+  triedAt.set(next.address, Date.now());
+  return next;
+}
+
 /** Donne un canal à `work`, et rend la raison pour laquelle la connexion a fini. */
-async function connectAnd(work) {
+async function connectAnd(work, vhost, { address, family }) {
   const [ca, cert, key] = ['autorite.pem', 'certificat.pem', 'cle.pem'].map((name) => fs.readFileSync(join(__dirname, name)));
-  const server = { protocol: 'amqps', hostname: HOST, port: PORT, vhost: encodeURIComponent(VHOST), heartbeat: 30 };
+  const server = { protocol: 'amqps', hostname: HOST, port: PORT, vhost: encodeURIComponent(vhost), heartbeat: HEARTBEAT_SECONDS };
   const credentials = amqp.credentials.external(); // l'utilisateur est le CN du certificat
   const ending = new AbortController(), socket = new AbortController();
-  const options = { ca, cert, key, credentials, noDelay: true, timeout: CONFIRM_MS, signal: socket.signal };
-  const connection = await amqp.connect(server, options);
+  const options = { ca, cert, key, credentials, noDelay: true, timeout: CONNECT_MS, signal: socket.signal };
+  // La connexion va à cette seule adresse, et le certificat du broker doit toujours nommer HOST.
+  const route = { autoSelectFamily: false, lookup: (_host, _options, found) => setImmediate(found, null, address, family) };
+  const connection = await amqp.connect(server, { ...options, ...route }).catch((error) => {
+    socket.abort();
+    throw error;
+  });
   const reason = await new Promise((resolve) => {
     const end = (why) => {
       ending.abort();
       resolve(why ?? 'connexion fermée');
     };
     connection.on('error', end).on('close', end);
-    connection.createConfirmChannel().then((channel) => work(channel.on('error', end), ending.signal, end)).catch(end);
+    connection.createConfirmChannel().then((channel) => work(channel.on('error', end), vhost, ending.signal, end)).catch(end);
   });
   await Promise.race([connection.close(), sleep(5000)]).catch(() => {}); // elle peut être déjà fermée
   socket.abort(); // sans réponse du broker, amqplib la garderait ouverte
@@ -270,11 +297,13 @@ async function connectAnd(work) {
 }
 
 /** Se reconnecte sans fin, après une pause qui grandit et qui a une part de hasard. */
-async function keepConnected(name, work) {
+async function keepConnected(name, work, vhost) {
+  const triedAt = new Map();
   for (let pause = 1000; ; pause = Math.min(2 * pause, MAX_PAUSE_MS)) {
-    const began = Date.now(), reason = await connectAnd(work).catch((error) => error);
+    const began = Date.now();
+    const reason = await nextAddress(triedAt).then((address) => connectAnd(work, vhost, address)).catch((error) => error);
     if (Date.now() - began > MAX_PAUSE_MS) pause = 1000;
-    say(`reconnexion (${name}) : ${reason}`);
+    say(`reconnexion (${name}, ${vhost}) : ${typeof reason === 'string' ? reason : explain(reason)}`);
     await sleep(pause * (0.5 + Math.random() / 2));
   }
 }
@@ -284,17 +313,19 @@ function remind() {
   for (const name of fs.readdirSync(UNACKNOWLEDGED)) say(`sans acquittement ${fs.readFileSync(join(UNACKNOWLEDGED, name))}`);
 }
 
-for (const folder of [OUTBOX, RECEIVED, UNACKNOWLEDGED]) fs.mkdirSync(folder, { recursive: true });
+for (const folder of [RECEIVED, UNACKNOWLEDGED, ...VHOSTS.map(outbox)]) fs.mkdirSync(folder, { recursive: true });
 remind();
 for (const name of process.argv.length > 2 ? process.argv.slice(2) : [join(__dirname, SAMPLE)]) {
   try {
-    send(parse(fs.readFileSync(name)));
+    send(parse(fs.readFileSync(name)), VHOST);
   } catch (error) {
-    console.error(`${name} : ${error.message}`);
+    console.error(`${name} : fichier absent ou illisible, la bibliothèque dit « ${error.message} »`);
     process.exit(1);
   }
 }
-// Deux connexions : quand le broker freine celle qui publie, l'autre lit encore.
-keepConnected('lecture', readInboxes);
-keepConnected('envoi', publishOutbox);
+// Deux connexions par vhost : quand le broker freine celle qui publie, l'autre lit encore.
+for (const vhost of VHOSTS) {
+  keepConnected('lecture', readInboxes, vhost);
+  keepConnected('envoi', publishOutbox, vhost);
+}
 setInterval(remind, REMIND_MS);

@@ -1,7 +1,7 @@
 """Un client du hub qui tient les cinq règles du protocole. Python 3.9 ou plus récent.
 
-    pip install "pika>=@PIKA@"
-    python client.py [message.json ...]
+    python3 -m venv .venv && .venv/bin/pip install "pika>=@PIKA@"
+    .venv/bin/python client.py [message.json ...]
 
 Le dossier boite/ tient lieu de base de données : dans votre logiciel, ce sont trois tables.
 """
@@ -12,6 +12,7 @@ import json
 import os
 import random
 import re
+import socket
 import ssl
 import sys
 import threading
@@ -19,25 +20,31 @@ import time
 import uuid
 from datetime import datetime, timedelta
 from pathlib import Path
+from urllib.parse import quote
 from xml.etree import ElementTree
 
 import pika
 
 HOST, PORT = "@HOST@", int("@PORT@")
-VHOST = "@VHOST@"
+VHOST = "@VHOST@"  # celui de vos envois
+VHOSTS = "@VHOSTS@".split(", ")  # avec ceux où vous recevez
+VHOSTS_WITH_STEP = "@VHOSTS_WITH_STEP@".split(", ")  # le RC-REF des modèles v1 et v2 n'a pas de step
 CLIENT = "@CLIENT@"
 KEYS = {"message": "@KEY_MESSAGE@", "Ack": "@KEY_ACK@", "Error": "@KEY_INFO@"}
 QUEUES = ["@QUEUE_MESSAGE@", "@QUEUE_ACK@", "@QUEUE_INFO@"]
 SAMPLE = "@SAMPLE@"
-STEP = "@STEP@"  # vide pour les modèles v1 et v2
 MAX_BYTES = int("@MAX_BYTES@")
 CONFIRM_SECONDS, REMIND_SECONDS, RESUBSCRIBE_SECONDS, MAX_PAUSE_SECONDS = 30, 30, 600, 30
+HEARTBEAT_SECONDS = 4  # pika voit une machine morte en 2 × (4 + 5) s au plus
+CONNECT_SECONDS = 4  # puis l'adresse suivante du hub
 ANSWERS = ("Ack", "Error")
+KIND_NAMES = {"Update": "mise à jour", "Cancel": "annulation", "Ack": "acquittement", "Error": "rapport d'erreur"}
 
 HERE = Path(__file__).parent
 BOX = HERE / "boite"
-OUTBOX, RECEIVED, UNACKNOWLEDGED = BOX / "a-envoyer", BOX / "recus", BOX / "sans-acquittement"
+RECEIVED, UNACKNOWLEDGED = BOX / "recus", BOX / "sans-acquittement"
 SEQUENCE = itertools.count()
+PROCESSING = threading.Lock()
 
 
 class Message:
@@ -123,8 +130,13 @@ def store(file, body):
         os.close(folder)
 
 
-def send(message):
-    """Donne au message un identifiant et des dates, et le met dans la boîte d'envoi."""
+def outbox(vhost):
+    """Chaque vhost a sa boîte d'envoi, car un message est écrit dans les modèles d'un vhost."""
+    return BOX / ("a-envoyer" if vhost == VHOST else f"a-envoyer-{quote(vhost, safe='')}")
+
+
+def send(message, vhost):
+    """Donne au message un identifiant et des dates, et le met dans la boîte d'envoi du vhost."""
     identifier, now = f"{CLIENT}_{uuid.uuid4()}", datetime.now().astimezone().replace(microsecond=0)
     message.replace("distributionID", identifier)
     message.replace("dateTimeSent", now.isoformat())
@@ -137,10 +149,11 @@ def send(message):
         return say(f"non envoyé : plus de {MAX_BYTES} octets")
     if message.get("distributionKind") not in ANSWERS:
         store(UNACKNOWLEDGED / file_name(identifier), identifier.encode())
-    store(OUTBOX / f"{int(time.time() * 1000)}-{next(SEQUENCE):09d}", body)
+    store(outbox(vhost) / f"{int(time.time() * 1000)}-{next(SEQUENCE):09d}", body)
 
 
-def acknowledgement(message):
+def acknowledgement(message, vhost):
+    step = {"step": "RECU"} if vhost in VHOSTS_WITH_STEP else {}
     sender = message.get("senderID")
     status = "Exercise" if message.get("distributionStatus") == "Exercise" else "Actual"
     content = {
@@ -150,7 +163,7 @@ def acknowledgement(message):
         "kind": "Ack",
         "status": status,
         "recipient": [{"name": sender, "URI": f"hubex:{sender}"}],
-        "reference": {"distributionID": message.get("distributionID"), **({"step": STEP} if STEP else {})},
+        "reference": {"distributionID": message.get("distributionID"), **step},
     }
     envelope = {
         "distributionID": "",
@@ -196,7 +209,8 @@ def show_error(error, headers):
         say(f"avis ignoré, aucun acquittement n'est attendu pour {about}")
 
 
-def process(message, body, headers):
+def process(message, body, headers, vhost):
+    """Traite un message, qui est dans les modèles de ce vhost, et l'acquitte sur le même vhost."""
     kind, identifier = message.get("distributionKind"), message.get("distributionID")
     file = RECEIVED / file_name(f"{message.get('senderID')} {identifier}")
     if file.exists():  # règle 3 : une seule fois, même après un redémarrage
@@ -208,13 +222,13 @@ def process(message, body, headers):
             for error in content.all("error"):
                 show_error(error, headers)
         store(file, body)  # votre logiciel traite ici chaque contenu, dans la même transaction
-        say(f"reçu {kind} {identifier}")
+        say(f"reçu {KIND_NAMES.get(kind, 'message')} {identifier}")
     if kind not in ANSWERS:  # règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse
-        send(acknowledgement(message))
+        send(acknowledgement(message, vhost), vhost)
 
 
-def read_inboxes(channel, end):
-    """Règle 2 : lit les trois files, et n'acquitte un message qu'une fois enregistré."""
+def read_inboxes(channel, vhost, end):
+    """Règle 2 : lit les trois files du vhost, et n'acquitte un message qu'une fois enregistré."""
 
     def delivered(_channel, method, properties, body):
         if not channel.is_open:
@@ -224,18 +238,20 @@ def read_inboxes(channel, end):
         except ValueError:
             say("message illisible, rendu à son expéditeur")
             return channel.basic_reject(method.delivery_tag, requeue=False)
-        process(message, body, properties.headers or {})
+        with PROCESSING:  # un doublon peut arriver en même temps sur un autre vhost
+            process(message, body, properties.headers or {}, vhost)
         channel.basic_ack(method.delivery_tag)
 
     channel.basic_qos(prefetch_count=100)
     channel.add_on_cancel_callback(lambda _: end("abonnement annulé par le broker"))
     for queue in QUEUES:
         channel.basic_consume(queue, delivered)
+    say(f"à l'écoute sur {vhost}")
     # Après une panne entre ses nœuds, le broker peut se taire sur un ancien canal.
     channel.connection.ioloop.call_later(RESUBSCRIBE_SECONDS, lambda: end("réabonnement périodique"))
 
 
-def publish_outbox(channel, end):
+def publish_outbox(channel, vhost, end):
     """Règle 1 : un message ne quitte la boîte d'envoi que confirmé. Sinon il repart tel quel."""
     loop = channel.connection.ioloop
     file = message = timer = None
@@ -253,7 +269,7 @@ def publish_outbox(channel, end):
 
     def publish_next(_frame=None):
         nonlocal file, message
-        file = min(OUTBOX.iterdir(), default=None)
+        file = min(outbox(vhost).iterdir(), default=None)
         if file is None:
             loop.call_later(0.1, publish_next)
         elif channel.is_open:
@@ -279,22 +295,33 @@ def publish_outbox(channel, end):
     channel.confirm_delivery(confirmed, publish_next)
 
 
-CONNECT_SECONDS = 4  # puis l'adresse suivante du hub
+def explain(error):
+    """Cite l'erreur de la bibliothèque telle quelle : documentation/premier-jour.md explique ces textes."""
+    return f"connexion impossible ou perdue, la bibliothèque dit « {error!r} »"
 
 
-def connect_and(work):
+def next_address(tried_at):
+    """Rend l'adresse du hub qui n'a pas servi depuis le plus longtemps : celle qui vient d'échouer passe en dernier."""
+    addresses = [found[4][0] for found in socket.getaddrinfo(HOST, PORT, type=socket.SOCK_STREAM)]
+    address = min(addresses, key=lambda each: tried_at.get(each, 0))
+    tried_at[address] = time.monotonic()
+    return address
+
+
+def connect_and(work, vhost, address):
     """Donne un canal à `work`, et rend la raison pour laquelle la connexion a fini."""
     tls = ssl.create_default_context(cafile=HERE / "autorite.pem")
     tls.load_cert_chain(HERE / "certificat.pem", HERE / "cle.pem")
     external = pika.credentials.ExternalCredentials()  # l'utilisateur est le CN du certificat
     server = pika.ConnectionParameters(
-        HOST,
+        address,
         PORT,
-        VHOST,
+        vhost,
         external,
         ssl_options=pika.SSLOptions(tls, HOST),
-        heartbeat=30,
+        heartbeat=HEARTBEAT_SECONDS,
         socket_timeout=CONNECT_SECONDS,
+        stack_timeout=CONNECT_SECONDS,
     )
     reasons = []
 
@@ -305,15 +332,15 @@ def connect_and(work):
         connection.ioloop.call_later(0 if connection.is_closed else 5, connection.ioloop.stop)
 
     def opened(channel):
-        channel.add_on_close_callback(lambda _, error: end(repr(error)))
-        work(channel, end)
+        channel.add_on_close_callback(lambda _, error: end(explain(error)))
+        work(channel, vhost, end)
 
     # BlockingConnection ne sait pas limiter l'attente d'une confirmation.
     connection = pika.SelectConnection(
         server,
         on_open_callback=lambda _: connection.channel(on_open_callback=opened),
-        on_open_error_callback=lambda _, error: end(repr(error)),
-        on_close_callback=lambda _, error: end(repr(error)),
+        on_open_error_callback=lambda _, error: end(explain(error)),
+        on_close_callback=lambda _, error: end(explain(error)),
     )
     try:
         connection.ioloop.start()
@@ -322,17 +349,17 @@ def connect_and(work):
     return reasons[0]
 
 
-def keep_connected(name, work):
+def keep_connected(name, work, vhost):
     """Se reconnecte sans fin, après une pause qui grandit et qui a une part de hasard."""
-    pause = 1
+    pause, tried_at = 1, {}
     while True:
         began = time.monotonic()
         try:
-            reason = connect_and(work)
+            reason = connect_and(work, vhost, next_address(tried_at))
         except Exception as error:
-            reason = repr(error)
+            reason = explain(error)
         pause = 1 if time.monotonic() - began > MAX_PAUSE_SECONDS else pause
-        say(f"reconnexion ({name}) : {reason}")
+        say(f"reconnexion ({name}, {vhost}) : {reason}")
         time.sleep(pause * random.uniform(0.5, 1))
         pause = min(2 * pause, MAX_PAUSE_SECONDS)
 
@@ -349,17 +376,18 @@ def remind():
 def main():
     sys.stdout.reconfigure(encoding="utf-8")
     sys.setrecursionlimit(2000)  # le hub accepte jusqu'à 1024 niveaux de JSON
-    for folder in (OUTBOX, RECEIVED, UNACKNOWLEDGED):
+    for folder in (RECEIVED, UNACKNOWLEDGED, *map(outbox, VHOSTS)):
         folder.mkdir(parents=True, exist_ok=True)
     remind()
     for name in sys.argv[1:] or [HERE / SAMPLE]:
         try:
-            send(parse(Path(name).read_bytes()))
+            send(parse(Path(name).read_bytes()), VHOST)
         except (OSError, ValueError) as error:
-            sys.exit(f"{name} : {error}")
-    # Deux connexions : quand le broker freine celle qui publie, l'autre lit encore.
-    for job in (("lecture", read_inboxes), ("envoi", publish_outbox)):
-        threading.Thread(target=keep_connected, args=job, daemon=True).start()
+            sys.exit(f"{name} : fichier absent ou illisible, la bibliothèque dit « {error} »")
+    # Deux connexions par vhost : quand le broker freine celle qui publie, l'autre lit encore.
+    for vhost in VHOSTS:
+        for name, work in (("lecture", read_inboxes), ("envoi", publish_outbox)):
+            threading.Thread(target=keep_connected, args=(name, work, vhost), daemon=True).start()
     try:
         while True:
             time.sleep(REMIND_SECONDS)

@@ -9,13 +9,11 @@ from typing import Final
 from cli.parts.authority import authority_of
 from cli.parts.terminal import say
 from ihm.players import Player, Players
-from ihm.specs.fields import Models
 from ihm.specs.kit import SECRET, kit
 from router.core.clients import clients_of_login
 from router.core.version import Version
 from router.process.rules import rules_of
 from router.settings.config import Config
-from router.settings.pack_folders import pack_folder
 from router.settings.packs import Packs
 from router.settings.strict import SettingsError
 
@@ -47,9 +45,7 @@ def write_kit(config: Config, version: Version, client_id: str, target: Path) ->
         _let_software_play(config, client_id)
     for directory in directories:
         folder = target if len(directories) == 1 else target / directory.vhost.replace("/", "_")
-        rules = all_rules[directory.vhost]
-        models = Models(pack_folder(rules.pack.name, config.packs.folder))
-        for name, content in kit(config, rules, directory.by_id[client_id], models, identity).items():
+        for name, content in kit(config, all_rules, directory.vhost, directory.by_id[client_id], identity).items():
             file = folder / name
             file.parent.mkdir(parents=True, exist_ok=True)
             file.touch(_PRIVATE if name in SECRET else _PUBLIC)

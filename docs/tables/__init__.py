@@ -15,7 +15,7 @@ from sphinx.application import Sphinx
 
 from cli.app import COMMANDS, assemble
 from docs.tables import shared_fields, values
-from ihm.specs.error_codes import ERROR_CODES
+from ihm.specs.documents import list_error_codes, with_french_error_codes
 from router.observe.catalogue import METRICS
 from router.settings.config import config_reference
 
@@ -40,10 +40,6 @@ def list_metrics() -> str:
         f"- `{metric.name}` ({', by '.join((metric.kind, *metric.labels))})<br>{escape(metric.meaning)}\n"
         for metric in METRICS
     )
-
-
-def list_error_codes() -> str:
-    return "\n\n".join(f"## {each.code} {each.name}\n\n{each.cause[1]} {each.remedy[1]}" for each in ERROR_CODES)
 
 
 def describe_command(name: str, command: Any) -> Iterator[str]:
@@ -86,7 +82,7 @@ def list_citations() -> str:
 TABLES = {
     "settings": list_settings,
     "metrics": list_metrics,
-    "error_codes": list_error_codes,
+    "error_codes": lambda: list_error_codes("en"),
     "commands": list_commands,
     "citations": list_citations,
     "shared_fields": shared_fields.build_lists,
@@ -95,8 +91,15 @@ TABLES = {
 
 
 def fill_in(app: Sphinx, page: str, source: list[str]) -> None:
-    source[0] = PLACE.sub(lambda found: TABLES[found[1]](), source[0])
+    source[0] = PLACE.sub(lambda found: TABLES[found[1]](), with_french_error_codes(source[0]))
+
+
+def set_language(app: Sphinx, page: str, template: str, context: dict[str, Any], tree: object) -> None:
+    """Declare the French pages as French, so that browsers and screen readers treat them so."""
+    if page.startswith("fr/") or page == "start/premiers-pas":
+        context["language"] = "fr"
 
 
 def setup(app: Sphinx) -> None:
     app.connect("source-read", fill_in)
+    app.connect("html-page-context", set_language)

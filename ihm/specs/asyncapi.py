@@ -3,12 +3,12 @@
 import re
 from collections.abc import Iterable, Iterator
 from importlib.metadata import version
-from pathlib import Path
 from typing import Any, Final
 
 import orjson
 
 from clientlib.send import publish_key
+from ihm.specs.documents import read_protocol
 from ihm.specs.error_codes import ERROR_CODES
 from ihm.specs.examples import whole
 from ihm.specs.fields import Models
@@ -28,8 +28,6 @@ ACK_MODEL: Final = "RC-REF"
 ERROR_MODEL: Final = "RS-ERROR"
 ANYBODY: Final = Client("{client}")
 """A placeholder client, for a document whose names have a parameter."""
-_PROTOCOL: Final = Path(__file__).parents[2] / "docs/protocol.md"
-"""The wheel has this page at the same place."""
 _SCHEMAS: Final = "#/components/schemas/"
 _ANY: Final = "any"
 _MESSAGE_OF: Final = {names.MESSAGE: _ANY, names.ACK: ACK_MODEL, names.INFO: ERROR_MODEL}
@@ -41,12 +39,6 @@ _HEADERS: Final = {
     names.HEADER_CONVERSION: ("string", "json or xml, the format that the hub converted it to."),
     names.HEADER_FIRST_SEEN: ("integer", "When the hub first had it, milliseconds since 1970."),
 }
-
-
-def read_protocol() -> str:
-    """Return the protocol as Markdown from its first section on, without the links, which only work in the site."""
-    page = _PROTOCOL.read_text("utf-8")
-    return re.sub(r"\[([^]]+)]\([^)]+\)", r"\1", page[page.index("## ") :])
 
 
 def kind_of(case: UseCase) -> str:
@@ -68,7 +60,7 @@ def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client
     messages = {case.model: _message(models, case, bundle, who) for case in cases}
     messages[_ANY] = _any_message(models, [case for case in cases if kind_of(case) == names.MESSAGE], bundle)
     vhosts = [vhost.name for vhost in all_vhosts if vhost.pack == models.manifest.pack and who.is_on(vhost.name)]
-    notes = [read_protocol()]
+    notes = [read_protocol("en")]
     if client and client.wire_format is Format.XML:
         notes.insert(0, "**XML.** The hub writes this client's messages in XML; schemas and examples are of JSON.")
     return {

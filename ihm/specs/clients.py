@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from importlib.resources import files
 from typing import Final
 
-from clientlib.acknowledge import RECEIVED
 from clientlib.send import publish_key
 from router import names
 from router.core.clients import Client
@@ -26,17 +25,21 @@ def filled(name: str, facts: Mapping[str, str]) -> str:
     return _FACT.sub(lambda found: facts[found[1]], template(name))
 
 
-def facts(client: Client, vhost: str, address: str, sample: str, *, has_steps: bool, max_bytes: int) -> dict[str, str]:
-    """Return the values for a client's templates. `address` is `host:port`; `sample` is the first file to send."""
+def facts(client: Client, has_step: Mapping[str, bool], address: str, sample: str, max_bytes: int) -> dict[str, str]:
+    """Return the values for a client's templates. `address` is `host:port`; `sample` is the first file to send.
+
+    `has_step` has the vhosts to read, and says whether the RC-REF of each has a `step`. The client sends on the first.
+    """
     host, _, port = address.rpartition(":")
     return {
         "HOST": host.strip("[]"),
         "PORT": port,
-        "VHOST": vhost,
+        "VHOST": next(iter(has_step)),
+        "VHOSTS": ", ".join(has_step),
+        "VHOSTS_WITH_STEP": ", ".join(vhost for vhost in has_step if has_step[vhost]),
         "CLIENT": client.id,
         "SAMPLE": sample,
         "MAX_BYTES": str(max_bytes),
-        "STEP": RECEIVED if has_steps else "",
         **{f"KEY_{kind.upper()}": publish_key(client, kind) for kind in names.KINDS},
         **{f"QUEUE_{kind.upper()}": client.inbox(kind) for kind in names.KINDS},
     }

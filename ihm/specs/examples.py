@@ -30,9 +30,9 @@ def example(models: Models, root: str) -> Any:
     return _group("", inside, models)
 
 
-def whole(models: Models, case: UseCase, sender: str, recipient: str, fresh: MessageIdentity | None = None) -> bytes:
-    """Return an example as a whole message. Without `fresh`, its id and date are always the same."""
-    fresh = fresh or MessageIdentity(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE_TIME))
+def whole(models: Models, case: UseCase, sender: str, recipient: str) -> bytes:
+    """Return an example as a whole message. Its id and date are always the same."""
+    fresh = MessageIdentity(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE_TIME))
     kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(case.model, "Report")
     content = {case.root: example(models, case.root)}
     return new_message(fresh, recipient, kind, "Exercise", content, has_header=case.header)
@@ -69,7 +69,7 @@ def _texts(field: Field) -> Iterator[str]:
 def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[str, Any]:
     made: dict[str, Any] = {} if path in inside else dict(_FREE)
     for field in inside.get(path, ()):
-        value = _group(field.name, inside, models) if field.kind == "group" else _value(field, models)
+        value = _group(field.name, inside, models) if field.kind == "group" else value_for(field, models)
         made[field.path[-1]] = [value] * max(1, field.fewest) if field.is_list else value
         if field.path[-1] == "label":
             code = next((each for each in inside[path] if each.path[-1] == "code" and each.nomenclature), None)
@@ -77,7 +77,8 @@ def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[st
     return made
 
 
-def _value(field: Field, models: Models) -> Any:
+def value_for(field: Field, models: Models) -> Any:
+    """Return a valid value for a field that is not a group."""
     if field.kind == "text":
         listed = models.codes_of(field.nomenclature) if field.nomenclature and field.codes is None else {}
         text = text_for(field)

@@ -1,5 +1,5 @@
-"""All that an editor needs for the first morning, as files: certificates, samples, three clients that run, and the
-order of steps."""
+"""All that an editor needs for the first morning, as files: certificates, samples, three clients that run, the
+order of steps, and the French documents."""
 
 import io
 import zipfile
@@ -12,26 +12,25 @@ from uuid import uuid4
 import orjson
 
 from admin.route import decision_about
-from clientlib.acknowledge import answer_to
-from clientlib.messages import MessageIdentity, new_id, summary
 from deploy.pki.stores import PASSWORD, key_store, split, trust_store
 from ihm.specs import clients
 from ihm.specs.asyncapi import ACK_MODEL, sendable
-from ihm.specs.examples import whole
+from ihm.specs.documents import french_pages
 from ihm.specs.fields import Models
+from ihm.specs.samples import sample_message
 from router.core.clients import Client, Format, Naming
 from router.core.decisions import Forward, Relay, Rules
 from router.core.directory import Directory
 from router.core.vhosts import IN_ALL_PERIMETERS
 from router.settings.config import Config
+from router.settings.pack_folders import pack_folder
 from router.settings.sections import host_and_port
 from validators import Pack
-from validators.manifest import UseCase
 
 SECRET: Final = ("cle.pem", "certificat.p12")
 """Files that only their owner may read."""
 COMMANDS: Final = {
-    "Python": "pip install pika && python client.py",
+    "Python": "python3 -m venv .venv && .venv/bin/pip install pika && .venv/bin/python client.py",
     "Node": "npm install amqplib @xmldom/xmldom && node client.js",
     "Java": "mvn -q dependency:copy-dependencies -DoutputDirectory=lib"
     ' && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java',
@@ -39,6 +38,7 @@ COMMANDS: Final = {
 """What runs each client, in the kit's folder."""
 _FIRST: Final = ("RC-EDA", "RS-EDA")
 _SAMPLES: Final = "exemples"
+_DOCUMENTS: Final = "documentation"
 _CLIENTS: Final = """\
 3. Lancez un des trois clients, un seul à la fois. Il envoie un exemple, lit vos files et acquitte :
 
@@ -46,12 +46,13 @@ _CLIENTS: Final = """\
    {commands}
    ```
 
+   Sur Debian et Ubuntu, la première commande demande le paquet `python3-venv`.
    Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut pas se connecter) et
    xmldom {XMLDOM} ; amqp-client {AMQP_CLIENT} et gson {GSON}.
 4. Vous devez lire `envoyé`, puis `acquitté`. Un message refusé donne `non remis`, avec sa cause.
-5. Envoyez vos messages : `python client.py mon-message.json`. Le client leur donne un identifiant et des dates.
-   `exemples/` en a un de chaque modèle que le hub accepte de vous. S'il manque, vous ne pouvez envoyer d'exercice à
-   personne : voyez l'exploitant.
+5. Envoyez vos messages : `.venv/bin/python client.py mon-message.json`. Le client leur donne un identifiant et des
+   dates. `exemples/` en a un de chaque modèle que le hub accepte de vous. S'il manque, vous ne pouvez envoyer
+   d'exercice à personne : voyez l'exploitant.
 
 ## Les cinq règles
 
@@ -61,38 +62,53 @@ Il garde les messages en clair et ne se vide pas seul.
 | règle | ce que fait le client |
 |---|---|
 | 1. Publier avec confirmation | garde le message dans `a-envoyer/`, et le renvoie tel quel après une coupure ou 30 s |
-| 2. Lire les trois files | ne fait `basic.ack` qu'une fois le message dans `recus/` |
+| 2. Lire les trois files de chaque vhost | ne fait `basic.ack` qu'une fois le message dans `recus/` |
 | 3. Traiter une seule fois | écrit `doublon` pour un message qui est déjà dans `recus/` |
 | 4. Acquitter | répond par un RC-REF, et écrit toutes les 30 s ce qui reste `sans acquittement` |
 | 5. Montrer les erreurs | écrit `non remis`, puis une faute par ligne |
 
 `en retard, téléphonez` n'est pas un refus : le message peut encore arriver, et reste `sans acquittement`.
 Pendant une alarme du broker, le client écrit `envoi suspendu`, lit toujours ses files, et reprend seul.
-"""
+Si la machine du hub meurt, il écrit `reconnexion` et passe à l'adresse suivante en 20 s environ.
+
+## Pour aller plus loin
+
+- [Les erreurs du premier jour]({documents}/premier-jour.md) : `ACCESS_REFUSED`, `NOT_ALLOWED`, échec TLS, rien
+  n'arrive. Cette page donne aussi les réglages qui font changer d'adresse en 20 s.
+- [Un échange, pas à pas]({documents}/echange.md), avec son diagramme et ses messages.
+- [Le protocole]({documents}/protocole.md) et [les codes d'erreur]({documents}/codes-d-erreur.md).
+- [Le robot]({documents}/robot.md) et [la recette]({documents}/recette.md)."""
 
 
-def kit(config: Config, rules: Rules, client: Client, models: Models, identity: bytes) -> dict[str, bytes]:
+def kit(
+    config: Config, all_rules: Mapping[str, Rules], vhost: str, client: Client, identity: bytes
+) -> dict[str, bytes]:
     """Return the files of a client's kit by name. Raises PkiError, or OSError if the authorities are unreadable.
 
+    The kit's clients send on `vhost`, and also read each other vhost of `all_rules` on which the client receives.
     `identity` is the client's certificate and key in PEM, or b"" if another authority issues them.
     """
-    directory = rules.directory
+    rules, directory = all_rules[vhost], all_rules[vhost].directory
+    read = dict.fromkeys([vhost, *filter(client.receives_on, all_rules)])
+    models = {name: Models(pack_folder(all_rules[name].pack.name, config.packs.folder)) for name in read}
     robot = robot_for(config, directory, client)
-    samples = dict(_samples(rules, client, robot, models))
+    samples = dict(_samples(rules, client, robot, models[vhost]))
     names = {model: f"{_SAMPLES}/{model}.{client.wire_format}" for model in samples}
     acknowledged = (model for model in (*_FIRST, *samples) if model in samples and model not in IN_ALL_PERIMETERS)
     sample = next((names[model] for model in acknowledged), "mon-message.json")
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
-    has_steps = "step" in models.by_name[ACK_MODEL]
-    max_bytes = rules.max_message_bytes
-    facts = clients.facts(client, directory.vhost, address, sample, has_steps=has_steps, max_bytes=max_bytes)
+    has_step = {name: "step" in models[name].by_name[ACK_MODEL] for name in read}
+    facts = clients.facts(client, has_step, address, sample, rules.max_message_bytes)
+    others = {name: all_rules[name].pack.name for name in read if name != vhost}
     authorities = Path(config.broker.ca_file).read_bytes() if config.broker.ca_file else b""
+    readme = _readme_lines(client, facts | {"ROBOT": robot}, others, bool(identity), bool(authorities))
     return {
-        "LISEZMOI.md": _readme(client, facts | {"ROBOT": robot}, bool(identity), bool(authorities)).encode(),
+        "LISEZMOI.md": "".join(f"{line}\n" for line in readme).encode(),
         **(_identity(client, identity) if identity else {}),
         **({"autorite.pem": authorities, "autorite.p12": trust_store(authorities)} if authorities else {}),
         **{name: clients.filled(name, facts).encode() for name in clients.NAMES},
         **{names[model]: body for model, body in samples.items()},
+        **{f"{_DOCUMENTS}/{name}": page.encode() for name, page in french_pages().items()},
     }
 
 
@@ -125,21 +141,18 @@ def _samples(rules: Rules, client: Client, robot: str, models: Models) -> Iterat
     """
     directory, now = rules.directory, datetime.now().astimezone()
     others = [client.id] if client.is_health else [other.id for other in directory.clients if other.is_health]
+    case_number = uuid4().hex[:8]
     for case in (each for each in sendable(models, client) if directory.carries(each.model)):
         for recipient in filter(None, (robot, *others)):
-            body = _sample(models, case, client, recipient, rules.pack, now)
+            body = sample_message(models, rules.pack, case, client.id, recipient, case_number)
+            body = _written_for(client, rules.pack, body)
             decision = decision_about(rules, client, body, now)
             if isinstance(decision, Forward) or (isinstance(decision, Relay) and not decision.left_out):
                 yield case.model, body
                 break
 
 
-def _sample(models: Models, case: UseCase, client: Client, recipient: str, pack: Pack, now: datetime) -> bytes:
-    if case.model == ACK_MODEL:
-        body = answer_to(summary(whole(models, case, recipient, client.id)), client.id, pack)
-    else:
-        fresh = MessageIdentity(new_id(client.id, str(uuid4())), client.id, now)
-        body = whole(models, case, client.id, recipient, fresh)
+def _written_for(client: Client, pack: Pack, body: bytes) -> bytes:
     if client.wire_format is Format.XML:
         return pack.xml.write_message(body)
     return orjson.dumps(orjson.loads(body), option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE)
@@ -148,20 +161,27 @@ def _sample(models: Models, case: UseCase, client: Client, recipient: str, pack:
 # ---- the order of steps --------------------------------------------------------------------------
 
 
-def _readme(client: Client, facts: Mapping[str, str], has_identity: bool, has_authorities: bool) -> str:
-    return "\n".join(_lines(client, facts, has_identity, has_authorities)) + "\n"
-
-
-def _lines(client: Client, facts: Mapping[str, str], has_identity: bool, has_authorities: bool) -> Iterator[str]:
+def _readme_lines(
+    client: Client, facts: Mapping[str, str], others: Mapping[str, str], has_identity: bool, has_authorities: bool
+) -> Iterator[str]:
+    """Yield LISEZMOI.md. `others` has the pack's name for each vhost that the clients read besides their own."""
     common_name = " ou ".join(f"`{login}`" for login in client.users)
     yield f"# Raccorder {client.id}\n"
     yield "| | |\n|---|---|"
     yield f"| adresse | `{facts['HOST']}:{facts['PORT']}` (AMQP 0-9-1, TLS) |"
     yield f"| vhost | `{facts['VHOST']}` |"
+    for vhost, pack in others.items():
+        yield f"| autre vhost à lire | `{vhost}`, modèles {pack} |"
     yield f"| publier | échange `hubsante`, clés `{facts['KEY_MESSAGE']}`, `{facts['KEY_ACK']}` |"
     if facts["ROBOT"]:
         yield f"| premier destinataire | `{facts['ROBOT']}`, un robot qui acquitte et répond : il reçoit les exemples |"
     yield f"| lire | `{facts['QUEUE_MESSAGE']}`, `{facts['QUEUE_ACK']}`, `{facts['QUEUE_INFO']}` |\n"
+    if others:
+        yield (
+            f"Les clients envoient vos messages sur `{facts['VHOST']}`, et lisent ces trois files sur chaque vhost. "
+            "Un message est dans les modèles du vhost où il arrive, et s'acquitte sur ce vhost. Ne lancez qu'un client "
+            "à la fois, même si vous avez un kit par vhost : ils se partageraient vos messages.\n"
+        )
     yield "## Dans l'ordre\n"
     if has_identity:
         yield "1. `certificat.pem` et `cle.pem` sont à vous seuls. Les mêmes en un fichier : `certificat.p12`."
@@ -175,25 +195,7 @@ def _lines(client: Client, facts: Mapping[str, str], has_identity: bool, has_aut
     else:
         yield "2. Mettez ici l'autorité du broker, `autorite.pem`, et pour Java `autorite.p12`."
     yield f"   Mot de passe des fichiers `.p12` : `{PASSWORD}`."
-    yield _CLIENTS.format(commands="\n   ".join(COMMANDS.values()), **clients.OLDEST)
-    yield "## Si le broker refuse\n"
-    yield "| réponse | cause | que faire |\n|---|---|---|"
-    yield (
-        "| échec TLS | le certificat ou l'autorité n'est pas le bon, ou a expiré | "
-        "`openssl x509 -noout -subject -dates -in certificat.pem` |"
-    )
-    yield (
-        f"| 403 `ACCESS_REFUSED` à la connexion | le CN n'est pas {common_name}, ou ce n'est pas SASL EXTERNAL | "
-        "voyez le certificat, puis le mécanisme |"
-    )
-    yield (
-        "| 403 `ACCESS_REFUSED` ensuite | une clé ou une file qui n'est pas à vous, ou une déclaration | "
-        "n'utilisez que les noms ci-dessus, ne déclarez rien |"
-    )
-    yield (
-        "| 530 `NOT_ALLOWED` | le vhost n'existe pas ou n'est pas à vous, ou trop de connexions | "
-        "copiez le vhost ci-dessus, fermez les connexions inutiles |"
-    )
+    yield _CLIENTS.format(commands="\n   ".join(COMMANDS.values()), documents=_DOCUMENTS, **clients.OLDEST)
     if client.naming is not Naming.FLAT:
         yield "\n## SDK Java national\n"
         yield (

@@ -13,18 +13,14 @@ from starlette.routing import Route
 
 from ihm.downloads import note_download
 from ihm.fairness import turn
-from ihm.hub import Hub
 from ihm.parties import Party
 from ihm.players import Player
 from ihm.requests import ApiError, find_guest, guest_of, hub_of, off_loop, party_of
-from ihm.specs.fields import Models
 from ihm.specs.kit import kit, zipped
 from ihm.specs.site import Site
 from router.core.clients import Client, clients_of_login
-from router.core.decisions import Rules
 from router.observe.audit import Audit
 from router.settings.config import Config
-from router.settings.pack_folders import pack_folder
 from router.settings.tls import PkiError, certificate_file
 
 
@@ -57,12 +53,13 @@ def _read(request: Request) -> Response:
 async def _kit(request: Request) -> Response:
     """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the client."""
     party, hub = await party_of(request), hub_of(request)
-    rules = await hub.parties.rules(party.vhost)
-    if rules is None:
+    config = hub.parties.config
+    all_rules = {name: rules for name in await hub.parties.directories() if (rules := await hub.parties.rules(name))}
+    if party.vhost not in all_rules:
         raise HTTPException(404)
     try:
-        identity = await asyncio.to_thread(_identity, hub.parties.config, party, hub.parties.content.clients)
-        content = await off_loop(request, lambda: _zipped_kit(hub, party, rules, identity))
+        identity = await asyncio.to_thread(_identity, config, party, hub.parties.content.clients)
+        content = await off_loop(request, lambda: zipped(kit(config, all_rules, party.vhost, party.client, identity)))
     except (OSError, PkiError) as error:
         raise ApiError(
             500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}"
@@ -70,7 +67,7 @@ async def _kit(request: Request) -> Response:
     if party.playable:
         await hub.mailboxes.set_player(party, Player.SOFTWARE)
     guest = guest_of(request)
-    note_download(Audit.of(hub.parties.config, guest.person), guest.name, party.client.id, identity)
+    note_download(Audit.of(config, guest.person), guest.name, party.client.id, identity)
     # `revoke` ends the invitation and then reads the log: either it finds this line, or this check refuses the kit.
     guest_of(request, party)
     told = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
@@ -86,12 +83,6 @@ def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:
     own = (login for login in party.client.users if clients_of_login(login, clients) == [party.client.id])
     files = (certificate_file(folder, login) for login in own if folder and party.playable)
     return next((file.read_bytes() for file in files if file.is_file()), b"")
-
-
-def _zipped_kit(hub: Hub, party: Party, rules: Rules, identity: bytes) -> bytes:
-    config = hub.parties.config
-    models = Models(pack_folder(rules.pack.name, config.packs.folder))
-    return zipped(kit(config, rules, party.client, models, identity))
 
 
 ROUTES: Final = [

@@ -17,8 +17,9 @@ import orjson
 from markdown_it import MarkdownIt
 
 from ihm.specs import clients, schema, words, xsd
-from ihm.specs.asyncapi import document, read_protocol
+from ihm.specs.asyncapi import document
 from ihm.specs.compare import compare
+from ihm.specs.documents import read_protocol
 from ihm.specs.examples import example, text_for
 from ihm.specs.fields import Field, Models, parents
 from ihm.specs.text import as_json
@@ -73,7 +74,7 @@ class Site:
             yield name, (PAGES.parents[1] / name).read_bytes
         for name in clients.NAMES:
             yield f"clients/{name}", partial(_text, partial(clients.template, name))
-        yield "data/protocol.json", partial(_json, _render_protocol)
+        yield "data/protocol.json", partial(_json, lambda: {each: _render_protocol(each) for each in ("fr", "en")})
         yield "data/packs.json", partial(_json, self._packs)
         for name, models in self._models.items():
             yield from self._of_pack(f"data/{name}", name, models)
@@ -139,9 +140,9 @@ class Site:
         return as_json(compare(self._models[old], self._models[new]))
 
 
-def _render_protocol() -> list[list[str]]:
+def _render_protocol(language: str) -> list[list[str]]:
     """Return the title and the HTML of each section of the protocol."""
-    page = MarkdownIt("js-default").render(read_protocol())
+    page = MarkdownIt("js-default").render(read_protocol(language))
     return [section.split("</h2>") for section in page.split("<h2>")[1:]]
 
 

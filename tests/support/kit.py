@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Final
 
 from ihm.specs.clients import OLDEST
+from tests.support.hub import Hub
 from tests.support.needs import in_node, installed
 from tests.support.waiting import wait_until
 
@@ -47,6 +48,15 @@ def running(folder: Path, *command: str) -> Iterator[Program]:
             yield Program(output, process)
         finally:
             process.kill()
+
+
+def written(hub: Hub, client_id: str, *options: str) -> Path:
+    """Add a client to the hub's first vhost, and return the folder of its kit."""
+    target = hub.folder / client_id
+    where = ("--vhost", hub.vhost, "--kit", str(target), "--config", str(hub.config))
+    done = hub.hubex("clients", "add", client_id, *options, *where)
+    assert done.returncode == 0 and "LISEZMOI.md" in done.stdout, done.stderr
+    return target
 
 
 def python(folder: Path, oldest: bool) -> list[str]:

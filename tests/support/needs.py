@@ -62,6 +62,7 @@ KUSTOMIZE: Final = Need(
 COMPILER: Final = Need("a C compiler", "gcc libc6-dev", lambda: _has("cc"))
 NODE: Final = Need("Node and npm", "nodejs npm", lambda: _has("node", "npm"))
 FUZZER: Final = Need("the fuzzer atheris", "requirements/fuzz.lock", lambda: find_spec("atheris") is not None)
+SPHINX: Final = Need("Sphinx", "requirements/site.lock", lambda: find_spec("myst_parser") is not None)
 
 _config: pytest.Config
 

@@ -1,4 +1,4 @@
-"""A TCP relay on loopback whose connections a test can cut, as a broken line does: what was under way is lost."""
+"""A TCP relay on loopback whose connections a test can cut or silence: what was under way is lost."""
 
 import contextlib
 import socket
@@ -12,11 +12,14 @@ _RESET = struct.pack("ii", 1, 0)
 class Relay:
     """Leave it by `with`. `target` may be set after the first connection was refused."""
 
-    def __init__(self) -> None:
+    def __init__(self, host: str = "127.0.0.1", port: int = 0, target_host: str = "127.0.0.1") -> None:
         self.target = 0
+        self._target_host = target_host
+        self.is_silent = False
+        """Once True, nothing passes in either direction, not even the end of a connection, as with a frozen machine."""
         self.cuts = 0
         """Connections that were cut."""
-        self._listener = socket.create_server(("127.0.0.1", 0))
+        self._listener = socket.create_server((host, port))
         self.port: int = self._listener.getsockname()[1]
         self._open: set[socket.socket] = set()
         self._lock = threading.Lock()
@@ -28,6 +31,10 @@ class Relay:
     def __exit__(self, *_: object) -> None:
         self._listener.close()
         self.cut()
+
+    @property
+    def is_used(self) -> bool:
+        return bool(self._open)
 
     def cut(self) -> None:
         """End all connections at once; new ones are taken."""
@@ -45,7 +52,7 @@ class Relay:
             while True:
                 near, _ = self._listener.accept()
                 try:
-                    far = socket.create_connection(("127.0.0.1", self.target), timeout=5)
+                    far = socket.create_connection((self._target_host, self.target), timeout=5)
                 except OSError:
                     near.close()
                     continue
@@ -58,7 +65,10 @@ class Relay:
     def _pump(self, source: socket.socket, sink: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while data := source.recv(65_536):
-                sink.sendall(data)
+                if not self.is_silent:
+                    sink.sendall(data)
+        if self.is_silent:
+            return
         for end in (source, sink):
             with contextlib.suppress(OSError):
                 end.shutdown(socket.SHUT_RDWR)

@@ -1,4 +1,4 @@
-// How a client talks with the hub: docs/protocol.md, with this hub's limits and the names of the client that one types.
+// How a client talks with the hub: docs/protocol.md or its translation, with this hub's limits and the names of the client that one types.
 
 import { html, render } from "./vendor/lit-html.js";
 import { load } from "./data.js";
@@ -9,7 +9,7 @@ const typed = { client: "fr.health.hub.samu050", naming: "in-out", program: PROG
 
 export async function show(main, here) {
   const api = await load(`data/${here.pack.name}/asyncapi.json`);
-  const [english, french, ...rules] = await load("data/protocol.json"); // it begins with its summary in both languages
+  const protocol = await load("data/protocol.json");
   const server = Object.values(api.servers)[0], vhost = server?.pathname.slice(1);
   const sources = Object.fromEntries(await Promise.all(PROGRAMS.map(async (name) => [name, await load(`clients/${name}`, "text")])));
   const named = (channel) => (typed.naming === "flat" ? channel["x-flat-address"] : channel.address).replace("{client}", typed.client);
@@ -18,7 +18,8 @@ export async function show(main, here) {
   function program() {
     const [host, port] = server.host.split(/:(?=\d+$)/), facts = { HOST: host, PORT: port ?? "5671", VHOST: vhost, CLIENT: typed.client, SAMPLE: "exemples/RC-EDA.json" };
     facts.MAX_BYTES = api["x-max-message-bytes"];
-    facts.STEP = api.components.schemas["RC-REF"].properties.step ? "RECU" : "";
+    facts.VHOSTS = vhost;
+    facts.VHOSTS_WITH_STEP = api.components.schemas["RC-REF"].properties.step ? vhost : "";
     for (const kind of KINDS) [facts[`KEY_${kind.toUpperCase()}`], facts[`QUEUE_${kind.toUpperCase()}`]] = names(kind);
     return sources[typed.program].replace(/@([A-Z_]+)@/g, (_, name) => facts[name]);
   }
@@ -28,9 +29,10 @@ export async function show(main, here) {
     en: `On this hub a message has at most ${bytes.toLocaleString("en")} bytes, and waits for at most ${hours.toLocaleString("en")} h.`,
   };
   const section = ([title, text]) => html`<section class="stack"><h2>${title}</h2><div class="rules" .innerHTML=${text}></div></section>`;
-  const folded = ([title, text]) => html`<details lang="en"><summary>${title}</summary><div class="rules" .innerHTML=${text}></div></details>`;
+  const folded = ([title, text]) => html`<details><summary>${title}</summary><div class="rules" .innerHTML=${text}></div></details>`;
 
   function draw() {
+    const [summary, ...rules] = label(protocol);
     main.className = "page stack protocol";
     render(html`
       <h1>${say("protocole")} ${here.pack.name}</h1>
@@ -44,7 +46,7 @@ export async function show(main, here) {
         <p>${server ? Object.values(api.servers).map((each) => html`${say("vhost")} <code>${each.pathname.slice(1)}</code> `) : say("unused")}</p>
         <p>${server ? html`<code>${server.host}</code> · ` : ""}${label(limits)}</p>
       </div>
-      ${section(label({ fr: french, en: english }))}
+      ${section(summary)}
       <div>${rules.map(folded)}</div>
       <section class="stack"><h2>${say("errorCodes")}</h2>
         <div class="scroll"><table><thead><tr><th>${say("code")}</th><th>${say("cause")}</th><th>${say("remedy")}</th></tr></thead>

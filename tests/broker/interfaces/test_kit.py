@@ -26,7 +26,7 @@ from tests.support.alarm import alarm
 from tests.support.amqp import Properties
 from tests.support.delivered import SENDER, delivered
 from tests.support.hub import FENCE, A, Hub, removed_afterwards, started
-from tests.support.kit import SECONDS, Program, java, node, python, running
+from tests.support.kit import SECONDS, Program, java, node, python, running, written
 from tests.support.messages import Body, encoded, inner, message
 from tests.support.pages import Guest, page
 from tests.support.party import Party
@@ -56,15 +56,6 @@ def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> 
 def folder(hub: Hub) -> Path:
     """The kit of a client that was not on the hub."""
     return written(hub, NEW)
-
-
-def written(hub: Hub, client_id: str, *options: str) -> Path:
-    target = hub.folder / client_id
-    where = ("--vhost", hub.vhost, "--kit", str(target), "--config", str(hub.config))
-    command = ("clients", "add", client_id, *options, *where)
-    done = hub.hubex(*command)
-    assert done.returncode == 0 and "LISEZMOI.md" in done.stdout, done.stderr
-    return target
 
 
 LONG: Final = pytest.mark.covers("examples", "tests/unit/validators/forms.py")
@@ -127,9 +118,11 @@ def wait_acknowledged(party: Party, identifiers: Iterable[str]) -> None:
 def test_an_example_client_gets_each_sample_of_the_kit_delivered_and_acknowledged(kit: Kit) -> None:
     samples = [str(path) for path in (kit.folder / "exemples").iterdir()]
     with kit.run(*samples) as program:
-        program.wait("reçu Report", len(samples) - 2)  # the others are an acknowledgement and an error report
-        program.wait(f"reçu Error {kit.id}")
-        program.wait("reçu Ack", len(samples) - 1)
+        updates = sum(b">Update<" in Path(sample).read_bytes() for sample in samples)
+        program.wait("reçu mise à jour", updates)
+        program.wait("reçu message", len(samples) - updates - 2)  # the others are an RC-REF and an RS-ERROR
+        program.wait(f"reçu rapport d'erreur {kit.id}")
+        program.wait("reçu acquittement", len(samples) - 1)
         wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
 
 
@@ -181,7 +174,7 @@ def test_an_example_client_tracks_an_overdue_case_until_its_acknowledgement_arri
     with Watch(hub) as watch, kit.run("case.xml") as program:
         watch.spawn()
         (late,) = program.wait("en retard, téléphonez")
-        program.wait("reçu Error")
+        program.wait("reçu rapport d'erreur")
         assert program.said("500") and not program.said("non remis")
     with kit.run() as program:
         assert program.wait("sans acquittement")[0] == f"{late} : en retard, téléphonez"
@@ -234,7 +227,7 @@ def test_an_example_client_keeps_consuming_during_a_broker_alarm_and_publishes_a
         with alarm(hub.cluster, resource):
             program = stack.enter_context(kit.run())
             program.wait("envoi suspendu")
-            program.wait(f"reçu Report {A}", len(waiting))
+            program.wait(f"reçu message {A}", len(waiting))
             time.sleep(2.5)  # two of its waits for a confirm, in which nothing may happen
             assert hub.cluster.ctl("list_connections", "user").split().count(kit.id) == 2
             assert len(program.said("envoi suspendu")) == 1 and not program.said("reconnexion")
@@ -257,13 +250,13 @@ def test_each_example_client_processes_200_messages_once_across_a_broker_restart
         assert hub.admin.confirm(SECONDS)
 
     def reports(program: Program) -> list[str]:
-        return sorted(each for each in program.said("reçu Report") if each.startswith(A))
+        return sorted(each for each in program.said("reçu message") if each.startswith(A))
 
     send(range(120))
     with ExitStack() as stack:
         programs = {name: stack.enter_context(running(folders[name], *commands[name])) for name in ids}
         for program in programs.values():
-            program.wait(f"reçu Report {A}")
+            program.wait(f"reçu message {A}")
         hub.disconnect()
         hub.cluster.ctl("stop_app")
         try:
@@ -277,7 +270,7 @@ def test_each_example_client_processes_200_messages_once_across_a_broker_restart
         hub.wait_ready(SECONDS)
         send(range(100, 200))
         for name, program in programs.items():
-            program.wait(f"reçu Report {A}", 200)
+            program.wait(f"reçu message {A}", 200)
             program.wait("doublon", 20)
             program.wait(f"envoyé {name}_while-away")
             assert reports(program) == sorted(sent[name])
@@ -311,7 +304,7 @@ def test_the_client_kit_has_only_valid_samples_that_the_client_may_send(hub: Hub
     assert "RC-EDA.xml" in others and "RS-EDA.xml" not in others
     assert (folder / "cle.pem").stat().st_mode & 0o777 == 0o600
     steps = (folder / "LISEZMOI.md").read_text()
-    for told in (f"`{NEW}.in.message`", "403 `ACCESS_REFUSED`", "530 `NOT_ALLOWED`", "`--naming flat`"):
+    for told in (f"`{NEW}.in.message`", "`ACCESS_REFUSED`", "(documentation/premier-jour.md)", "`--naming flat`"):
         assert told in steps
 
 

@@ -188,10 +188,10 @@ def test_the_protocol_page_shows_the_queue_names_for_the_client_id_typed_in(tab:
     expect(page.locator(".box table")).to_contain_text("fr.fire.b.ack")
 
 
-def test_the_protocol_page_shows_the_french_summary_and_the_rules_of_the_document(tab: Tab) -> None:
+def test_the_protocol_page_shows_the_summary_and_the_rules_in_french(tab: Tab) -> None:
     page = tab.open("#/protocole")
     expect(page.get_by_role("heading", name="En bref")).to_be_visible()
-    page.locator("summary", has_text="Publishing").click()
+    page.locator("summary", has_text="Publier").click()
     expect(page.locator("details[open] code", has_text="hubsante")).to_be_visible()
 
 

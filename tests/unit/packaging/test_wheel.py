@@ -72,9 +72,10 @@ def test_every_file_of_every_package_is_in_the_wheel(wheel: Path) -> None:
             assert any(name.startswith(f"schemas/{pack}/{part}") and name.endswith(".json") for name in held)
 
 
-def test_the_wheel_contains_nothing_but_packages_protocol_and_metadata(wheel: Path) -> None:
+def test_the_wheel_contains_nothing_but_packages_editors_pages_and_metadata(wheel: Path) -> None:
     names = zipfile.ZipFile(wheel).namelist()
     others = {name for name in names if name.split("/")[0] not in PACKAGES} - {"docs/protocol.md"}
+    others = {name for name in others if not name.startswith("docs/fr/")}
     assert {name.split("/")[0].rpartition(".")[2] for name in others} == {"dist-info"}
     assert any(name.endswith("licenses/LICENSE") for name in others)
 
@@ -99,7 +100,7 @@ def test_hubex_test_from_an_installed_wheel_says_that_the_tests_are_not_included
     assert done.stderr.count("\n") == 1
 
 
-def test_the_installed_wheel_includes_the_protocol_document(installed: Path) -> None:
-    show = "from ihm.specs import asyncapi; print(asyncapi.__file__, asyncapi.read_protocol())"
+def test_the_installed_wheel_includes_the_protocol_and_the_french_pages(installed: Path) -> None:
+    show = "from ihm.specs import documents as d; print(d.__file__, d.read_protocol('en'), d.french_pages())"
     shown = subprocess.check_output([sys.executable, "-c", show], cwd=installed, text=True)
-    assert shown.startswith(str(installed)) and "## Publishing" in shown
+    assert shown.startswith(str(installed)) and "## Publishing" in shown and "## Publier" in shown

@@ -1,0 +1,209 @@
+"""The connections of the kit's clients: to several vhosts, to a machine that dies, and to a broker that refuses."""
+
+import json
+import re
+import shutil
+import subprocess
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import pytest
+
+from clientlib.send import with_recipient
+from deploy.local import LocalCluster
+from deploy.pki.authority import Authority
+from deploy.pki.stores import key_store, split, trust_store
+from ihm.specs.kit import COMMANDS
+from router.core.clients import Client, Format
+from tests.support.hub import CHECKOUT, FENCE, A, Hub, removed_afterwards
+from tests.support.kit import SECONDS, java, node, python, running, written
+from tests.support.messages import inner, message
+from tests.support.needs import RABBITMQ_4_3, installed, need, need_mounts
+from tests.support.relay import Relay
+
+pytestmark = pytest.mark.covers("examples", "ihm/specs/kit.py", "ihm/specs/clients.py", "docs/fr/premier-jour.md")
+
+HEALTH_VHOST, FIRE_VHOST = "kit-15-15", "kit-15-18"
+FIRE: Final = "fr.fire.kit"
+PORT: Final = r"""(?<=\(['"])\d+"""
+"""The first number that a client's source reads from a text."""
+FAILOVER_SECONDS: Final = 20
+SLACK_SECONDS: Final = 4
+"""For a busy machine. With a heartbeat of 30 s, the clients need more than 60 s."""
+
+
+@pytest.fixture(scope="module")
+def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    """The second vhost has older models, whose RC-REF has no `step`."""
+    clients = (
+        Client(A, test=True, vhosts=(HEALTH_VHOST,)),
+        Client(FENCE, test=True),
+        Client(FIRE, test=True, format=Format.JSON, vhosts=(FIRE_VHOST,)),
+    )
+    others = [{"name": FIRE_VHOST, "pack": "v2", "perimeter": "15-18"}]
+    with (
+        Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost=HEALTH_VHOST, other_vhosts=others) as made,
+        removed_afterwards(made),
+    ):
+        made.apply()
+        made.start()
+        yield made
+        assert made.stop() == 0, made.tail()
+
+
+class Kit(NamedTuple):
+    id: str
+    folder: Path
+    command: list[str]
+
+    def replace(self, pattern: str, new: str) -> None:
+        """Change the first match in the client's source."""
+        source = self.folder / self.command[-1]
+        text, count = re.subn(pattern, new, source.read_text(), count=1)
+        assert count == 1
+        source.write_text(text)
+
+
+@pytest.fixture(scope="module", params=[python, node, java])
+def original(hub: Hub, request: pytest.FixtureRequest) -> Kit:
+    """The kit of a client that receives on both vhosts, and sends on the first."""
+    name = f"fr.health.two-{request.param.__name__}"
+    folder = written(hub, name, "--test", "--vhost", FIRE_VHOST) / HEALTH_VHOST
+    return Kit(name, folder, request.param(folder, False))
+
+
+@pytest.fixture
+def kit(hub: Hub, original: Kit, tmp_path: Path) -> Kit:
+    """A copy that the test may change."""
+    hub.disconnect()
+    return original._replace(folder=shutil.copytree(original.folder, tmp_path / "kit", symlinks=True))
+
+
+def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_models_of_each(hub: Hub, kit: Kit) -> None:
+    assert f"`{FIRE_VHOST}`" in (kit.folder / "LISEZMOI.md").read_text()
+    (kit.folder / "case.json").write_bytes(with_recipient((kit.folder / "exemples/RC-EDA.json").read_bytes(), FIRE))
+    with running(kit.folder, *kit.command, "case.json") as program:
+        sent = json.loads(hub.party(FIRE).take("message", SECONDS).body)["distributionID"]
+        answer = message(FIRE, kit.id, "Ack", about=sent)
+        inner(answer)["reference"] = {"distributionID": sent}
+        hub.party(FIRE).send(answer)
+        program.wait(f"acquitté {sent}")
+        sample = (hub.folder / kit.id / FIRE_VHOST / "exemples/RC-EDA.json").read_text()
+        for sender, step in (FIRE, {}), (A, {"step": "RECU"}):
+            case = with_recipient(sample.replace(kit.id, sender).encode(), kit.id)
+            hub.party(sender).send(case)
+            arrived = hub.party(sender).take("ack", SECONDS)
+            about = {"distributionID": json.loads(case)["distributionID"]}
+            assert inner(json.loads(arrived.body))["reference"] == about | step
+            assert "x-hub-vhost" not in arrived.headers, "it was sent on the vhost of the case"
+        assert len(program.wait("reçu message", 2)) == 2 and not program.said("non remis")
+
+
+def test_an_example_client_is_on_the_next_address_about_20_s_after_its_machine_goes_silent(hub: Hub, kit: Kit) -> None:
+    """The silent machine keeps its connections open and accepts new ones. The name has two addresses, in a hosts file
+    that only the client sees."""
+    need_mounts()
+    broker = hub.cluster.address
+    with (
+        Relay("127.0.99.1", target_host=broker) as first,
+        Relay("127.0.99.2", first.port, target_host=broker) as second,
+    ):
+        first.target = second.target = hub.cluster.amqp_port
+        (kit.folder / "hosts").write_text("127.0.99.1 localhost\n127.0.99.2 localhost\n")
+        kit.replace(re.escape(broker), "localhost")
+        kit.replace(PORT, str(first.port))
+        with_hosts = ("unshare", "--mount", "sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "sh")
+        with running(kit.folder, *with_hosts, *kit.command) as program:
+            program.wait("à l'écoute", 2)
+            program.wait("acquitté")
+            assert first.is_used and not second.is_used
+            first.is_silent, began = True, time.monotonic()
+            hub.party(A).send(case := message(A, kit.id))
+            acknowledgement = json.loads(hub.party(A).take("ack", SECONDS).body)
+            seconds = time.monotonic() - began
+    print(f"{kit.command[-1]}: acknowledged by the next address after {seconds:.1f} s")
+    assert inner(acknowledgement)["reference"]["distributionID"] == case["distributionID"]
+    assert seconds < FAILOVER_SECONDS + SLACK_SECONDS
+
+
+def test_the_kits_python_command_installs_and_runs_with_the_systems_python(hub: Hub) -> None:
+    """Debian's Python refuses `pip install` outside of a virtual environment."""
+    folder = written(hub, "fr.health.system-python", "--test")
+    installed(["/usr/bin/python3", "-c", "import ensurepip"], "a virtual environment")
+    install, _, run = COMMANDS["Python"].rpartition(" && ")
+    subprocess.run(["sh", "-c", f"PATH=/usr/bin:/bin; {install}"], cwd=folder, check=True, capture_output=True)
+    with running(folder, *run.split()) as program:
+        program.wait("acquitté")
+
+
+# ---- the errors of the first day -----------------------------------------------------------------
+
+
+def use_identity(kit: Kit, file: Path) -> None:
+    certificate, key = split(file.read_bytes())
+    (kit.folder / "certificat.pem").write_bytes(certificate)
+    (kit.folder / "cle.pem").write_bytes(key)
+    (kit.folder / "certificat.p12").write_bytes(key_store(file.read_bytes(), kit.id))
+
+
+def make_mistake(mistake: str, hub: Hub, kit: Kit, relay: Relay) -> None:
+    """`relay` leads to the broker from an address that is not in its certificate."""
+    assert hub.cluster.certificates is not None
+    stranger = Authority(kit.folder / "stranger")
+    stranger.init()
+    match mistake:
+        case "authority":
+            (kit.folder / "autorite.pem").write_bytes(stranger.bundle.read_bytes())
+            (kit.folder / "autorite.p12").write_bytes(trust_store(stranger.bundle.read_bytes()))
+        case "certificate":
+            use_identity(kit, stranger.issue(kit.id))
+        case "login":
+            use_identity(kit, hub.cluster.certificates.client("fr.health.unknown"))
+        case "vhost":
+            kit.replace(f"{HEALTH_VHOST}, {FIRE_VHOST}", f"{HEALTH_VHOST}, 15-15_v0")
+        case "queue":
+            kit.replace(f"{kit.id}.in.ack", f"{A}.in.ack")
+        case "key":
+            kit.replace(f"{kit.id}.out.message", f"{A}.out.message")
+        case "name":
+            kit.replace(re.escape(hub.cluster.address), "127.0.99.1")
+            kit.replace(PORT, str(relay.port))
+        case "frame_max":
+            kit.replace("heartbeat: ", "frameMax: 4096, heartbeat: ")
+        case "port":
+            kit.replace(PORT, "1")
+
+
+SECTION_OF_MISTAKE: Final = {
+    "port": "Le hub est injoignable",
+    "authority": "Échec TLS : vous ne reconnaissez pas le hub",
+    "name": "Échec TLS : le nom ne correspond pas",
+    "certificate": "Échec TLS : le hub ne vous reconnaît pas",
+    "login": "ACCESS_REFUSED à la connexion",
+    "vhost": "NOT_ALLOWED : le vhost",
+    "queue": "ACCESS_REFUSED sur une file",
+    "key": "ACCESS_REFUSED à l'envoi",
+    "frame_max": "La connexion se ferme aussitôt",
+}
+
+
+@pytest.mark.parametrize("mistake", SECTION_OF_MISTAKE)
+def test_the_first_day_page_quotes_what_an_example_client_prints_for_a_mistake(
+    hub: Hub, kit: Kit, mistake: str
+) -> None:
+    if mistake == "frame_max":
+        need(RABBITMQ_4_3)
+        if kit.command[0] != "node":
+            pytest.skip("only old versions of amqplib ask for small frames")
+    page = (CHECKOUT / "docs/fr/premier-jour.md").read_text("utf-8")
+    first_paragraph = page.partition(f"## {SECTION_OF_MISTAKE[mistake]}")[2].split("\n\n")[1]
+    quoted = re.findall("`([^`]+)`", first_paragraph)
+    with Relay("127.0.99.1", target_host=hub.cluster.address) as relay:
+        relay.target = hub.cluster.amqp_port
+        make_mistake(mistake, hub, kit, relay)
+        with running(kit.folder, *kit.command) as program:
+            said = "\n".join(program.wait("reconnexion", 2))
+    print(said)
+    assert any(text in said for text in quoted), said

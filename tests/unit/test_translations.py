@@ -1,0 +1,114 @@
+"""The French pages say what their English sources say (docs/how-to/contributors/change-the-documents.md)."""
+
+import hashlib
+import json
+import re
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from tests.unit.validators.support import pack
+
+DOCS = Path(__file__).parents[2] / "docs"
+MARKER = re.compile(r"^<!-- (translates|summarises) (\S+)#(\S+) (\w+) -->\n", re.MULTILINE)
+FENCE = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
+WHOLLY_TRANSLATED = (
+    "protocol.md",
+    "how-to/editors/run-the-acceptance-book.md",
+    "how-to/editors/test-with-the-robot.md",
+)
+
+
+class Passage(NamedTuple):
+    """A French text, from its marker to the next one."""
+
+    page: str
+    relation: str
+    source: str
+    anchor: str
+    digest: str
+    french: str
+
+    @property
+    def english(self) -> str:
+        return sections(self.source)[self.anchor]
+
+
+def sections(page: str) -> dict[str, str]:
+    """Return each section of a page by its anchor. A section ends at the next heading of any level."""
+    text = (DOCS / page).read_text("utf-8")
+    without_code = FENCE.sub(lambda found: " " * len(found[0]), text)
+    headings = list(re.finditer(r"^#+ (.*)", without_code, re.MULTILINE))
+    ends = [heading.start() for heading in headings[1:]] + [len(text)]
+    return {
+        re.sub(r"[^\w -]", "", heading[1].lower()).replace(" ", "-"): text[heading.start() : end]
+        for heading, end in zip(headings, ends, strict=True)
+    }
+
+
+def passages() -> Iterator[Passage]:
+    for page in sorted(DOCS.glob("fr/*.md")):
+        parts = MARKER.split(page.read_text("utf-8"))[1:]
+        for start in range(0, len(parts), 5):
+            yield Passage(page.name, *parts[start : start + 5])
+
+
+def digest_of(english: str, french: str) -> str:
+    """Return a digest that changes with any word of either text, but not with the ends of lines."""
+    return hashlib.sha256(" ".join(f"{english} {french}".split()).encode()).hexdigest()[:8]
+
+
+def facts_in(text: str) -> Counter[str]:
+    """Count what no translation changes: blocks of code without their comments, code spans, and numbers."""
+    blocks = [re.sub(r" +# .*", "", block) for block in FENCE.findall(text)]
+    prose = re.sub(r"]\([^)]*\)", "]", " ".join(FENCE.sub("", text).split()))
+    return Counter([*blocks, *re.findall(r"`[^`]+`|\d+", prose)])
+
+
+def count_items(text: str) -> int:
+    return len(re.findall(r"^(?:- |\d+\. |\|)", text, re.MULTILINE))
+
+
+PASSAGES = list(passages())
+each_passage = pytest.mark.parametrize("passage", PASSAGES, ids=lambda each: f"{each.page}:{each.anchor}")
+
+
+@each_passage
+def test_a_french_passage_and_its_source_have_not_changed_since_they_were_compared(passage: Passage) -> None:
+    digest = digest_of(passage.english, passage.french)
+    assert passage.digest == digest, (
+        f"docs/{passage.source}#{passage.anchor} or its French in docs/fr/{passage.page} has changed. "
+        f"Make both say the same, then replace {passage.digest} by {digest} in the French page."
+    )
+
+
+@each_passage
+def test_a_french_passage_has_the_numbers_the_code_and_the_items_of_its_source(passage: Passage) -> None:
+    if passage.relation == "translates":
+        assert facts_in(passage.french) == facts_in(passage.english)
+        assert count_items(passage.french) == count_items(passage.english)
+    else:
+        assert set(filter(str.isdigit, facts_in(passage.french))) <= set(facts_in(passage.english))
+
+
+@pytest.mark.parametrize("source", WHOLLY_TRANSLATED)
+def test_each_section_of_an_editors_page_has_a_translation(source: str) -> None:
+    translated = {each.anchor for each in PASSAGES if each.source == source and each.relation == "translates"}
+    assert translated == set(sections(source))
+
+
+def test_the_digest_changes_with_a_word_of_either_language_and_not_with_a_line_break() -> None:
+    digest = digest_of("Declare nothing.", "Ne déclarez rien.")
+    assert digest_of("Declare\nnothing.", "Ne déclarez rien.") == digest
+    assert digest_of("Declare queues.", "Ne déclarez rien.") != digest
+    assert digest_of("Declare nothing.", "Déclarez tout.") != digest
+
+
+def test_the_messages_of_the_french_walk_through_are_valid() -> None:
+    blocks = FENCE.findall((DOCS / "fr/echange.md").read_text("utf-8"))
+    case, acknowledgement = (block.removeprefix("```json").removesuffix("```").encode() for block in blocks)
+    assert pack().check_message(case) == pack().check_message(acknowledgement) == ()
+    assert json.loads(case)["distributionID"].encode() in acknowledgement
