@@ -133,19 +133,21 @@ def test_the_java_client_tries_the_next_address_within_5_s_when_the_first_is_sil
     source, live, dead = folder / "Client.java", hub.cluster.address, "127.0.99.1"
     source.write_text(re.sub('HOST = "[^"]*"', 'HOST = "localhost"', source.read_text(), count=1))
     sample = str(min((folder / "exemples").glob("*EDA*")))
-
-    def seconds_to_send(*addresses: str) -> float:
-        (folder / "hosts").write_text("".join(f"{address} localhost\n" for address in addresses))
-        began = time.monotonic()
-        with running(folder, program, "-Djdk.net.hosts.file=hosts", *arguments, sample) as client:
-            client.wait("envoyé")
-            return time.monotonic() - began
-
+    (folder / "hosts").write_text(f"{dead} localhost\n{live} localhost\n")
     # The kernel drops further connection attempts while the queue of a listening socket is full.
-    with socket.create_server((dead, hub.cluster.amqp_port), backlog=0) as silent:
-        with socket.create_connection(silent.getsockname()):
-            delay_seconds = seconds_to_send(dead, live) - seconds_to_send(live)
-    assert delay_seconds < 2 * 5 + 3, "the client makes two connections, and the JVM's start varies"
+    with (
+        socket.create_server((dead, hub.cluster.amqp_port), backlog=0) as silent,
+        socket.create_connection(silent.getsockname()),
+        running(folder, program, "-Djdk.net.hosts.file=hosts", *arguments, sample) as client,
+    ):
+        # The client stores its message just before it connects, so the start of the JVM is not counted.
+        wait_until("the message is stored", lambda: any(folder.glob("boite/a-envoyer/*")), SECONDS)
+        began = time.monotonic()
+        client.wait("envoyé")
+        seconds = time.monotonic() - began
+        assert not client.said("reconnexion"), "one attempt goes through all addresses"
+    assert seconds > 3, "the silent address was tried first"
+    assert seconds < 5 + 5, "a new JVM on a busy machine needs some seconds for its first TLS connection"
 
 
 def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_errors_whole(hub: Hub, kit: Kit) -> None:

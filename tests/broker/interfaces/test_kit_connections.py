@@ -13,6 +13,7 @@ import pytest
 
 from clientlib.send import with_recipient
 from deploy.local import LocalCluster
+from deploy.local.broker_command import find_broker
 from deploy.pki.authority import Authority
 from deploy.pki.stores import key_store, split, trust_store
 from ihm.specs.kit import COMMANDS
@@ -20,7 +21,7 @@ from router.core.clients import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, removed_afterwards
 from tests.support.kit import SECONDS, java, node, python, running, written
 from tests.support.messages import inner, message
-from tests.support.needs import RABBITMQ_4_3, installed, need, need_mounts
+from tests.support.needs import installed, need_mounts
 from tests.support.relay import Relay
 
 pytestmark = pytest.mark.covers("examples", "ihm/specs/kit.py", "ihm/specs/clients.py", "docs/fr/premier-jour.md")
@@ -31,7 +32,7 @@ PORT: Final = r"""(?<=\(['"])\d+"""
 """The first number that a client's source reads from a text."""
 FAILOVER_SECONDS: Final = 20
 SLACK_SECONDS: Final = 4
-"""For a busy machine. With a heartbeat of 30 s, the clients need more than 60 s."""
+"""For a busy machine. Two missed heartbeats of 30 s would take 60 s."""
 
 
 @pytest.fixture(scope="module")
@@ -193,10 +194,8 @@ SECTION_OF_MISTAKE: Final = {
 def test_the_first_day_page_quotes_what_an_example_client_prints_for_a_mistake(
     hub: Hub, kit: Kit, mistake: str
 ) -> None:
-    if mistake == "frame_max":
-        need(RABBITMQ_4_3)
-        if kit.command[0] != "node":
-            pytest.skip("only old versions of amqplib ask for small frames")
+    if mistake == "frame_max" and (kit.command[0] != "node" or find_broker().version() < "4.1"):
+        pytest.skip("only amqplib asks for small frames, and only RabbitMQ 4.1 and later refuse them")
     page = (CHECKOUT / "docs/fr/premier-jour.md").read_text("utf-8")
     first_paragraph = page.partition(f"## {SECTION_OF_MISTAKE[mistake]}")[2].split("\n\n")[1]
     quoted = re.findall("`([^`]+)`", first_paragraph)
@@ -205,5 +204,4 @@ def test_the_first_day_page_quotes_what_an_example_client_prints_for_a_mistake(
         make_mistake(mistake, hub, kit, relay)
         with running(kit.folder, *kit.command) as program:
             said = "\n".join(program.wait("reconnexion", 2))
-    print(said)
     assert any(text in said for text in quoted), said
