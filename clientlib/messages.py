@@ -175,10 +175,22 @@ def date_time(moment: datetime) -> str:
 
 
 def short_name(client_id: str) -> str:
-    """Return a client's name as the pages show it: "SDIS 50" for fr.fire.nexsis.sdis-50."""
-    last = client_id.rpartition(".")[2]
-    found = re.fullmatch(r"(sdis|samu|codis)[-_]?0*(\d\w*)", last, re.IGNORECASE)
-    return f"{found[1].upper()} {found[2]}" if found else last
+    """Return the name that an id gives a party: "SAMU 01" for fr.health.samu010, "SDIS 50" for fr.fire.sdis-50.
+
+    A SAMU's code is its département and a third character, which is 0 if the département has one SAMU. Only that 0 is
+    dropped (docs/reference/national.md#names). An id of another form gives its last part."""
+    last_part = client_id.rpartition(".")[2]
+    robot = re.fullmatch(r"robot[-_]?(.*)", last_part, re.IGNORECASE)
+    if robot:
+        service = {"fr.health": "SAMU", "fr.fire": "SDIS"}.get(".".join(client_id.split(".")[:2]), "")
+        return " ".join(filter(None, ("Robot", service, robot[1])))
+    room = re.fullmatch(r"(sdis|samu|codis)[-_]?(\d\w*)", last_part, re.IGNORECASE)
+    if room is None:
+        return last_part
+    service, code = room[1].upper(), room[2]
+    if service == "SAMU" and len(code) == 3:
+        code = code.removesuffix("0")
+    return f"{service} {code}"
 
 
 def party(client_id: str) -> dict[str, str]:

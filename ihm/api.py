@@ -26,7 +26,7 @@ from ihm.event_stream import EventStream
 from ihm.fairness import turn
 from ihm.history import Message, id_of_digest
 from ihm.hub import Hub
-from ihm.operations import flows, operations, overview
+from ihm.operations import operations, overview
 from ihm.parties import Party
 from ihm.players import Player
 from ihm.preview import preview
@@ -47,6 +47,7 @@ PING_SECONDS: Final = 15.0
 TOGETHER_SECONDS: Final = 0.25
 """Changes within this time are sent together, so that a page is redrawn only once for them, even in a flood."""
 SEND_SECONDS: Final = 30.0
+MOST_NAMES: Final = 2000
 
 
 # ---- who am I ------------------------------------------------------------------------------------
@@ -69,7 +70,15 @@ async def me(request: Request) -> Response:
         for client_id in guest.clients
         for party in await parties.of(client_id)
     ]
-    return answer({"name": guest.name, "is_operator": guest.is_operator, "clients": clients})
+    own_names = parties.names(guest.clients)
+    return answer({"name": guest.name, "is_operator": guest.is_operator, "clients": clients, "names": own_names})
+
+
+async def names(request: Request) -> Response:
+    """Return the name of each party whose id is a line of the body."""
+    guest_of(request)
+    ids = (await request.body()).decode(errors="replace").splitlines()
+    return answer(hub_of(request).parties.names(ids[:MOST_NAMES]))
 
 
 async def choose_player(request: Request) -> Response:
@@ -332,6 +341,7 @@ async def alive(_: Request) -> Response:
 ROUTES: Final = [
     Route("/livez", alive),
     Route("/api/me", me),
+    Route("/api/names", names, methods=["POST"]),
     Route("/api/c/{client}/messages", messages),
     Route("/api/c/{client}/messages", publish, methods=["POST"]),
     Route("/api/c/{client}/messages/{id:path}", message),
@@ -346,7 +356,6 @@ ROUTES: Final = [
     Route("/api/overview", overview),
     Route("/packs", packs),
     Route("/api/stories", all_stories),
-    Route("/api/map", flows),
     Route("/check", check, methods=["POST"]),
     Route("/convert", convert, methods=["POST"]),
 ]

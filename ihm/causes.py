@@ -40,6 +40,8 @@ class Passing(StrEnum):
     ALL = "all"
     SOME = "some"
     NONE = "none"
+    UNPROVEN = "unproven"
+    """This machine's router does not work, and no other router is seen to forward."""
 
 
 class BrokerView(Struct, frozen=True):
@@ -77,10 +79,16 @@ class SenderCall(Struct, frozen=True):
 
 
 def find_causes(
-    report: HealthReport, broker: BrokerView, watch_error: str, called_links: Collection[str] = ()
+    report: HealthReport,
+    broker: BrokerView,
+    watch_error: str,
+    called_links: Collection[str] = (),
+    *,
+    others_forward: bool = False,
 ) -> tuple[Passing, list[Cause]]:
     """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the watch is up to date.
-    `called_links` names the links whose partners are among the calls."""
+    `called_links` names the links whose partners are among the calls. `others_forward` says that a message was
+    forwarded lately, although this machine's router was already down."""
     bad = [part for part in report.parts if part.health is not Health.UP]
     unknown = [part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)]
     # A node that has just started, or lacks the hub's files, cannot tell of its members either.
@@ -116,7 +124,17 @@ def find_causes(
     causes += _by_kind(part for part in bad if part.kind not in explained)
     if alarms or is_stopped:
         return Passing.NONE, causes
-    return Passing.SOME if any(cause.kind in HOLD_UP for cause in causes) else Passing.ALL, causes
+    if any(cause.kind in HOLD_UP for cause in causes):
+        return Passing.SOME, causes
+    # A consumer is no proof: the broker keeps a frozen router as one until its heartbeats are missed.
+    if is_router_down(report) and not others_forward:
+        return Passing.UNPROVEN, causes
+    return Passing.ALL, causes
+
+
+def is_router_down(report: HealthReport) -> bool:
+    """Return whether this machine's router does not answer, or has no worker that is ready."""
+    return _is_down(report.parts, PartKind.HUB)
 
 
 def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:

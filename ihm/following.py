@@ -1,4 +1,4 @@
-"""Copies the hub's events into the history, and counts them for the map.
+"""Copies the hub's events into the history.
 
 `hubex watch` numbers the events of all replicas; the history keeps the last number that it took. So what happened while
 this program was away is read first, nothing is missed and nothing taken twice.
@@ -6,26 +6,17 @@ this program was away is read first, nothing is missed and nothing taken twice.
 
 import asyncio
 import sqlite3
-from collections import Counter
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
 from typing import Final
 
 from clientlib.connect import ClientError
 from ihm.access import Access
 from ihm.history import History
 from ihm.parties import Parties
-from router.names import reader_of
-from router.observe.events import Action, MessageEvent
 from router.settings.strict import SettingsError
 from watch.api import EventsError, WatchClient
-from watch.state import STATE_AFTER, State
 
 AGAIN_SECONDS: Final = 2.0
 SOURCE: Final = "watch"
-
-Flows = Counter[tuple[str, str, State]]
-"""Messages by publisher, reader and state. Only a delivered message has a reader."""
 
 
 class Following:
@@ -34,18 +25,7 @@ class Following:
     def __init__(self, parties: Parties, history: History, access: Access) -> None:
         self._parties, self._history, self._access = parties, history, access
         self._watch = WatchClient(parties.config.watch)
-        self._counts: list[Flows] = []
         self.why = ""
-
-    @contextmanager
-    def counted(self) -> Iterator[Flows]:
-        """Count flows into a new counter while the block runs. The caller empties it."""
-        counts: Flows = Counter()
-        self._counts.append(counts)
-        try:
-            yield counts
-        finally:
-            self._counts = [other for other in self._counts if other is not counts]
 
     async def run(self) -> None:
         """Copy events into the history until cancelled. Retry on errors."""
@@ -66,8 +46,6 @@ class Following:
         events = [each.event for each in found.events]
         kept = [event for event in events if not wanted.isdisjoint({event.sender, event.recipient, event.client})]
         self._history.take(kept, SOURCE, found.last)
-        for counts in self._counts:
-            counts.update(_flows(events))
 
     async def _wanted(self) -> set[str]:
         """Return the clients whose messages can be shown: test clients, and those that guests are invited for."""
@@ -81,10 +59,3 @@ class Following:
         if why != self.why:
             self.why = why
             self._history.wake()
-
-
-def _flows(events: Iterable[MessageEvent]) -> Iterator[tuple[str, str, State]]:
-    for event in events:
-        if event.action in STATE_AFTER and event.action != Action.RECEIVED:
-            reader = reader_of(event.queue) if event.action == Action.FORWARDED else ""
-            yield event.client, reader, STATE_AFTER[event.action]

@@ -1,26 +1,20 @@
-"""The API of the pages about the whole hub: overview, search and map. None shows a message's content."""
+"""The API of the pages about the whole hub: overview and search. Neither shows a message's content."""
 
 import asyncio
 import time
-from collections.abc import AsyncGenerator
-from typing import Any, Final
+from typing import Any
 
 import msgspec
-import orjson
 from starlette.requests import Request
 from starlette.responses import Response
 
 from admin.trace.search import MOST_EVENTS, by_filters, by_id
 from admin.trace.story import Message as Traced
-from ihm.event_stream import EventStream
-from ihm.hub import Hub
 from ihm.requests import ApiError, answer, guest_of, hub_of, number_of
 from router.settings.config import Config
 from watch.api import EventsError, Query
-from watch.index import is_named
+from watch.index import is_named, listed_ids
 from watch.state import State
-
-MAP_SECONDS: Final = 0.25
 
 
 def _require_operator(request: Request) -> None:
@@ -54,7 +48,8 @@ async def operations(request: Request) -> Response:
         until=until_seconds,
         most=int(max(1, min(MOST_EVENTS, number_of(request, "most", MOST_EVENTS)))),
     )
-    is_client = " " in words or any(is_named(words, client.id) for client in parties.content.clients)
+    is_listed = bool(listed_ids(words, parties.content.listings))
+    is_client = " " in words or is_listed or any(is_named(words, client.id) for client in parties.content.clients)
     if words and not is_client:
         found = await asyncio.to_thread(_find_id, parties.config, words, notes)
     else:
@@ -83,18 +78,3 @@ def _with_command(message: Traced) -> dict[str, Any]:
     which = f"show {message.distribution_id}" if message.distribution_id else "list"
     command = {"command": f"hubex parked {which}"} if message.outcome is State.PARKED else {}
     return {**msgspec.to_builtins(message), **command}
-
-
-async def flows(request: Request) -> Response:
-    """Stream the map's messages to operators as server-sent events: publisher, reader, state and count."""
-    _require_operator(request)
-    return EventStream(request, _flows(hub_of(request)))
-
-
-async def _flows(hub: Hub) -> AsyncGenerator[bytes, None]:
-    with hub.following.counted() as counts:
-        while True:
-            shown = [[*key, count] for key, count in counts.items()]
-            counts.clear()
-            yield b"data: %b\n\n" % orjson.dumps(shown) if shown else b": \n\n"
-            await asyncio.sleep(MAP_SECONDS)

@@ -13,19 +13,22 @@ from msgspec import Struct
 
 from admin.health import fetch_health
 from admin.trace.search import NOT_HEARING
-from ihm.causes import BROKER, BrokerView, Cause, Passing, SenderCall, find_causes, find_sender_calls
+from ihm.causes import BROKER, BrokerView, Cause, Passing, SenderCall, find_causes, find_sender_calls, is_router_down
 from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
 from router.core.overdue import Reason
 from router.core.version import Content
 from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, PROBE
 from router.settings.config import Config
+from router.status.health import HealthReport
 from watch.api import ClientDay, EventsError, Minute, Verdict, WatchClient
 
 KEPT_SECONDS: Final = 2.0
 WATCH_TIMEOUT_SECONDS: Final = 3.0
 REST_FACTOR: Final = 10
 """The broker is asked again after so many times as long as its last answer took: an open page must not load it."""
+PROOF_SECONDS: Final = 60.0
+"""While this machine's router is down, a forwarded message proves for so long that another router works."""
 MOST_QUEUES: Final = 12
 """The longest ones: what a page can show."""
 
@@ -76,6 +79,7 @@ class Overview:
         self._kept: Figures | None = None
         self._asked_at = self._broker_due_at = float("-inf")
         self._broker = BrokerView()
+        self._router_down_at: float | None = None
 
     def figures(self, content: Content) -> Figures:
         """Return figures that are at most two seconds old. Blocks while it asks."""
@@ -98,7 +102,9 @@ class Overview:
         verdicts = summary.verdicts if summary and summary.hears else None
         down = {(v, each.client) for each in verdicts or () if each.reason is Reason.LINK_DOWN for v in each.vhosts}
         called_links = {link.name for link in content.links if link.sends and (link.vhost, link.client) in down}
-        passing, causes = find_causes(fetch_health(self._http), broker, watch_error, called_links)
+        report = fetch_health(self._http)
+        others_forward = self._others_forward(report, summary.last_forwarded_at if summary else None)
+        passing, causes = find_causes(report, broker, watch_error, called_links, others_forward=others_forward)
         is_broker_down = any(cause.kind == BROKER for cause in causes)
         is_known = not (broker.error or is_broker_down)
         if is_broker_down:
@@ -122,6 +128,15 @@ class Overview:
             summary.latency if summary else None,
             waiting(broker.queues) if is_known else None,
         )
+
+    def _others_forward(self, report: HealthReport, last_forwarded_at: float | None) -> bool:
+        """Note since when this machine's router is down. Return whether a message was forwarded since, and lately."""
+        if not is_router_down(report):
+            self._router_down_at = None
+            return False
+        now = time.time()
+        self._router_down_at = self._router_down_at or now
+        return (last_forwarded_at or 0.0) > max(self._router_down_at, now - PROOF_SECONDS)
 
     def _ask_broker(self, content: Content) -> BrokerView:
         if self._monitor is None:

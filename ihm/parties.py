@@ -3,13 +3,14 @@
 import asyncio
 import sqlite3
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct
 
 from clientlib.connect import ClientError, directory_in_force
+from clientlib.messages import short_name
 from router.core.clients import Client
 from router.core.decisions import Rules
 from router.core.directory import Directory
@@ -108,6 +109,11 @@ class Parties:
         """Return what the broker last had in force, never this machine's file; None if it was never read."""
         content = await self.newest_content()
         return None if self._version is None else content
+
+    def names(self, ids: Iterable[str]) -> dict[str, str]:
+        """Return the name that the pages show for each id: the directory's, or else the one that the id gives."""
+        listed = {listing.id: listing.name for listing in self.content.listings}
+        return {party_id: listed.get(party_id) or short_name(party_id) for party_id in ids}
 
     async def directory(self, vhost: str) -> Directory:
         """Return the directory of a vhost; an empty one if the hub has none of this name. Raises as `directories`."""

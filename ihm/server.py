@@ -151,7 +151,7 @@ def application(config: Config) -> Starlette:
             Mount("/pages", CompressedFiles(directory=PAGES)),
             Mount("/vendor", CompressedFiles(directory=VENDOR)),
             *(Mount(f"/packs/{name}", CompressedFiles(directory=folder)) for name, folder in folders.items()),
-            *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/carte", "/exploitation")),
+            *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/exploitation")),
             *(Route(path, _page) for path in ("/exploitation/messages", "/recette/{rest:path}")),
         ],
         middleware=[

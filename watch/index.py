@@ -4,6 +4,7 @@ Each event is kept once, and numbers have no holes. Rows and bytes are bounded: 
 that go before their time are counted. `watch.rate_limit` keeps one client's flood from evicting everybody's events.
 """
 
+import json
 import re
 import sqlite3
 from bisect import bisect_left
@@ -15,6 +16,8 @@ from zlib import crc32
 from msgspec import convert, msgpack
 from msgspec.structs import asdict, astuple
 
+from clientlib.messages import short_name
+from router.core.listing import Listing
 from router.core.reference import Reference
 from router.observe.events import Action, MessageEvent
 from watch.api import MOST_EVENTS, Events, IndexedEvent, Query
@@ -118,8 +121,8 @@ class Index:
                 break
         return Events(oldest, last, found[::-1])
 
-    def newest(self, query: Query, now: float) -> Events:
-        """Return the events that match the query's filters, newest first."""
+    def newest(self, query: Query, now: float, listings: Sequence[Listing] = ()) -> Events:
+        """Return the events that match the query's filters, newest first. `listings` give parties more names."""
         oldest, last = self.oldest, self.last
         bounds = {"first": self._first_since(now - query.since) if query.since else oldest}
         bounds["before"] = min(query.before, self._first_since(now - query.until) if query.until else last + 1)
@@ -128,12 +131,13 @@ class Index:
         if query.outcome == Action.UNREPORTED:
             stage = "is_unreported"
         self._database.create_function("is_named", 2, is_named, deterministic=True)
-        patterns = {f"{key}_like": f"%{'%'.join(_words(getattr(query, key)))}%" for key in PARTIES}
+        patterns = {f"{key}_like": _like_pattern(getattr(query, key)) for key in PARTIES}
+        listed = {f"{key}_listed": json.dumps(listed_ids(getattr(query, key), listings)) for key in PARTIES}
         rows = self._database.execute(
             f"""SELECT number, fields FROM event WHERE number >= :first AND number < :before AND {stage}
             AND {" AND ".join(map(_named_as, PARTIES))} AND :use_case IN ('', use_case)
             ORDER BY number DESC LIMIT :most""",  # noqa: S608
-            asdict(query) | patterns | bounds,
+            asdict(query) | patterns | listed | bounds,
         )
         return Events(oldest, last, _decode_rows(rows))
 
@@ -160,22 +164,41 @@ class Index:
 
 def _named_as(key: str) -> str:
     """Return the SQL condition of one of `PARTIES`. LIKE spares most rows the call of Python."""
-    tests = (f"{column} LIKE :{key}_like AND is_named(:{key}, {column})" for column in PARTIES[key])
+    tests = (
+        f"{column} LIKE :{key}_like AND is_named(:{key}, {column})"
+        f" OR {column} IN (SELECT value FROM json_each(:{key}_listed))"  # noqa: S608
+        for column in PARTIES[key]
+    )
     return f"(:{key} = '' OR {' OR '.join(tests)})"
+
+
+def _like_pattern(name: str) -> str:
+    """Return a LIKE pattern for the ids that may have this name. An id holds its name's first word and its numbers."""
+    words = _words(name)
+    return f"%{'%'.join([*words[:1], *filter(str.isdecimal, words[1:])])}%"
 
 
 @lru_cache(maxsize=4096)
 def is_named(name: str, party: str) -> bool:
-    """Return whether a name is a party's id, or its last part or the first words of that: "SDIS 50", "samu"."""
+    """Return whether a name is a party's id, or begins the id's last part or its short name: "SAMU 01", "samu"."""
+    if name == party:
+        return True
+    return "." not in name and any(_begins(name, whole) for whole in (party.rpartition(".")[2], short_name(party)))
+
+
+def listed_ids(name: str, listings: Iterable[Listing]) -> list[str]:
+    """Return the ids of the parties whose name in the directory begins with the words of `name`."""
+    return [listing.id for listing in listings if _begins(name, listing.name)]
+
+
+def _begins(name: str, whole: str) -> bool:
     words = _words(name)
-    return name == party or (
-        bool(words) and "." not in name and _words(party.rpartition(".")[2])[: len(words)] == words
-    )
+    return bool(words) and _words(whole)[: len(words)] == words
 
 
 def _words(name: str) -> list[str]:
-    """Split "samu050" into "samu" and "50"."""
-    return re.findall(r"[a-z]+|[1-9][0-9]*|0(?![0-9])", name.lower())
+    """Split "samu76A" into "samu", "76" and "a". Zeros stay, because SAMU 01 is not SAMU 10."""
+    return re.findall(r"[^\W\d_]+|\d+", name.lower())
 
 
 def _decode_rows(rows: Iterable[tuple[int, bytes]]) -> list[IndexedEvent]:

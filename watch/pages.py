@@ -24,7 +24,7 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
 from watch.api import IDS_MAX, OVERDUE, WAIT_SECONDS_MAX, ClientDay, Events, EventsError, Query, Summary
-from watch.index import PARTIES, is_named
+from watch.index import PARTIES, is_named, listed_ids
 from watch.metrics import OF_A_DAY, Findings, Registry, day_samples
 from watch.store import FILE_ERRORS, Store, Unusable, is_damage
 
@@ -67,15 +67,17 @@ class WatchPages:
 
     def _search(self, store: Store, query: Query) -> Events:
         index, now = store.index, time.time()
+        listings = self._findings.content.listings if self._findings.content else ()
         if query.state:
             late = set(self._findings.judgement.late)
             overdue = (attrgetter(*_FIELDS)(each) for each in store.waiting.all() if each.rowid in late)
             rows = overdue if query.state == OVERDUE else store.waiting.failed()
-            found = (row[0] for row in rows if _matches(dict(zip(_FIELDS, row, strict=True)), query, now))
+            listed = {key: listed_ids(getattr(query, key), listings) for key in PARTIES}
+            found = (row[0] for row in rows if _matches(dict(zip(_FIELDS, row, strict=True)), query, listed, now))
             return index.find(set(islice(found, IDS_MAX)))
         if query.after is not None:
             return index.following(query.after, query.most)
-        return index.find(set(query.id)) if query.id else index.newest(query, now)
+        return index.find(set(query.id)) if query.id else index.newest(query, now, listings)
 
     def _summarise(self, store: Store) -> Summary:
         day, hears, verdicts = store.daily, self._findings.hears, self._findings.verdicts
@@ -104,9 +106,13 @@ class WatchPages:
             raise EventsError(f"its file cannot be read: {error}") from None
 
 
-def _matches(message: dict[str, Any], query: Query, now: float) -> bool:
-    asked = [(name, fields) for key, fields in PARTIES.items() if (name := getattr(query, key))]
-    has_parties = all(any(is_named(name, message[field]) for field in fields) for name, fields in asked)
+def _matches(message: dict[str, Any], query: Query, listed: dict[str, list[str]], now: float) -> bool:
+    """`listed` has, for each filter of `PARTIES`, the ids that the directory knows by the name that is asked."""
+    has_parties = all(
+        any(is_named(getattr(query, key), message[field]) or message[field] in listed[key] for field in fields)
+        for key, fields in PARTIES.items()
+        if getattr(query, key)
+    )
     is_in_time = (query.until or -inf) <= now - message["at"] <= (query.since or inf)
     return has_parties and is_in_time and query.use_case in ("", message["use_case"])
 

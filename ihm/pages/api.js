@@ -51,7 +51,7 @@ export async function poll(address, take) {
       if (error.status === 401) return location.assign("/");
       problem = error.status ? error.message : text("silent");
     }
-    take(last, problem);
+    await take(last, problem);
   }
 }
 

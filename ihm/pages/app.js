@@ -17,7 +17,7 @@ function place() {
   if (first === "c") return { page: CLIENT_PAGES[third], name, rest };
   if (first === "recette") return { page: first, name, rest: [third] };
   if (first === "exploitation") return { page: name || location.search ? "operations" : "overview" };
-  return { page: { "": "home", verifier: "check", carte: "map" }[first] };
+  return { page: { "": "home", verifier: "check" }[first] };
 }
 
 /** Leads to a client's start until one of its recent messages is acknowledged, and then to its exchanges. */

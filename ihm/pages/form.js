@@ -6,7 +6,7 @@ import { html, nothing } from "/vendor/lit-html.js";
 import { control, now } from "./controls.js";
 import { label } from "./model.js";
 import { text, told } from "./texts.js";
-import { REPEATED, USUAL } from "./usual.js";
+import { NOTE, REPEATED, USUAL, VICTIM } from "./usual.js";
 
 /** What a form remembers between two drawings: empty fields that were added, fields that were left, a code's search. */
 export const newMemory = () => ({ added: new Set(), left: new Set(), search: null });
@@ -21,11 +21,43 @@ export function form(value, model, { path, faults, changed, memory, author }) {
   const sections = (USUAL[model.name] ?? []).map(([heading, ...fields]) => [heading, fields.filter(([at]) => wayTo(model, value, at))]);
   const usual = sections.flatMap(([, fields]) => fields.map(([at]) => `${path}.${at}`));
 
-  function usualField([inner, fr, en]) {
+  /** `change(way, written, codes)` writes the field. `id` replaces the one that the field's path gives. */
+  function usualField([inner, fr, en], change = (way, written, codes) => writeAlong(model, way, written, codes, author), id) {
     const at = `${path}.${inner}`, way = wayTo(model, value, inner), { node, given } = way.at(-1);
-    const named = way.findLast(({ name }) => name !== "0"), words = fr ? told({ fr, en }) : title(named.node, named.name);
-    const set = (written) => { writeAlong(model, way, written, guide(at).codes, author); changed(true); };
-    return one(given, node, words, at, set, { isRequired: way.every((step) => step.isRequired), id: idOf(at) });
+    const named = way.findLast(({ name }) => !isIndex(name)), words = fr ? told({ fr, en }) : title(named.node, named.name);
+    const set = (written) => { change(way, written, guide(at).codes); changed(true); };
+    return one(given, node, words, at, set, { isRequired: way.every((step) => step.isRequired), id: id ?? idOf(at) });
+  }
+
+  /** Draws a card for each victim with the notes about that victim, then the notes that are about none of them. */
+  function victimCards() {
+    const { patients, notes, link } = victims(model, value), edit = victimEditor(model, value, author);
+    const button = (words, act) => html`<button class="plain" @click=${() => { act(); changed(true); }}>${text(words)}</button>`;
+    const fieldsAt = (item, fields, change, idPrefix) => fields.filter(([inner]) => wayTo(model, value, `${item}.${inner}`)).map(([inner, ...words]) => {
+      if (!idPrefix) usual.push(`${path}.${item}.${inner}`);
+      return usualField([`${item}.${inner}`, ...words], change, idPrefix && idOf(`${idPrefix}.${inner}`));
+    });
+    const notesWhere = (isWanted) => [...notes.keys()].filter((index) => isWanted(notes[index][link]));
+    const noteFields = (index, victim) => fieldsAt(`medicalNote[${index}]`, NOTE, edit.writeNote(index, victim),
+      index === notes.length ? `${path}.patient[${victim}].note` : undefined); // each card may offer the same new note
+    function card(patient, index) {
+      const own = notesWhere((id) => id !== undefined && id === patient?.[link]);
+      const remove = () => { forget(`${path}.patient`); forget(`${path}.medicalNote`); edit.removeVictim(index); };
+      return html`<fieldset class="usual victim"><legend>${text("victim")} ${index + 1}</legend>
+        ${fieldsAt(`patient[${index}]`, VICTIM[model.name], edit.writePatient(index))}
+        ${(own.length ? own : [notes.length]).map((note) => noteFields(note, index))}
+        <div class="row">${own.length ? button("addNote", () => edit.addNote(index)) : ""}${patient ? button("removeVictim", remove) : ""}</div></fieldset>`;
+    }
+    function addVictim({ target }) {
+      edit.addVictim();
+      changed(true);
+      changed(false); // at once, so that the new card can take the focus
+      [...target.parentElement.parentElement.querySelectorAll(".victim")].at(-1).querySelector("input").focus();
+    }
+    const others = notesWhere((id) => id === undefined || !patients.some((patient) => patient[link] === id));
+    return html`<h2>${text("victims")}</h2>${(patients.length ? patients : [undefined]).map(card)}
+      <div class="row">${patients.length ? html`<button @click=${addVictim}>${text("addVictim")}</button>` : ""}${button("addCaseNote", () => edit.addNote())}</div>
+      ${others.length ? html`<h2>${text("otherNotes")}</h2><div class="usual">${others.map((note) => noteFields(note))}</div>` : ""}`;
   }
 
   /** A usual field is drawn a second time only `inFold`: a closed group, which shows all of itself once it is opened. */
@@ -102,18 +134,75 @@ export function form(value, model, { path, faults, changed, memory, author }) {
   const wrong = (at) => [...faults.errors.map((fault) => [fault, "fault"]), ...faults.warnings.map((fault) => [fault, "fault warn"])]
     .filter(([fault]) => fault.path === at).map(([fault, kind]) => html`<span class=${kind}>${fault.rule === "required" ? text("toFill") : fault.message}</span>`);
 
-  const section = ([[fr, en], fields]) => html`<h2>${told({ fr, en })}</h2><div class="usual">${fields.map(usualField)}</div>`;
-  return html`${sections.filter(([, fields]) => fields.length).map(section)}
+  const section = ([[fr, en], fields]) => html`<h2>${told({ fr, en })}</h2><div class="usual">${fields.map((each) => usualField(each))}</div>`;
+  return html`${sections.filter(([, fields]) => fields.length).map(section)}${victims(model, value) ? victimCards() : ""}
     ${usual.length ? html`<h2>${text("otherFields")}</h2>` : ""}${object(value, model.schema, path)}`;
 }
 
+/** Returns the patients, the notes, and the name of the field that links them; null if the form has no cards for them. */
+function victims(model, value) {
+  const { patient: patients = [], medicalNote: notes = [] } = value;
+  const areLists = [patients, notes].every((list) => Array.isArray(list) && list.every(isObject));
+  if (!VICTIM[model.name] || !areLists || !wayTo(model, {}, "medicalNote[0].freetext")) return null;
+  return { patients, notes, link: wayTo(model, {}, "patient[0].idPat") ? "idPat" : "patientId" };
+}
+
+/** Returns the changes that the victims' cards make to `value`. A victim's notes follow its id, and go with it. */
+function victimEditor(model, value, author) {
+  const { patients, notes, link } = victims(model, value);
+  const nodeOf = (list) => model.resolve(model.resolve(model.schema.properties[list]).items);
+  const blank = (list) => fresh(model, nodeOf(list), list, author);
+  const store = (list, items) => write(value, model.schema, list, items.length ? items : undefined);
+  const notesOf = (patient) => (value.medicalNote ?? []).filter((note) => note[link] !== undefined && note[link] === patient[link]);
+  const writeIn = (item, [, , step, ...rest], written, codes) => writeAlong(model, [{ ...step, given: item }, ...rest], written, codes, author);
+  function append(list, item) {
+    store(list, [...value[list] ?? [], item]);
+    return item;
+  }
+  const addVictim = () => append("patient", blank("patient"));
+  function addNote(victim) {
+    const note = blank("medicalNote");
+    if (victim !== undefined) write(note, nodeOf("medicalNote"), link, (patients[victim] ?? addVictim())[link]);
+    return append("medicalNote", note);
+  }
+  /** The first card is always drawn, so an empty one must leave nothing in the message. */
+  function dropEmptyCard() {
+    const [only, ...others] = value.patient ?? [];
+    if (only && !others.length && !saysMore(only, blank("patient")) && !notesOf(only).length) store("patient", []);
+  }
+  return {
+    addVictim,
+    addNote,
+    removeVictim(index) {
+      const own = notesOf(patients[index]);
+      store("medicalNote", notes.filter((note) => !own.includes(note)));
+      store("patient", patients.toSpliced(index, 1));
+    },
+    writePatient: (index) => (way, written, codes) => {
+      const patient = patients[index] ?? addVictim(), own = notesOf(patient);
+      writeIn(patient, way, written, codes);
+      if (own.length && patient[link] === undefined) write(patient, nodeOf("patient"), link, blank("patient")[link]);
+      for (const note of own) note[link] = patient[link];
+      if (written === undefined) dropEmptyCard();
+    },
+    writeNote: (index, victim) => (way, written, codes) => {
+      const note = notes[index] ?? addNote(victim);
+      writeIn(note, way, written, codes);
+      if (written !== undefined || saysMore(note, { ...blank("medicalNote"), [link]: "" })) return;
+      store("medicalNote", value.medicalNote.filter((other) => other !== note));
+      if (victim !== undefined) dropEmptyCard();
+    },
+  };
+}
+
+const isIndex = (name) => /^\d+$/.test(name);
 const isWithin = (path, group) => path === group || path.startsWith(`${group}.`) || path.startsWith(`${group}[`);
 
 /** Returns the steps from a use case down to a field; null if the model lacks it, or the message has another shape. */
 function wayTo(model, value, path) {
   const way = [{ name: model.root, node: model.schema, given: value, isRequired: true }];
   for (const name of path.match(/\w+/g)) {
-    const { node, given } = way.at(-1), isItem = name === "0", inner = isItem ? node.items : node.properties?.[name];
+    const { node, given } = way.at(-1), isItem = isIndex(name), inner = isItem ? node.items : node.properties?.[name];
     if (!inner || (given !== undefined && !(isItem ? Array.isArray(given) : isObject(given)))) return null;
     way.push({ name, node: model.resolve(inner), given: given?.[name], isRequired: isItem || Boolean(node.required?.includes(name)) });
   }

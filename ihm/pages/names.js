@@ -1,25 +1,33 @@
 // How parties, times and states are shown.
 
+import { post } from "./api.js";
 import { locale, text } from "./texts.js";
 
 const SIGNS = {
   sent: "→", delivered: "●", acknowledged: "✓", failed: "✕", retried: "↻", parked: "‖", refused: "✕", expired: "⌛",
   discarded: "–", lost: "!", unknown: "?",
 };
-const FORCES = new Map([["health", "SAMU"], ["fire", "SDIS"]]);
 export const isWrong = (state) => ["failed", "refused", "expired", "parked", "lost"].includes(state);
 export const sign = (state) => SIGNS[state] ?? "?";
 
 /** "refusé 300" */
 export const stateOf = (message) => text(message.state) + (message.code && !(message.code === 500 && message.state === "acknowledged") ? ` ${message.code}` : "");
 
-/** fr.fire.nexsis.sdis-50 → SDIS 50; fr.health.robot-v2 → Robot SAMU v2 */
-export function short(id) {
-  const last = id.split(".").at(-1), force = id.split(".")[1], robot = /^robot[-_]?(.*)$/i.exec(last);
-  if (robot) return ["Robot", FORCES.get(force) ?? force, robot[1]].filter(Boolean).join("\u00a0");
-  const found = /^(sdis|samu|codis)[-_]?0*(\d\w*)$/i.exec(last);
-  return found ? `${found[1].toUpperCase()}\u00a0${found[2]}` : last;
+const names = new Map(); // by id; the server alone knows the rule (docs/reference/national.md#names)
+
+/** Keeps names that the server has given, as {id: name}. No line breaks between "SAMU" and its number. */
+export function keepNames(given) {
+  for (const [id, name] of Object.entries(given)) names.set(id, name.replace(/ (?=v?\d)|(?<=^Robot) /g, "\u00a0"));
 }
+
+/** Asks the server for the names that are not known yet. If it does not answer, the next call asks again. */
+export async function learnNames(ids) {
+  const missing = [...new Set(ids)].filter((id) => id && !names.has(id));
+  if (missing.length) keepNames(await post("/api/names", missing.join("\n")).catch(() => ({})));
+}
+
+/** Returns a party's name, or the last part of its id until the name is known. */
+export const short = (id) => names.get(id) ?? id.split(".").at(-1);
 
 const sameDay = (one, other) => one.toDateString() === other.toDateString();
 

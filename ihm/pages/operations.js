@@ -3,7 +3,7 @@
 import { html, render } from "/vendor/lit-html.js";
 import { get } from "./api.js";
 import { causeOf, said } from "./hub.js";
-import { exact, short, sign } from "./names.js";
+import { exact, learnNames, short, sign } from "./names.js";
 import { command, empty, loading } from "./parts.js";
 import { text } from "./texts.js";
 
@@ -24,8 +24,10 @@ export function show(main) {
     for (const each of main.querySelectorAll("[name]")) each.value = wanted[each.name] ?? (each.name === "since" ? PERIODS[0][0] : "");
     const until = given.until ? { until: new Date(given.until) / 1000 + 60 } : {}; // to the end of that minute
     const answer = await get(`/api/operations?${new URLSearchParams({ ...given, ...until, most: MOST_EVENTS })}`).catch((error) => error);
+    await learnNames(answer.messages?.flatMap((each) => [each.sender, each.client, each.recipient]) ?? []);
     if (asked !== wanted) return;
     [found, problem, rows] = answer instanceof Error ? [null, answer.message, ROWS] : [answer, "", ROWS];
+    open = found?.messages.length === 1 ? found.messages[0] : null;
     draw();
   }
   function submit(event) {
@@ -39,6 +41,7 @@ export function show(main) {
       <td><button class="plain" aria-expanded=${open === message} @click=${() => { open = open === message ? null : message; draw(); }}>${short(message.sender ?? message.client ?? "?")} → ${short(message.recipient ?? "?")}</button></td>
       <td>${message.use_case}</td><td class=${message.outcome}>${sign(message.outcome)} ${text(message.outcome)}${message.unreported ? html`<br><b class="bad">${text("unreported")}</b>` : ""}</td></tr>
     ${open === message ? html`<tr><td colspan="4"><p class="code">${message.distribution_id}</p><p class="quiet">${said(message.state)}</p>
+        ${message.case_id ? html`<p>${text("case")} <a class="code" href=${messagesAt({ id: message.case_id })}>${message.case_id}</a></p>` : ""}
         ${message.cause ? html`<p class="bad cause">${causeOf(message.cause)}</p>` : ""}
         ${message.unreported ? html`<p class="bad">${said(message.unreported)}</p>` : ""}
         ${message.stages.map((stage) => html`<p>${exact(stage.at)} ${said(stage.what)} ${said(stage.detail)} <span class="quiet code">${stage.queue ?? ""} ${stage.replica ?? ""}</span></p>`)}

@@ -5,22 +5,33 @@ import { html, render } from "/vendor/lit-html.js";
 import { poll } from "./api.js";
 import { charts, clientDays, internals, number } from "./figures.js";
 import { advice, reason, sentence } from "./health.js";
-import { hour, short, span } from "./names.js";
+import { hour, learnNames, short, span } from "./names.js";
 import { messagesAt } from "./operations.js";
 import { failed } from "./parts.js";
 import { locale, text } from "./texts.js";
 
 const CALLS_SHOWN = 5, NAMES_SHOWN = 6, DETAILS_SHOWN = 3;
+const PROOF_MS = 6000;
 
 const search = (wanted) => location.assign(messagesAt(wanted));
 
 export async function show(main) {
   main.className = "page overview stack";
-  await poll("/api/overview", (figures, problem) => render(!figures ? failed(problem) : html`
+  let timer = 0;
+  const draw = (figures, problem) => render(!figures ? failed(problem) : html`
     ${problem ? html`<p class="note bad" role="alert">${problem}</p>` : ""}
-    ${firstScreen(figures, !problem)}${clientDays(figures.clients, search)}${internals(figures)}`, main));
+    ${firstScreen(figures, !problem)}${clientDays(figures.clients, search)}${internals(figures)}`, main);
+  await poll("/api/overview", async (figures, problem) => {
+    if (!problem) await learnNames(partiesOf(figures));
+    clearTimeout(timer);
+    draw(figures, problem);
+    // The server waits for a frozen router before it answers. Meanwhile its last good news is no proof.
+    if (figures?.passing === "all") timer = setTimeout(() => draw({ ...figures, passing: "unproven" }, problem), PROOF_MS);
+  });
 }
 
+const partiesOf = ({ clients, calls, sender_calls }) =>
+  [...clients.map(({ id }) => id), ...[...calls ?? [], ...sender_calls].flatMap((call) => [call.client, call.recipient])];
 const isCutOff = (call) => !["not_acknowledging", "unknown"].includes(call.reason);
 // Test clients come and go: one gets a row only when something waits for it. So does a client of which nothing is known.
 const isIdle = (call) => (call.is_test || call.reason === "unknown") && !call.messages && !call.overdue;
@@ -28,9 +39,10 @@ const recipientOf = (call) => (call.recipient ? short(call.recipient) : text("aR
 
 function firstScreen(figures, isFresh) {
   const { at, passing, causes, last_forwarded_at: last } = figures;
-  const cut = figures.calls?.filter((call) => isCutOff(call) && !isIdle(call)) ?? [];
-  const overQuota = figures.sender_calls.filter((call) => call.reason === "over_quota");
-  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : causes.length || cut.length || overQuota.length ? "DEGRADED" : "UP";
+  // The headline is about real rescues. A test client has its row below.
+  const cut = figures.calls?.filter((call) => !call.is_test && isCutOff(call) && !isIdle(call)) ?? [];
+  const overQuota = figures.sender_calls.filter((call) => !call.is_test && call.reason === "over_quota");
+  const health = !isFresh ? "unknown" : passing === "none" ? "DOWN" : passing !== "all" || causes.length || cut.length || overQuota.length ? "DEGRADED" : "UP";
   const except = (words, all, plural) => (all.length ? text(words) + (all.length > 1 ? counted(all.length, plural) : short(all[0].client)) : "");
   const recipients = [...new Set(overQuota.map(recipientOf))];
   const towards = recipients.length ? text("towards") + (recipients.length > 1 ? counted(recipients.length, "rooms") : recipients[0]) : "";
@@ -92,11 +104,13 @@ function callRow(call, now) {
   const cases = isCutOff(call) && call.cases ? counted(call.cases, "casesWait") : "";
   const [lead = text("nothingWaiting"), ...more] = [cases, !cases && call.overdue && counted(call.overdue, "overdueMessages"),
     call.messages && counted(call.messages, "inInbox")].filter(Boolean);
+  const areAllOverdue = call.overdue && (!cases || call.overdue >= call.cases);
+  const traces = messagesAt({ to: call.client, state: areAllOverdue ? "overdue" : "delivered", since: 86400 });
   return html`<li class=${isCutOff(call) ? "cut" : "late"}>
     <p>${who(call, isCutOff(call) ? "bad" : "warn")}<br>
       ${call.since ? `${text("atLeastSince")} ${hour(call.since)} (${span(now - call.since)})` : ""}
       <span class="quiet">vhost\u00a0${call.vhosts.join(", ")}</span></p>
-    <div><b>${lead}</b><p class="quiet">${more}</p></div>
+    <div><b>${cases || call.overdue || call.messages ? html`<a href=${traces}>${lead}</a>` : lead}</b><p class="quiet">${more}</p></div>
     ${phoneOf(call)}</li>`;
 }
 

@@ -2,12 +2,12 @@
 
 import { html, nothing, render } from "../vendor/lit-html.js";
 import { get, post } from "./api.js";
-import { short } from "./names.js";
+import { keepNames, short } from "./names.js";
 import { loading } from "./parts.js";
 import { language, otherLanguage, text } from "./texts.js";
 
 export const SPECIFICATIONS = ["codes", "comparer", "protocole"];
-export const OPERATOR_PLACES = { overview: "/exploitation", operations: "/exploitation/messages", map: "/carte" };
+export const OPERATOR_PLACES = { overview: "/exploitation", operations: "/exploitation/messages" };
 const PLACE_OF_PAGE = { write: "exchanges", robot: "exchanges", check: "reference" };
 
 export const of = (client, page = "") => `/c/${encodeURIComponent(client)}/${page}`;
@@ -28,6 +28,7 @@ export async function openShell(page, name, isExported = false) {
   render(loading(), main);
   try {
     if (hasHub) [guest, login] = await Promise.all([get("/api/me", {}), get("/api/login", {})]);
+    keepNames(guest?.names ?? {});
     const find = (wanted) => guest?.clients.find((each) => [each.name, each.id].includes(wanted));
     client = find(name) ?? find(sessionStorage.getItem("client")) ?? guest?.clients[0];
     if (client) sessionStorage.setItem("client", client.name);

@@ -11,10 +11,6 @@ const PLACE = [["Lieu", "Place"],
   ["location.city.name", "Commune", "Town"],
   ["qualification.locationKind.code", "Type de lieu", "Kind of place"],
   ["location.name", "Nom du lieu", "Name of the place"]];
-const PATIENT = [["Patient", "Patient"],
-  ["patient[0].identity.nonStrictFeatures.complete", "Prénom et nom du patient", "Patient's full name"],
-  ["patient[0].detail.age"],
-  ["patient[0].identity.strictFeatures.sex"]];
 const CALLER = [["Appelant", "Caller"],
   ["initialAlert.caller.detailedName.complete", "Prénom et nom de l'appelant", "Caller's full name"],
   ["initialAlert.caller.callerContact.detail", "Téléphone", "Telephone"],
@@ -22,9 +18,6 @@ const CALLER = [["Appelant", "Caller"],
   ["initialAlert.qualification.whatsHappen.code", "Fait signalé", "What was reported"],
   ["initialAlert.reporting"],
   ["initialAlert.callTaker.controlRoom"]];
-const NOTE = [["Observation", "Note"],
-  ["medicalNote[0].freetext", "Observation médicale", "Medical note"],
-  ["medicalNote[0].operator.role", "Écrite par", "Written by"]];
 const CASE = [["Dossier", "Case"], ["caseId"], ["requestId"], ["resourceId"]];
 const VEHICLE = [["Véhicule", "Vehicle"],
   ["resource[0].vehicleType"], ["resource[0].name"], ["resource[0].team.medicalLevel"],
@@ -33,9 +26,9 @@ const VEHICLE = [["Véhicule", "Vehicle"],
   ["mobilizedResource[0].resourceType"], ["mobilizedResource[0].name"], ["mobilizedResource[0].state[0].status"]];
 
 export const USUAL = {
-  "RS-EDA": [REASON, PLACE, PATIENT, CALLER, NOTE],
+  "RS-EDA": [REASON, PLACE, CALLER],
   "RC-EDA": [[...REASON, ["freetext[0]"]], PLACE, CALLER],
-  "RS-EDA-MAJ": [[...CASE, ["qualification.details.priority"], ["freetext"]], PATIENT, NOTE],
+  "RS-EDA-MAJ": [[...CASE, ["qualification.details.priority"], ["freetext"]]],
   "RS-DR": [CASE, [["Demande", "Request"], ["request.purpose"], ["request.deadline"], ["request.freetext"]]],
   "RS-RR": [CASE, [["Réponse", "Answer"], ["response.answer"], ["response.deadline"], ["response.freetext"]]],
   "RS-RI": [CASE, VEHICLE],
@@ -47,6 +40,12 @@ export const USUAL = {
     [["Bilan", "Findings"], ["evaluation.mainDiagnosis"], ["evaluation.medicalHistory"], ["evaluation.treatment"], ["evaluation.freetext[0]"]],
   ],
 };
+
+const PATIENT = [["identity.nonStrictFeatures.complete", "Prénom et nom du patient", "Patient's full name"], ["detail.age"], ["identity.strictFeatures.sex"]];
+/** The fields of a victim's card, from the patient. An update shows the id, by which it names a victim that is already known. */
+export const VICTIM = { "RS-EDA": PATIENT, "RS-EDA-MAJ": [["patientId"], ["idPat"], ...PATIENT] };
+/** The fields of a medical note, from the note. */
+export const NOTE = [["freetext", "Observation médicale", "Medical note"], ["operator.role", "Écrite par", "Written by"]];
 
 /** What says the same as a usual field, out of sight. It goes when that is rewritten: no town keeps another's INSEE code. */
 export const REPEATED = { complete: ["number", "wayName", "lastName", "firstName"], name: ["inseeCode"] };

@@ -7,7 +7,7 @@ import { marks, summary } from "./check.js";
 import { synchronise } from "./controls.js";
 import { form, fresh, idOf, isObject, newMemory } from "./form.js";
 import { contentOf, guided, labelsOf, manifest, rootOf } from "./model.js";
-import { short } from "./names.js";
+import { learnNames, short } from "./names.js";
 import { place } from "./places.js";
 import { preview, withModel } from "./preview.js";
 import { language, text, told } from "./texts.js";
@@ -24,6 +24,7 @@ export async function show(main, { client, of }) {
   const address = `/api/c/${encodeURIComponent(client.name)}`, kept = `draft ${client.name}`;
   const asked = new URLSearchParams(location.search), about = asked.get("case") ?? "";
   const [peers, groups, { use_cases }] = await Promise.all([get(`${address}/peers`), get("/api/stories"), manifest(client.pack)]);
+  await learnNames([...peers, asked.get("to")]);
   let to = asked.get("to") ?? peers[0] ?? "", message = null, root = "", known = null, verdict = null, problem = "", sending = false;
   let timer = 0, number = 0, memory = newMemory(), outcome = null;
   let isPatient = false; // while the form alone is used, a missing field is no error until it was left
