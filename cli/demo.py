@@ -12,17 +12,17 @@ from typing import Annotated, NoReturn
 
 import typer
 
-from admin.demo.files import EDITOR, ROBOTS, VHOSTS
+from admin.demo.files import CAST, EDITOR, ROBOTS, VHOSTS
 from admin.demo.hub import DemoHub
 from admin.demo.language import translate
 from admin.demo.log_tail import LogTail
 from admin.demo.mesh import linked_hubs
 from admin.demo.mesh import play as play_mesh
 from admin.demo.play import SAMU, SDIS, StepMissing, play
-from admin.demo.story import play_demo_story
+from admin.demo.script import Role
+from admin.demo.story import Handled, play_demo_story
 from cli.parts.fail import fail, failing, tell, when_terminated
 from clientlib.connect import ClientError
-from clientlib.inboxes import Received
 from clientlib.messages import sample_case
 from deploy.local import BrokerNotFound, LocalClusterError, checkout, state_root
 from router.broker.management import ManagementError
@@ -72,8 +72,8 @@ def demo(
         _say(translate("Arrêt…", "Stopping…"))
 
 
-def _play(hub: DemoHub) -> list[Received]:
-    """Play the ten steps and the story. Return the two messages of the steps."""
+def _play(hub: DemoHub) -> list[Handled]:
+    """Play the ten steps and the story. Return what their clients wrote and read."""
     broker = hub.config.broker
     _say("")
     _say(f"SDIS 50 → SAMU 50, vhost {VHOSTS[0].name}, broker {host_and_port(broker.host, broker.port)}")
@@ -84,22 +84,25 @@ def _play(hub: DemoHub) -> list[Received]:
     _say("")
     _say(translate(f"Les dix étapes en {seconds:.1f} s.", f"All ten steps in {seconds:.1f} s."))
     _say("")
-    asyncio.run(play_demo_story(hub.config, _say))
+    story = asyncio.run(play_demo_story(hub.config, _say))
     _say("")
-    return played
+    _, pack = Packs(hub.config.packs.folder).load(VHOSTS[0].pack)
+    steps = [
+        Handled(client_id, VHOSTS[0].name, pack, received.publisher, received.body)
+        for received in played
+        for client_id in (SDIS, SAMU)
+    ]
+    return [*steps, *story]
 
 
-def _show_on_pages(config: Config, played: list[Received]) -> None:
-    """Give the pages the bodies of the ten steps, which the demo has taken out of the inboxes."""
+def _show_on_pages(config: Config, played: list[Handled]) -> None:
+    """Give the pages the bodies that the demo's clients have written, and have taken out of their inboxes."""
     from ihm.contents import message_of  # only a demo that stays up needs them
     from ihm.history import History
 
-    _, pack = Packs(config.packs.folder).load(VHOSTS[0].pack)
     with closing(History(config.ihm.file)) as history:
-        for received in played:
-            for client_id in (SDIS, SAMU):
-                message = message_of(received.body, pack, VHOSTS[0].name, received.publisher)
-                history.keep_body(message, client_id, received.body)
+        for each in played:
+            history.keep_body(message_of(each.body, each.pack, each.vhost, each.publisher), each.client_id, each.body)
 
 
 def _mesh(root: Path, once: bool) -> None:
@@ -127,12 +130,13 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 
 
 def _invitation(config: Config) -> str:
-    """Return a link into the test interface, as three clients and as an operator."""
+    """Return a link into the test interface, as the demo's clients and as an operator. It opens on the rescue."""
     from ihm.access import Access  # only a demo that stays up needs it
 
     access = Access(config.ihm.file)
     access.revoke("demo")
-    token = access.invite("demo", (SDIS, SAMU, EDITOR.id), is_operator=True)
+    rescue = (CAST[role].id for role in (Role.SAMU, Role.FIRE, Role.SECOND_SAMU))
+    token = access.invite("demo", (*rescue, SDIS, SAMU, EDITOR.id), is_operator=True)
     access.close()
     return f"{config.ihm.address}/#{token}"
 

@@ -5,6 +5,7 @@ import sqlite3
 from collections.abc import AsyncGenerator
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from hashlib import sha256
 from typing import Any, Final
 from uuid import uuid4
@@ -20,11 +21,12 @@ from clientlib.connect import ClientError
 from clientlib.messages import summary
 from clientlib.send import fresh_body, kind_of, send
 from ihm import stories
+from ihm.cases import case
 from ihm.checking import check, convert, packs
 from ihm.contents import as_published, cause_in, message_of, written_in
 from ihm.event_stream import EventStream
 from ihm.fairness import turn
-from ihm.history import Message, id_of_digest
+from ihm.history import Copy, Message, id_of_digest
 from ihm.hub import Hub
 from ihm.operations import operations, overview
 from ihm.parties import Party
@@ -37,6 +39,7 @@ from ihm.specs.kit import COMMANDS, robot_for
 from router.core.envelope import reference_id
 from router.names import NO_REFERENCE
 from router.observe.audit import Audit
+from router.observe.events import Action
 from router.settings.strict import SettingsError
 from validators import Pack
 from validators.documents import Format, convert_document, judge, verdict
@@ -120,6 +123,7 @@ async def message(request: Request) -> Response:
             "notice": _notice(hub, party, status, answers),
             "answers": answers,
             "content": await _content_for(request, party, found) if party.playable else None,
+            "conversion": await _conversion(request, party, found, status),
         }
     )
 
@@ -160,17 +164,50 @@ def _found(hub: Hub, party: Party, identifier: str) -> Message:
 
 async def _content_for(request: Request, party: Party, found: Message) -> dict[str, Any] | None:
     """Return a message's content as the page wrote or read it, else as a robot did; None if neither has."""
-    hub = hub_of(request)
-    if (own := hub.history.body(found, party.client.id)) is not None:
-        return await off_loop(request, lambda: _content(own, hub.parties.packs[party.vhost]))
-    name, body = hub.history.robot_copy(found, party.client.id) or ("", b"")
-    if (vhost := hub.parties.content.vhost(name)) is None:
+    copy = hub_of(request).history.copy(found, party.client.id)
+    return next(iter(await _contents(request, [copy] if copy else [])), None)
+
+
+async def _conversion(request: Request, party: Party, found: Message, status: Status | None) -> dict[str, Any] | None:
+    """Return the contents that were `sent` and that `arrived`, with the fields that were `lost` and `filled`.
+
+    Return None unless the hub converted the message to other models. A list is empty if the page lacks that side."""
+    events = reversed(status.events) if status else ()
+    event = next((each for each in events if each.action == Action.FORWARDED), None)
+    if event is None or (event.converted in ("", "json", "xml") and not event.lost):
         return None
-    return await off_loop(request, lambda: _content(body, hub.parties.packs[name])) | {"robot_pack": vhost.pack}
+    own: list[Copy] = []
+    other: list[Copy] = []
+    is_sender = found.publisher == party.client.id
+    if party.playable:
+        history, other_id = hub_of(request).history, found.recipient if is_sender else found.publisher
+        own = history.copies_at(found, party.client.id)
+        other = history.copies_at(found, party.client.id, by_robot=True)
+        # What the other client's page wrote or read is for that client's guests only.
+        if not other and other_id in guest_of(request).clients:
+            other = history.copies_at(found, other_id)
+    sent, arrived = (own, other) if is_sender else (other, own)
+    return {
+        "sent": await _contents(request, sent),
+        "arrived": await _contents(request, arrived),
+        "lost": event.lost.split(", ") if event.lost else [],
+        "filled": event.filled.split(", ") if event.filled else [],
+    }
+
+
+async def _contents(request: Request, copies: list[Copy]) -> list[dict[str, Any]]:
+    """Return the content of each copy whose vhost is still there. `robot_pack` marks a robot's copy."""
+    parties, contents = hub_of(request).parties, []
+    for copy in copies:
+        vhost = parties.content.vhost(copy.vhost)
+        if vhost is not None:
+            content = await off_loop(request, partial(_content, copy.body, parties.packs[copy.vhost]))
+            contents.append(content | {"pack": vhost.pack} | ({"robot_pack": vhost.pack} if copy.is_robots else {}))
+    return contents
 
 
 def _content(body: bytes, pack: Pack) -> dict[str, Any]:
-    """Return a body in both formats, with its validation result."""
+    """Return a body in both formats, with its model's name and its validation result."""
     judged = judge(pack, body)
     texts = {judged.format: body.decode("utf-8", "replace")}
     other: Format = "json" if judged.format == "xml" else "xml"
@@ -179,7 +216,8 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
             texts[other] = convert_document(pack, judged, other).decode()
         except Unwritable:
             pass  # the page says that there is none
-    return {"format": judged.format, "texts": texts, "verdict": {lang: verdict(judged, lang) for lang in ("fr", "en")}}
+    verdicts = {lang: verdict(judged, lang) for lang in ("fr", "en")}
+    return {"format": judged.format, "model": summary(body).use_case, "texts": texts, "verdict": verdicts}
 
 
 async def stream(request: Request) -> Response:
@@ -346,6 +384,7 @@ ROUTES: Final = [
     Route("/api/c/{client}/messages", publish, methods=["POST"]),
     Route("/api/c/{client}/messages/{id:path}", message),
     Route("/api/c/{client}/messages/{id:path}/ack", acknowledge, methods=["POST"]),
+    Route("/api/c/{client}/cases/{id:path}", case),
     Route("/api/c/{client}/player", choose_player, methods=["POST"]),
     Route("/api/c/{client}/stream", stream),
     Route("/api/c/{client}/peers", peers),

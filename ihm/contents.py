@@ -1,12 +1,13 @@
 """Reads bodies for the pages. Pure; no content makes it fail."""
 
-from collections import deque
+import math
 from contextlib import suppress
-from typing import Any, Final
+from typing import Final
 
 import orjson
 
 from clientlib.messages import summary
+from ihm.case import fold_case
 from ihm.history import Message, new_message
 from router.core.clients import Client
 from router.core.clients import Format as ClientFormat
@@ -15,7 +16,7 @@ from validators import Pack
 from validators.documents import Format, convert_document, judge
 from validators.xml.writing import Unwritable
 
-TITLE_CHARACTERS: Final = 80
+TITLE_CHARACTERS: Final = 120
 
 
 def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
@@ -33,7 +34,7 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
         use_case=read.use_case,
         case_id=first_id(text, CASE_ID),
         about=about,
-        title=title(text) or said[:TITLE_CHARACTERS],
+        title=title(text, pack) or said[:TITLE_CHARACTERS],
     )
 
 
@@ -60,23 +61,17 @@ def cause_in(body: bytes, pack: Pack) -> str:
         return ""
 
 
-def title(text: bytes) -> str:
-    """Build a title from the content's first label and first town, like "Malaise, Nantes"; "" without either."""
+def title(text: bytes, pack: Pack) -> str:
+    """Return the reason and the town that a JSON message gives its case, like "Malaise, Nantes"; "" without either.
+
+    Only a message that opens a case is titled by its town alone: an update must not take the reason out of a list."""
     try:
-        content = orjson.loads(text)["content"][0]
-    except (ValueError, LookupError, TypeError):
+        case = fold_case([orjson.loads(text)], math.inf, [pack])
+    except orjson.JSONDecodeError:
         return ""
-    label = town = ""
-    waiting: deque[tuple[str, Any]] = deque([("", content)])
-    while waiting and not (label and town):
-        name, value = waiting.popleft()
-        if isinstance(value, list):
-            waiting.extend((name, item) for item in value)
-        elif isinstance(value, dict):
-            label = label or _text(value.get("label"))
-            town = town or (_text(value.get("name")) if name == "city" else "")
-            waiting.extend(value.items())
-    return ", ".join(filter(None, (label, town)))[:TITLE_CHARACTERS]
+    reason = case.reason.label or case.reason.code if case.reason else ""
+    town = case.place.city if reason or case.is_opened else ""
+    return ", ".join(filter(None, (reason, town)))[:TITLE_CHARACTERS]
 
 
 def _text(value: object) -> str:

@@ -20,9 +20,10 @@ from msgspec.structs import replace
 
 from ihm import recent
 from ihm.database import IHM_STEPS, open_database
-from router.conversions.context import own_id
+from router.conversions.context import MARK, own_id
 from router.core.message_ids import redact
 from router.observe.events import Action, MessageEvent
+from watch.api import OVERDUE
 from watch.database import transaction
 from watch.state import State, Status, is_answer, statuses
 
@@ -30,6 +31,8 @@ KEPT_SECONDS: Final = 7 * 86_400
 MAX_BYTES: Final = 500_000_000
 PAGE_ROWS: Final = 200
 CHANGED_ROWS: Final = 500
+CASE_ROWS: Final = 500
+MOST_PARTS: Final = 20
 
 _OWN: Final = "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND client = :client"
 """Finds the client's own row of `body`, `robot_copy` or `arrival`."""
@@ -66,7 +69,8 @@ Key = tuple[str, str, str]
 class Message(Struct, frozen=True):
     """One message as a list shows it. `at` is epoch seconds of the first event about it; `publisher` is its sender, or
     the partner hub that speaks for it; `about` is the id that an acknowledgement or an error report is about; `title`
-    is a few words of its content, "" if the body is unknown."""
+    is its case's reason and town, "" if the body is unknown or gives neither. `reason` is "overdue" while a delivered
+    message is overdue."""
 
     vhost: str
     id: str
@@ -87,6 +91,14 @@ class Message(Struct, frozen=True):
     @property
     def key(self) -> Key:
         return self.vhost, redact(self.id), self.publisher
+
+
+class Copy(Struct, frozen=True):
+    """A stored body, in the models of `vhost`. `is_robots`: a robot wrote or read it, and not the client's page."""
+
+    vhost: str
+    body: bytes
+    is_robots: bool = False
 
 
 class Software(Struct, frozen=True):
@@ -244,6 +256,15 @@ class History:
         ).fetchone()
         return None if row is None else Message(*row)
 
+    def case_messages(self, vhost: str, client: str, case_id: str) -> list[Message]:
+        """Return the client's last `CASE_ROWS` messages of a case, oldest first, without their answers."""
+        rows = self._database.execute(
+            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_SEEN['case_id']} = :case"
+            f" AND {_SEEN['kind']} NOT IN ('Ack', 'Error') ORDER BY at DESC, id DESC LIMIT :most",
+            {"vhost": vhost, "client": client, "case": case_id, "most": CASE_ROWS},
+        ).fetchall()
+        return [Message(*row) for row in reversed(rows)]
+
     def answers(self, message: Message, client: str) -> list[Message]:
         """Return the answers to a message that this client wrote or received, oldest first."""
         rows = self._database.execute(
@@ -290,13 +311,31 @@ class History:
         ).fetchone()
         return None if row is None else bytes(row[0])
 
-    def robot_copy(self, message: Message, client: str) -> tuple[str, bytes] | None:
-        """Return the robot's vhost and its copy of a message that it exchanged with this client."""
+    def copy(self, message: Message, client: str) -> Copy | None:
+        """Return a message's body as this client wrote or read it, else as a robot did for this client."""
+        own = self.body(message, client)
+        if own is not None:
+            return Copy(message.vhost, own)
         row = self._database.execute(
             "SELECT vhost, content FROM robot_copy WHERE id = ? AND publisher = ? AND client = ?",
             (redact(message.id), message.publisher, client),
         ).fetchone()
-        return None if row is None else (row[0], bytes(row[1]))
+        return None if row is None else Copy(row[0], bytes(row[1]), is_robots=True)
+
+    def copies_at(self, message: Message, holder: str, *, by_robot: bool = False) -> list[Copy]:
+        """Return the bodies that `holder` has of a message and of the other messages that a conversion made with it.
+
+        With `by_robot`, return those that a robot exchanged with `holder`. The caller checks who may see them."""
+        whole = redact(own_id(message.id))
+        rows = self._database.execute(
+            f"SELECT vhost, content FROM {'robot_copy' if by_robot else 'body'}"
+            " WHERE vhost IN (SELECT vhost FROM message WHERE id = :whole AND publisher = :publisher)"
+            " AND id >= :whole AND id < :after AND (id = :whole OR id > :parts)"
+            " AND publisher = :publisher AND client = :holder ORDER BY length(id), id LIMIT :most",
+            {"whole": whole, "parts": whole + MARK, "after": f"{whole}{MARK}:"}  # ":" follows the digits
+            | {"publisher": message.publisher, "holder": holder, "most": MOST_PARTS},
+        )
+        return [Copy(vhost, bytes(body), by_robot) for vhost, body in rows]
 
     # ---- bounds ----------------------------------------------------------------------------------
 
@@ -365,8 +404,16 @@ def _heard(status: Status) -> tuple[object, ...]:
     sender = subject.sender or subject.client  # the hub may not have read the envelope
     return (
         *(sender, subject.recipient, subject.kind, subject.use_case, subject.case_id, subject.references),
-        *(status.state, last.status_code, last.reason),
+        *(status.state, last.status_code, OVERDUE if _is_overdue(status) else last.reason),
     )
+
+
+def _is_overdue(status: Status) -> bool:
+    """Return whether the watch has found a message overdue since its delivery, and no answer has come."""
+    if status.state is not State.DELIVERED or status.delivered_at is None:
+        return False
+    notices = (event for event in status.events if event.action in (Action.NOTICED, Action.UNREPORTED))
+    return any(notice.at >= status.delivered_at for notice in notices)
 
 
 def _keys(status: Status) -> list[Key]:

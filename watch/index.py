@@ -165,8 +165,8 @@ class Index:
 def _named_as(key: str) -> str:
     """Return the SQL condition of one of `PARTIES`. LIKE spares most rows the call of Python."""
     tests = (
-        f"{column} LIKE :{key}_like AND is_named(:{key}, {column})"
-        f" OR {column} IN (SELECT value FROM json_each(:{key}_listed))"  # noqa: S608
+        f"{column} LIKE :{key}_like AND is_named(:{key}, {column})"  # noqa: S608
+        f" OR {column} IN (SELECT value FROM json_each(:{key}_listed))"
         for column in PARTIES[key]
     )
     return f"(:{key} = '' OR {' OR '.join(tests)})"

@@ -107,7 +107,7 @@ class WatchPages:
 
 
 def _matches(message: dict[str, Any], query: Query, listed: dict[str, list[str]], now: float) -> bool:
-    """`listed` has, for each filter of `PARTIES`, the ids that the directory knows by the name that is asked."""
+    """Apply the query's filters. `listed` has, for each of `PARTIES`, the ids with that name in the directory."""
     has_parties = all(
         any(is_named(getattr(query, key), message[field]) or message[field] in listed[key] for field in fields)
         for key, fields in PARTIES.items()

@@ -4,9 +4,12 @@ import shutil
 from pathlib import Path
 from typing import Final
 
+from msgspec.structs import replace
+
 from admin.demo.play import SAMU, SDIS
 from admin.demo.script import Role
 from clientlib.messages import sample_case
+from clientlib.send import with_recipient
 from deploy.local import LocalCluster
 from router.core.clients import Client, Format
 from router.core.vhosts import FIRE, HEALTH, Vhost
@@ -33,6 +36,8 @@ def small_topology(folder: Path) -> dict[str, int]:
 _BOTH: Final = tuple(vhost.name for vhost in VHOSTS)
 PAIR: Final = tuple(Client(each, "hubex demo", format=Format.JSON, test=True, vhosts=_BOTH) for each in (SDIS, SAMU))
 """SDIS 50 and SAMU 50, both for tests."""
+SAMPLE_SAMU: Final = "fr.health.hub.samu050"
+"""The recipient of the sample message, and the SAMU of the documents' commands. Only a local hub has it."""
 STORY_VHOST: Final = Vhost("15-15_v3", "v3", HEALTH)
 CAST: Final = {
     Role.FIRE: Client("fr.fire.sdis-14", "hubex demo", format=Format.XML, test=True, vhosts=(VHOSTS[0].name,)),
@@ -41,7 +46,7 @@ CAST: Final = {
 }
 """The clients of the story. No two share a vhost, so the hub converts every message."""
 _IN_V3: Final = (VHOSTS[0].name, STORY_VHOST.name)
-EDITOR: Final = Client("fr.health.samu094", "hubex demo", test=True, vhosts=_IN_V3)
+EDITOR: Final = Client("fr.health.samu940", "hubex demo", test=True, vhosts=_IN_V3)
 """SAMU 94 speaks v3 everywhere, as our acceptance book does."""
 ROBOTS: Final = tuple(
     Client(each, "hubex demo", format=form, test=True, vhosts=vhosts, notices=False)
@@ -54,11 +59,11 @@ ROBOTS: Final = tuple(
 """A SAMU and an SDIS that answer. A client receives in one version of a perimeter, so v2 has a SAMU of its own."""
 
 
-def write_message(folder: Path) -> Path:
-    """Write the RC-EDA that SDIS 50 sends SAMU 50, unless the file exists."""
+def write_message(folder: Path, recipient: str = SAMPLE_SAMU) -> Path:
+    """Write the RC-EDA that SDIS 50 sends, unless the file exists."""
     file = folder / MESSAGE
     if not file.exists():
-        file.write_bytes(sample_case())
+        file.write_bytes(sample_case() if recipient == SAMPLE_SAMU else with_recipient(sample_case(), recipient))
     return file
 
 
@@ -72,8 +77,9 @@ def furnish(cluster: LocalCluster) -> None:
             config, ihm={"vhosts": _BOTH}, topology=small_topology(cluster.folder), log={"target": "hub.log"}
         )
     if not (cluster.folder / DIRECTORY).exists():
-        write_directory(cluster.folder / DIRECTORY, PAIR, vhosts=VHOSTS)
+        sdis, samu = PAIR
+        write_directory(cluster.folder / DIRECTORY, (sdis, replace(samu, id=SAMPLE_SAMU)), vhosts=VHOSTS)
     write_message(cluster.folder)
     if cluster.certificates:
-        for client_id in (SDIS, SAMU):
+        for client_id in (SDIS, SAMPLE_SAMU):
             cluster.certificates.client(client_id)

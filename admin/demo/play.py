@@ -37,7 +37,7 @@ from router.settings.config import Config
 from router.settings.packs import pack_of
 
 SDIS: Final = "fr.fire.nexsis.sdis-50"
-SAMU: Final = "fr.health.hub.samu050"
+SAMU: Final = "fr.health.hub.samu500"
 LATE_SECONDS: Final = 10.0
 
 _TAKEN: Final = frozenset({"received"})

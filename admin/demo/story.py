@@ -20,7 +20,7 @@ from admin.demo.play import Party, joined
 from admin.demo.script import Role, Scene, Script
 from clientlib.acknowledge import answer_to
 from clientlib.connect import ClientError, directory_in_force
-from clientlib.messages import MessageIdentity, Summary, new_id, new_message, printable, summary
+from clientlib.messages import MessageIdentity, Summary, new_id, new_message, printable, short_name, summary
 from clientlib.send import kind_of, publish
 from router.core.clients import Format
 from router.settings.config import Config
@@ -28,8 +28,17 @@ from router.settings.packs import Packs
 from validators import Pack
 
 LATE_SECONDS: Final = 30.0
-_NAMES: Final = {Role.FIRE: "SDIS 14", Role.SAMU: "SAMU 14", Role.SECOND_SAMU: "SAMU 61"}
 _STORY_LASTS: Final = timedelta(minutes=15)
+
+
+class Handled(Struct, frozen=True):
+    """A body as the client `client_id` wrote or read it on `vhost`."""
+
+    client_id: str
+    vhost: str
+    pack: Pack
+    publisher: str
+    body: bytes
 
 
 class Actor(Struct, frozen=True):
@@ -39,12 +48,15 @@ class Actor(Struct, frozen=True):
     name: str
     party: Party
     pack: Pack
+    handled: list[Handled] = []
+    """Each body that it has written or read, in order."""
 
     async def send(self, message: bytes) -> None:
         """Publish a JSON message in the client's format. Raises ClientError."""
         party = self.party
         body = message if party.client.wire_format is Format.JSON else self.pack.xml.write_message(message)
         await publish(party.channel, party.login, party.client, kind_of(summary(message)), body)
+        self.handled.append(Handled(self.id, party.login.vhost, self.pack, self.id, body))
 
     async def receive(self, is_expected: Callable[[Summary], bool]) -> bytes:
         """Return the next expected message as JSON, and pass over those of earlier runs. Raises ClientError."""
@@ -56,11 +68,15 @@ class Actor(Struct, frozen=True):
             if is_expected(summary(message)):
                 if self.pack.check_message(message):
                     raise ClientError(f"{self.name} got a message that is not valid in its models")
+                vhost = self.party.login.vhost
+                self.handled.append(Handled(self.id, vhost, self.pack, received.publisher, received.body))
                 return message
 
 
-async def play_demo_story(config: Config, show: Callable[[str], None]) -> None:
-    """Introduce the demo's clients and play the story between them. Raises ClientError, SettingsError."""
+async def play_demo_story(config: Config, show: Callable[[str], None]) -> list[Handled]:
+    """Introduce the demo's clients, play the story between them, and return what they wrote and read, in order.
+
+    Raises ClientError, SettingsError."""
     show(
         translate(
             "Tout un secours. Le hub convertit chaque message :", "A whole rescue. The hub converts each message:"
@@ -68,15 +84,16 @@ async def play_demo_story(config: Config, show: Callable[[str], None]) -> None:
     )
     directories, packs = (await directory_in_force(config)).directories(config.hub.id), Packs(config.packs.folder)
     async with AsyncExitStack() as stack:
-        cast = {}
+        cast, handled = {}, list[Handled]()
         for role, client in CAST.items():
             party = await joined(stack, config, client.id)
             directory = directories[party.login.vhost]
-            cast[role] = Actor(client.id, _NAMES[role], party, packs.load(directory.pack)[1])
+            cast[role] = Actor(client.id, short_name(client.id), party, packs.load(directory.pack)[1], handled)
             speaks = f"{directory.perimeter.name}, {directory.pack}, {party.client.wire_format.name}"
-            show(f"  {_NAMES[role]}  {client.id:<18} {speaks}")
+            show(f"  {short_name(client.id)}  {client.id:<18} {speaks}")
         show("")
         await play_story(cast, Role.FIRE, show)
+    return handled
 
 
 async def play_story(cast: Mapping[Role, Actor], opened_by: Role, show: Callable[[str], None]) -> list[bytes]:

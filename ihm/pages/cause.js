@@ -2,7 +2,7 @@
 
 import { html } from "/vendor/lit-html.js";
 import { labelsOf } from "./model.js";
-import { language } from "./texts.js";
+import { language, text } from "./texts.js";
 
 const NEXT_FAULT = /(?<=[.:]) (?=(?:\$|\/\w)\S* ?: |Autres erreurs|Further faults)/;
 const FAULT = /^((?:\$|\/\w)\S*?) ?: (.*)$/s;
@@ -25,3 +25,7 @@ export const causeList = (cause, known) => html`<ul class="cause">${sentencesOf(
   const label = path && labelsOf(known, path);
   return html`<li>${path ? html`<b>${label || path}</b> : ` : ""}${message} ${label ? html`<span class="quiet code">${path}</span>` : ""}</li>`;
 })}</ul>`;
+
+/** Draws the fields that a conversion has lost or filled, under the text `title`. `known` is as for `causeList`. */
+export const fieldList = (title, paths, known) => (paths.length ? html`<div><h3>${text(title)}</h3>
+  <ul>${paths.map((path) => html`<li>${labelsOf(known, path)} <span class="quiet code">${path}</span></li>`)}</ul></div>` : "");

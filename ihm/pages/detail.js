@@ -1,22 +1,30 @@
-// One message: the way it took, what it says, its answers, and what can be done with it.
+// The open case, and below it one of its messages: the way it took, what it says, its answers, what can be done with it.
 
 import { html, render } from "/vendor/lit-html.js";
 import { post } from "./api.js";
-import { causeList, sentencesOf } from "./cause.js";
+import { caseState, summarise, timeline } from "./case.js";
+import { causeList, fieldList, sentencesOf } from "./cause.js";
 import { causeOf, said } from "./hub.js";
-import { guided } from "./model.js";
-import { exact, duration, short, sign, stateOf } from "./names.js";
+import { guided, rootOf } from "./model.js";
+import { ago, badge, duration, exact, short, sign, troubleOf } from "./names.js";
 import { copyButton } from "./parts.js";
 import { reading } from "./reading.js";
 import { language, text } from "./texts.js";
 
 let tab = "reading"; // stays from one message to the next
 let drawLatest = () => {}; // a model that comes late must not bring back what an earlier answer said
+let scrollsTo = ""; // the id of the message that was chosen in the timeline, until it is drawn
 
-export async function detail(place, found, page) {
-  const { message, stages, answers, content, cause, notice } = found, { client, address, of, titleOf, close, showCase, isChosen } = page;
+/** Draws the open case again, with the ages of now. */
+export const redraw = () => drawLatest();
+
+/** `found` is the server's answer about the message, and `whole` that about its case, or null if it is in none. */
+export async function detail(place, found, whole, page) {
+  const { message, stages, answers, content, conversion, cause, notice } = found;
+  const { client, address, of, modelOf, open, showCase, isChosen } = page;
   const received = message.recipient === client.id;
-  let status = "", known = null;
+  const messages = whole?.messages.length ? whole.messages : [message], { title, worst } = summarise(messages);
+  let status = "", known = null, source = null, target = null; // the models of the cause, of what was sent, of what arrived
 
   const acknowledge = async (event) => {
     event.preventDefault();
@@ -31,15 +39,27 @@ export async function detail(place, found, page) {
   };
   const draft = (query) => of(client.name, `ecrire?${new URLSearchParams(query)}`);
 
+  function link(other, words, wantedTab) {
+    const follow = (event) => {
+      if (event.ctrlKey || event.metaKey) return; // a tab of its own
+      event.preventDefault();
+      [tab, scrollsTo] = [wantedTab ?? "reading", other.id];
+      open(other.id);
+    };
+    return html`<a href=${of(client.name, `m/${encodeURIComponent(other.id)}`)} @click=${follow}>${words}</a>`;
+  }
+
   function draw() {
     const tabs = ["reading", "json", "xml", "journal"];
     render(html`<div class="stack">
-        <div class="row"><button class="narrow-only" @click=${close}>${text("back")}</button>
-          <h1>${titleOf(message)}</h1>
-          <span class="badge ${message.state}">${sign(message.state)} ${stateOf(message)}</span>
-          <div class="row push"><span role="status">${status}</span>${content && !content.robot_pack ? actions() : ""}</div></div>
+        <div class="row"><button class="narrow-only" @click=${() => open(null)}>${text("back")}</button>
+          <h1>${title || modelOf(messages[0])}</h1>${badge(worst)}<span class="hint push">${text("lastMessage")} ${ago(messages.at(-1).at)}</span></div>
         ${why()}
-        ${notice ? html`<div class="note warn"><h2>${text("overdue")}</h2><p>${causeOf(notice)}</p></div>` : ""}
+        ${troubleOf(message) === "overdue" ? html`<div class="note bad why"><h2>${text("overdueTitle")}</h2><p>${notice ? causeOf(notice) : text("overdueAdvice")}</p></div>` : ""}
+        ${whole ? caseState(whole) : ""}
+        ${timeline({ ...whole, messages }, message, { modelOf, link, redraw })}
+        <div class="row opened"><h2>${modelOf(message)}</h2>
+          <div class="row push"><span role="status">${status}</span>${content && !content.robot_pack ? actions() : ""}</div></div>
         <div class="box stack">${way(message, stages)}<div>
           ${answers.map((answer) => html`<p class=${answer.kind === "Error" ? "bad" : ""}>↳ ${short(answer.sender || "hub")}
             <a href=${of(client.name, `m/${encodeURIComponent(answer.id)}`)}>${answer.use_case || answer.kind} ${answer.title}</a>
@@ -49,9 +69,11 @@ export async function detail(place, found, page) {
             ${copyButton(location.origin + of(client.name, `m/${encodeURIComponent(message.id)}`), text("link"))}</div></div></div>
         <div class="box stack"><div class="tabs" role="tablist">
           ${tabs.map((name) => html`<button role="tab" aria-selected=${tab === name} @click=${() => { tab = name; draw(); }}>${name.length > 4 ? text(name) : name.toUpperCase()}</button>`)}
-        </div><div role="tabpanel" class="reading">${panel()}</div>
-          ${content?.robot_pack ? html`<p class="hint">${text("robotsCopy")} ${content.format.toUpperCase()}, ${content.robot_pack}.</p>` : ""}</div>
+        </div><div role="tabpanel" class="reading">${tab === "journal" ? journal(stages) : conversion ? bothSides() : panel(content)}</div>
+          ${content?.robot_pack && !conversion ? html`<p class="hint">${text("robotsCopy")} ${content.format.toUpperCase()}, ${content.robot_pack}.</p>` : ""}</div>
       </div>`, place);
+    if (scrollsTo === message.id) place.querySelector(tab === "json" ? "[role=tablist]" : ".why, .opened").scrollIntoView();
+    scrollsTo = "";
   }
   function actions() {
     if (received && ["Ack", "Error"].includes(message.kind)) return "";
@@ -69,20 +91,42 @@ export async function detail(place, found, page) {
         ${cause ? causeList(cause, known) : html`<p>${text("recipientRefused")}</p>`}
         ${isRead ? "" : html`<p class="hint">${text(hint)}</p>`}</div>`;
   }
-  function panel() {
-    if (tab === "journal") return journal(stages);
-    if (!content) return html`<p class="quiet">${text(client.playable ? "bodyWithSoftware" : "statesOnly")}</p>`;
-    if (tab === "reading") return reading(content.robot_pack ?? client.pack, content, content.verdict[language()], () => drawLatest());
-    const written = content.texts[tab];
-    return written ? html`<pre>${tab === "json" ? pretty(written) : written}</pre>` : html`<p class="quiet">${text("bodyUnknown")}</p>`;
+  function bothSides() {
+    const { sent, arrived, lost, filled } = conversion;
+    const one = (each) => html`<p><b>${each.model}</b> <span class="quiet">${each.pack}, ${each.format.toUpperCase()}</span></p>${panel(each)}`;
+    const side = (heading, party, contents) => html`<div class="reading stack"><h3>${text(heading)} ${short(party)}</h3>
+      ${contents.length ? contents.map(one) : panel(null)}</div>`;
+    return html`<div class="stack conversion">
+        <p>${text("converted")} ${lost.length ? html`<b class="warn">${text("withLoss")}</b>` : text("noLoss")}</p>
+        ${lost.length || filled.length ? html`<div class="pair changes">${fieldList("lostFields", lost, source)}${fieldList("filled", filled, target)}</div>` : ""}
+        <div class="pair">${side("sentBy", message.sender, sent)}${side("arrivedAt", message.recipient, arrived)}</div></div>`;
+  }
+  function panel(shown) {
+    if (!shown) return html`<p class="quiet">${text(!client.playable ? "statesOnly" : message.state === "refused" ? "refusedBody" : "bodyWithSoftware")}</p>`;
+    const written = shown.texts[tab], asWritten = html`<pre>${shown.texts[shown.format]}</pre>`;
+    if (tab !== "reading") return written ? html`<pre>${tab === "json" ? pretty(written) : written}</pre>` : asWritten;
+    // A body that has no fields to show, such as broken JSON, is shown as it was sent.
+    return html`${reading(shown.pack, shown, shown.verdict[language()], () => drawLatest())}${rootIn(shown) ? "" : asWritten}`;
   }
   if (!isChosen()) return;
   drawLatest = () => isChosen() && draw();
   drawLatest();
+  // The labels of the fields come later, since the models are large.
   const root = sentencesOf(cause).map(({ path }) => /^(\w+)(?:\[\d+\])?\./.exec(path)?.[1]).find(Boolean);
-  if (!root) return;
-  known = await guided(client.pack, root); // for the labels of the cause's fields
+  const modelFor = (paths, [first]) => (paths.length && first ? guided(first.pack, rootIn(first)) : null);
+  if (!root && !conversion) return;
+  if (root) known = await guided(client.pack, root);
+  if (conversion) [source, target] = await Promise.all([modelFor(conversion.lost, conversion.sent), modelFor(conversion.filled, conversion.arrived)]);
   drawLatest();
+}
+
+/** Returns the root of a content's use case, or "" if it has none that can be read. */
+function rootIn(content) {
+  try {
+    return rootOf(JSON.parse(content.texts.json));
+  } catch {
+    return "";
+  }
 }
 
 function pretty(written) {
@@ -97,7 +141,7 @@ function pretty(written) {
 function way(message, stages) {
   const done = stages.findLast((stage) => stage.duration_ms && stage.queue), hasLeft = done && !["refused", "lost"].includes(message.state);
   return html`<div class="way"><b>${short(message.sender)}</b><i class="quiet">▸</i><b>hub</b>
-      <i class=${message.state}>${sign(message.state)} ${hasLeft ? duration(done.duration_ms) : ""}</i><b>${short(message.recipient) || "?"}</b></div>`;
+      <i class=${troubleOf(message) === "overdue" ? "overdue" : message.state}>${sign(message.state)} ${hasLeft ? duration(done.duration_ms) : ""}</i><b>${short(message.recipient) || "?"}</b></div>`;
 }
 
 const journal = (stages) => html`<div class="scroll"><table>

@@ -1,34 +1,38 @@
-// A client's messages: the list, kept up to date by the stream, and beside it the message that the address
-// names, or else the newest.
+// A client's cases: the list, kept up to date by the stream, and beside it the case of the message that the address
+// names, or else the newest case.
 
 import { html, nothing, render, repeat } from "/vendor/lit-html.js";
 import { follow, get, Refused } from "./api.js";
-import { detail } from "./detail.js";
+import { summarise } from "./case.js";
+import { detail, redraw } from "./detail.js";
 import { said } from "./hub.js";
-import { hour, isWrong, short, sign, stateOf } from "./names.js";
+import { ago, badge, counted, exact, learnNames, short, troubleOf } from "./names.js";
 import { empty, loading } from "./parts.js";
 import { showPlayer } from "./shell.js";
 import { text, told } from "./texts.js";
 
 const ROW_PIXELS = 64;
 const SPARE_ROWS = 8; // drawn above and below what is seen
+const AGES_MS = 30000; // "il y a 3 min" is drawn again so often
 const FILTERS = {
   all: () => true,
   received: (message, own) => message.recipient === own,
   sentOnes: (message, own) => message.publisher === own,
-  wrong: (message) => isWrong(message.state),
+  wrong: troubleOf,
 };
+const partiesOf = (messages) => messages.flatMap(({ sender, recipient }) => [sender, recipient]);
 
 export async function show(main, { client, rest, of }) {
   const own = client.id, address = `/api/c/${encodeURIComponent(client.name)}`;
   const known = new Map(); // all messages that this page heard of, by id
-  let shown = [], filter = "all", words = "", matching = null, chosen = rest[0] ?? null, complete = false, isLoading = false;
+  let cases = [], shown = [], filter = "all", words = "", matching = null, chosen = rest[0] ?? null, complete = false, isLoading = false;
   let state = { hub: "", player: client.player, reading: null }, lost = false, last = 0;
-  let isPinned = Boolean(chosen); // until a message is chosen or touched, the newest one is open
+  let lastRequest = 0, drawnRequest = 0;
+  let isPinned = Boolean(chosen); // until a message is chosen or touched, the newest case is open
 
-  // A message whose content gives it no title has its model's name.
+  // A case whose contents give it no title has the name of its first message's model.
   const models = (await get("/specs/data/packs.json").catch(() => [])).flatMap((pack) => pack.models);
-  const titleOf = ({ use_case, title }) => `${use_case || "Message"} ${title || told(models.findLast(({ name }) => name === use_case))}`;
+  const modelOf = ({ use_case }) => `${use_case || "Message"} ${told(models.findLast(({ name }) => name === use_case))}`;
 
   main.className = "";
   render(html`<div class="exchanges">
@@ -38,18 +42,25 @@ export async function show(main, { client, rest, of }) {
   const frame = main.firstElementChild, [tools, rows] = frame.querySelector(".list").children, [list, noRows] = rows.children;
   const opened = frame.querySelector(".detail");
 
-  // ---- which messages ----
+  // ---- which cases ----
   const isAnswer = (message) => ["Ack", "Error"].includes(message.kind) && known.has(message.about);
+  const keyOf = (message) => (message.case_id ? `case ${message.case_id}` : message.id); // a message in no case has its own row
+  const chosenKey = () => known.has(chosen) && keyOf(known.get(chosen));
   function take(messages) {
     for (const message of messages) known.set(message.id, message);
+    const byKey = new Map();
+    for (const message of [...known.values()].filter((each) => !isAnswer(each)).sort((one, other) => one.at - other.at)) {
+      if (!byKey.has(keyOf(message))) byKey.set(keyOf(message), []);
+      byKey.get(keyOf(message)).push(message);
+    }
+    cases = [...byKey].map(([key, all]) => ({ key, messages: all, at: all.at(-1).at, ...summarise(all) })).sort((one, other) => other.at - one.at);
     arrange();
+    learnNames(partiesOf(messages)).then(draw);
   }
   function arrange() {
-    shown = [...known.values()]
-      .filter((message) => !isAnswer(message) && FILTERS[filter](message, own) && (!matching || matching.has(message.id)))
-      .sort((one, other) => other.at - one.at);
-    if (!isPinned && shown.length && shown[0].id !== chosen) {
-      chosen = shown[0].id;
+    shown = cases.filter(({ messages }) => messages.some((each) => FILTERS[filter](each, own)) && (!matching || messages.some(({ id }) => matching.has(id))));
+    if (!isPinned && shown.length && shown[0].lead.id !== chosen) {
+      chosen = shown[0].lead.id;
       showChosen();
     }
     draw();
@@ -82,8 +93,7 @@ export async function show(main, { client, rest, of }) {
 
   // ---- drawing: of the rows only those that are seen ----
   function draw() {
-    const wrong = [...known.values()].filter((message) => isWrong(message.state) && !isAnswer(message)).length;
-    const count = [...known.values()].filter((message) => !isAnswer(message)).length;
+    const wrong = cases.filter(({ worst }) => troubleOf(worst)).length, count = cases.length;
     const button = (name, more = "") => html`<button aria-pressed=${filter === name} @click=${() => { filter = name; rows.scrollTop = 0; arrange(); }}>${text(name)}${more}</button>`;
     frame.classList.toggle("new", !known.size);
     render(html`
@@ -96,8 +106,8 @@ export async function show(main, { client, rest, of }) {
     const until = Math.min(shown.length, first + Math.ceil((rows.clientHeight || 800) / ROW_PIXELS) + 2 * SPARE_ROWS);
     list.style.paddingTop = `${first * ROW_PIXELS}px`;
     list.style.height = `${shown.length * ROW_PIXELS}px`;
-    // Rows are keyed by id, so that the focus stays on the same message when a new one arrives.
-    render(repeat(shown.slice(first, until), (message) => message.id, row), list);
+    // Rows are keyed, so that the focus stays on the same case when a new one arrives.
+    render(repeat(shown.slice(first, until), ({ key }) => key, row), list);
     render(known.size && !shown.length ? empty(text("noMatch"), text("widen")) : "", noRows);
     if (until > shown.length - SPARE_ROWS && !matching) older();
   }
@@ -109,22 +119,24 @@ export async function show(main, { client, rest, of }) {
     if (state.reading?.is_in_use) return html`<p class="note warn" role="status">${text("inUse")}</p>`;
     return state.reading?.why ? html`<p class="note warn" role="status">${text("nobodyReads")}${state.reading.why}</p>` : "";
   }
-  function row(message) {
-    const mine = message.publisher === own, other = short(mine ? message.recipient : message.sender) || "?";
-    return html`<li><a href=${of(client.name, `m/${encodeURIComponent(message.id)}`)} aria-current=${message.id === chosen ? "true" : nothing} title=${message.id} @click=${choose(message.id)}>
-        <span>${mine ? "→" : "←"} <b>${other}</b></span><span class="hint">${hour(message.at)}</span>
-        <span class="quiet">${titleOf(message)}</span><span class="badge ${message.state}">${sign(message.state)} ${stateOf(message)}</span>
+  function row({ key, messages, at, title, lead, worst }) {
+    const [first] = messages, others = new Set(messages.map((each) => short(each.publisher === own ? each.recipient : each.sender) || "?"));
+    const what = messages.length > 1 ? counted(messages.length, "caseMessages") : first.use_case;
+    return html`<li><a href=${of(client.name, `m/${encodeURIComponent(lead.id)}`)} aria-current=${key === chosenKey() ? "true" : nothing} title=${lead.id} @click=${choose(lead.id)}>
+        <b>${title || modelOf(first)}</b><span class="hint" title=${exact(1000 * at)}>${ago(at)}</span>
+        <span class="quiet">${first.publisher === own ? "→" : "←"} ${[[...others].join(", "), what].filter(Boolean).join(" · ")}</span>${badge(worst)}
       </a></li>`;
   }
 
-  // ---- the message that is open ----
+  // ---- the case that is open ----
   const choose = (id) => (event) => {
     if (event.ctrlKey || event.metaKey) return; // a tab of its own
     event.preventDefault();
+    opened.scrollTop = 0;
     open(id);
   };
   function open(id, remember = true) {
-    [chosen, isPinned] = [id ?? shown[0]?.id, Boolean(id)];
+    [chosen, isPinned] = [id ?? shown[0]?.lead.id, Boolean(id)];
     if (remember) history.pushState(null, "", id ? of(client.name, `m/${encodeURIComponent(id)}`) : of(client.name));
     frame.classList.toggle("open", Boolean(id));
     draw();
@@ -133,10 +145,15 @@ export async function show(main, { client, rest, of }) {
   async function showChosen() {
     const connect = html`<a class="button" href=${of(client.name, "demarrer")}>${text("connect")}</a>`;
     if (!chosen) return render(known.size ? "" : empty(text("none"), text("noneAdvice"), connect), opened);
-    const id = chosen;
+    const id = chosen, request = ++lastRequest;
     try {
       const found = await get(`${address}/messages/${encodeURIComponent(id)}`);
-      await detail(opened, found, { client, address, of, titleOf, close: () => open(null), showCase, isChosen: () => id === chosen });
+      const { message, answers } = found;
+      const whole = message.case_id ? await get(`${address}/cases/${encodeURIComponent(message.case_id)}`) : null;
+      await learnNames(partiesOf([message, ...answers, ...whole?.messages ?? []]));
+      if (request < drawnRequest) return; // a later answer has overtaken this one
+      drawnRequest = request;
+      await detail(opened, found, whole, { client, address, of, modelOf, open, showCase, isChosen: () => id === chosen });
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
       if (id !== chosen) return;
@@ -150,19 +167,20 @@ export async function show(main, { client, rest, of }) {
     search();
   }
   function walk(steps) {
-    const at = shown.findIndex((message) => message.id === chosen);
+    const at = shown.findIndex(({ key }) => key === chosenKey());
     const next = shown[Math.min(shown.length - 1, Math.max(0, at + steps))];
     if (!next) return;
     const top = shown.indexOf(next) * ROW_PIXELS;
     if (top < rows.scrollTop) rows.scrollTop = top;
     if (top + ROW_PIXELS > rows.scrollTop + rows.clientHeight) rows.scrollTop = top + ROW_PIXELS - rows.clientHeight;
-    open(next.id);
+    open(next.lead.id);
     list.querySelector("a[aria-current=true]")?.focus();
   }
 
   for (const touch of ["pointerdown", "focusin", "wheel"]) opened.addEventListener(touch, () => { isPinned = Boolean(chosen); }, { passive: true });
   rows.addEventListener("scroll", draw, { passive: true });
   addEventListener("resize", draw);
+  setInterval(() => { draw(); redraw(); }, AGES_MS);
   addEventListener("popstate", () => {
     const [, , , page, id] = location.pathname.split("/");
     open(page === "m" ? decodeURIComponent(id) : null, false);
@@ -186,7 +204,8 @@ export async function show(main, { client, rest, of }) {
     messages: (messages) => {
       const before = chosen;
       take(messages);
-      if (chosen === before && messages.some((message) => message.id === chosen || message.about === chosen)) showChosen();
+      const isOfOpenCase = (message) => message.about === chosen || keyOf(message) === chosenKey();
+      if (chosen === before && messages.some(isOfOpenCase)) showChosen();
     },
     state: (now) => { state = now; showPlayer(now.player); draw(); },
   }, (now) => { if (lost !== now) { lost = now; draw(); } });

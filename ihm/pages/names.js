@@ -1,17 +1,33 @@
 // How parties, times and states are shown.
 
+import { html } from "../vendor/lit-html.js";
 import { post } from "./api.js";
 import { locale, text } from "./texts.js";
 
 const SIGNS = {
   sent: "→", delivered: "●", acknowledged: "✓", failed: "✕", retried: "↻", parked: "‖", refused: "✕", expired: "⌛",
-  discarded: "–", lost: "!", unknown: "?",
+  discarded: "–", lost: "!", overdue: "!", unknown: "?",
 };
-export const isWrong = (state) => ["failed", "refused", "expired", "parked", "lost"].includes(state);
 export const sign = (state) => SIGNS[state] ?? "?";
 
-/** "refusé 300" */
-export const stateOf = (message) => text(message.state) + (message.code && !(message.code === 500 && message.state === "acknowledged") ? ` ${message.code}` : "");
+/** Returns "overdue" or "wrong" for a message that needs somebody's attention, else "". */
+export function troubleOf({ state, reason }) {
+  if (state === "delivered" && reason === "overdue") return "overdue";
+  return ["failed", "refused", "expired", "parked", "lost"].includes(state) ? "wrong" : "";
+}
+
+/** Draws a message's state, such as "✕ refusé 300". */
+export function badge(message) {
+  const state = troubleOf(message) === "overdue" ? "overdue" : message.state;
+  const hasCode = message.code && !(message.code === 500 && state === "acknowledged");
+  return html`<span class="badge ${state}">${sign(state)} ${text(state)}${hasCode ? ` ${message.code}` : ""}</span>`;
+}
+
+/** Returns "2 dossiers". The text has its singular, "|", and its plural. */
+export function counted(count, name) {
+  const [one, several] = text(name).split("|");
+  return `${count.toLocaleString(locale())}\u00a0${new Intl.PluralRules(locale()).select(count) === "one" ? one : several}`;
+}
 
 const names = new Map(); // by id; the server alone knows the rule (docs/reference/national.md#names)
 
@@ -46,6 +62,19 @@ export function span(seconds) {
   const minutes = Math.floor(seconds / 60);
   if (minutes < 1) return `${Math.max(0, Math.floor(seconds))}\u00a0s`;
   return minutes < 60 ? `${minutes}\u00a0min` : `${Math.floor(minutes / 60)}\u00a0h\u00a0${String(minutes % 60).padStart(2, "0")}`;
+}
+
+/** Returns the time from now to a moment in epoch seconds: "à l'instant", "il y a 12 min", "dans 2 h". */
+export function ago(seconds) {
+  const ahead = seconds - Date.now() / 1000;
+  const [unit, length] = [["day", 86400], ["hour", 3600], ["minute", 60]].find(([, each]) => Math.abs(ahead) >= each) ?? [];
+  return unit ? new Intl.RelativeTimeFormat(locale(), { style: "short" }).format(Math.trunc(ahead / length), unit) : text("justNow");
+}
+
+/** Returns a person's age as "67 ans" for P67Y. Any other text stays as it is. */
+export function age(written) {
+  const [, count, letter] = /^P(\d+)([YMWD])$/.exec(written) ?? [], unit = { Y: "year", M: "month", W: "week", D: "day" }[letter];
+  return unit ? Number(count).toLocaleString(locale(), { style: "unit", unit, unitDisplay: "long" }) : written;
 }
 
 export const duration = (ms) =>

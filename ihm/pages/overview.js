@@ -5,7 +5,7 @@ import { html, render } from "/vendor/lit-html.js";
 import { poll } from "./api.js";
 import { charts, clientDays, internals, number } from "./figures.js";
 import { advice, reason, sentence } from "./health.js";
-import { hour, learnNames, short, span } from "./names.js";
+import { counted, hour, learnNames, short, span } from "./names.js";
 import { messagesAt } from "./operations.js";
 import { failed } from "./parts.js";
 import { locale, text } from "./texts.js";
@@ -77,9 +77,6 @@ function calls({ calls: all, sender_calls: senders, causes, at }) {
     ${rows.length ? list(rows) : isUnknown ? "" : html`<p class="good">${text("nobodyToCall")}</p>`}
     ${idle.length ? html`<p class="quiet">${text("idleTests")}${some(idle.map((call) => short(call.client)), NAMES_SHOWN).join(", ")}</p>` : ""}`;
 }
-
-/** Returns "2 dossiers". The text has its singular, "|", and its plural. */
-const counted = (count, name) => `${number(count)}\u00a0${text(name).split("|")[new Intl.PluralRules(locale()).select(count) === "one" ? 0 : 1]}`;
 
 /** Returns the rows of the clients that are over a quota, or do not read their answers or their error reports. */
 function senderCalls({ sender_calls: all, at }) {

@@ -1,8 +1,8 @@
 // What the recipient will get, where the hub converts the message, and what is lost on the way (ihm/preview.py).
 
 import { html } from "/vendor/lit-html.js";
-import { halfOf } from "./cause.js";
-import { guided, labelsOf, rootOf } from "./model.js";
+import { fieldList, halfOf } from "./cause.js";
+import { guided, rootOf } from "./model.js";
 import { short } from "./names.js";
 import { reading } from "./reading.js";
 import { text } from "./texts.js";
@@ -19,13 +19,11 @@ export async function withModel(answer) {
 export function preview(answer, source, to, redraw) {
   if (!answer?.conversion) return "";
   const { lost, filled, messages } = answer;
-  const fields = (title, paths, model) => (paths.length ? html`<div><h3>${text(title)}</h3>
-      <ul>${paths.map((path) => html`<li>${labelsOf(model, path)} <span class="quiet code">${path}</span></li>`)}</ul></div>` : "");
   return html`<details class="preview">
       <summary>${text("willGet")} ${short(to)} : ${lost.length || answer.left_out ? html`<b class="warn">${text("withLoss")}</b>` : text("noLoss")} <span class="quiet code">${answer.conversion}</span></summary>
       <div class="stack" tabindex="0">
         ${answer.left_out ? html`<p class="warn">${halfOf(answer.left_out)}</p>` : ""}
-        ${fields("lostFields", lost, source)}${fields("filled", filled, answer.target)}
+        ${fieldList("lostFields", lost, source)}${fieldList("filled", filled, answer.target)}
         ${messages.map((each) => html`<div class="reading"><h3>${text("asReceived")}</h3>${reading(answer.pack, { texts: { json: JSON.stringify(each) } }, NO_FAULTS, redraw)}</div>`)}
       </div></details>`;
 }

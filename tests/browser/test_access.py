@@ -78,11 +78,10 @@ def read_to_end(stream: HTTPResponse) -> bytes:
 @pytest.mark.parametrize("how", ["expired", "revoked", "withdrawn"])
 def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(site: Site, how: str) -> None:
     config, cookie = load_config(site.hub.config, {}), Guest(site.invite(A, operator=True)).cookie.partition(";")[0]
-    with connect(site) as first, connect(site) as second:
+    with connect(site) as first:
         first.request("GET", f"/api/c/{A}/stream", headers={"Cookie": cookie})
-        second.request("GET", "/api/map", headers={"Cookie": cookie})
-        messages, flows = first.getresponse(), second.getresponse()
-        assert (messages.status, flows.status) == (200, 200)
+        messages = first.getresponse()
+        assert messages.status == 200
         with closing(Access(config.ihm.file)) as access:
             if how == "expired":
                 expire_invitations(config.ihm.file)
@@ -93,7 +92,6 @@ def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(site: S
             sender = Guest(f"{site.url}/#{access.invite('sender', (S,), is_operator=False)}")
         sent = json.loads(sender.ask(f"/api/c/{S}/messages", encoded(site.hub.party(S).message(A))))["id"]
         assert sent.encode() not in read_to_end(messages)
-        read_to_end(flows)
 
 
 @pytest.mark.parametrize("framing", ["announced", "chunked", "chunked with a false length"])

@@ -10,7 +10,7 @@ from playwright.sync_api import Browser, BrowserContext, Page, expect
 from deploy.local import LocalCluster
 from tests.support.browser import look, window
 from tests.support.hub import A, B, S
-from tests.support.ihm import CLIENTS, NEW, ROBOTS, Site, enter, go_to, running_site, say, send_story
+from tests.support.ihm import CLIENTS, NEW, ROBOTS, Site, enter, go_to, running_site, send_story
 
 pytestmark = pytest.mark.covers("ihm")
 
@@ -96,12 +96,6 @@ def test_each_web_ui_screen_is_accessible_and_fits_wide_and_narrow_windows(
         page.goto(f"{site.url}/exploitation?id=nobody")
         expect(page.get_by_text("Rien ne correspond.")).to_be_visible()
         look(page, "operations-empty", scheme)
-        page.goto(f"{site.url}/carte")
-        expect(page.locator(".map a")).to_have_count(len(site.hub.clients))
-        page.evaluate("() => { Element.prototype.animate = () => ({}); }")  # a dot stays until it is seen
-        say(page, S, A)
-        expect(page.locator(".map .dot").first).to_be_attached()
-        look(page, "map", scheme)
 
 
 def weight_bytes(context: BrowserContext, address: str, ready: str) -> int:

@@ -1,14 +1,11 @@
-"""The operators' first page and the map, on a hub without any test client."""
+"""The operators' first page, on a hub without any test client."""
 
 import json
 import re
 import time
 import urllib.error
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
-from http.client import HTTPConnection, HTTPResponse
-from typing import Any
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import urlencode
 
 import msgspec
 import pytest
@@ -32,8 +29,8 @@ CLIENTS = (
     Client(B, vhosts=(HERE,)),
     Client(S, format=Format.JSON, notices=False, vhosts=(HERE,)),
 )
-LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", test=True, notices=False, vhosts=(HERE,))
-NOT_READING = Client("fr.health.samu072", phone="02 43 00 00 72", test=True, vhosts=(HERE,))
+LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", notices=False, vhosts=(HERE,))
+NOT_READING = Client("fr.health.samu720", phone="02 43 00 00 72", vhosts=(HERE,))
 INBOX_MAX_BYTES = 4 * 1024 * 1024
 """Small, so that some 150 unread messages fill a quota."""
 ON_BOTH = Client("fr.health.samu140", phone="02 31 00 00 15", vhosts=(HERE, THERE))
@@ -80,7 +77,7 @@ def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) 
             site.end()
 
 
-@pytest.mark.parametrize("address", ["/api/overview", "/api/map"])
+@pytest.mark.parametrize("address", ["/api/overview", "/api/operations"])
 def test_only_an_operator_can_read_the_overview_figures(production: Site, address: str) -> None:
     assert page(int(production.url.rpartition(":")[2]), address)[0] == 401
     with pytest.raises(urllib.error.HTTPError) as refused:
@@ -89,39 +86,6 @@ def test_only_an_operator_can_read_the_overview_figures(production: Site, addres
         assert refused.value.code == 404
     assert json.loads(Guest(production.invite(operator=True)).ask("/api/overview"))["minutes"] is not None
     assert [production.hub.get(path)[0] for path in ("/", "/overview.json")] == [404, 404]
-
-
-@contextmanager
-def opened_map(site: Site, guest: Guest) -> Iterator[HTTPResponse]:
-    with closing(HTTPConnection(urlsplit(site.url).netloc, timeout=60)) as connection:
-        connection.request("GET", "/api/map", headers={"Cookie": guest.cookie.partition(";")[0]})
-        with connection.getresponse() as stream:
-            stream.readline()  # from now on it counts
-            yield stream
-
-
-def next_data(stream: HTTPResponse) -> Any:
-    def read() -> Any:
-        line = stream.readline()
-        return line.startswith(b"data: ") and json.loads(line[6:])
-
-    return wait_until("the map shows something", read)
-
-
-def test_the_traffic_map_receives_each_message_with_its_state(production: Site) -> None:
-    operator = Guest(production.invite(operator=True))
-    a, b, s = map(production.hub.party, (A, B, S))
-    with opened_map(production, operator) as whole:
-        with opened_map(production, operator):
-            pass  # closing one map once froze another
-        a.send(a.message(s))
-        assert next_data(whole) == [[A, S, "delivered", 1]]
-        a.send(a.message(b) | {"distributionKind": "none"})
-        assert next_data(whole) == [[A, "", "refused", 1]]
-        s.send(s.message(b))
-        assert next_data(whole) == [[S, B, "delivered", 1]]
-    for party in (b, s):
-        party.take("message")
 
 
 def first_screen_shows(tab: Page, selector: str, *texts: str) -> None:
@@ -147,7 +111,7 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(product
         found = json.loads(operator.ask(f"/api/operations?{urlencode(asked)}"))["messages"]
         return [message["outcome"] for message in found if message["recipient"] != B]
 
-    wait_until("both are overdue", lambda: search(state="overdue", to="SAMU 50") == ["delivered"] * 2)
+    wait_until("both are overdue", lambda: search(state="overdue", to="SAMU 05") == ["delivered"] * 2)
     assert sorted(search(**{"from": "SDIS 50"})) == ["delivered", "delivered", "refused"]  # perhaps of one millisecond
     assert search(id="sdis 50", state="refused") == ["refused"]
     assert search(**{"from": "SDIS 5"}) == search(**{"from": "SDIS 50"}, until=began - 600) == []
@@ -156,7 +120,7 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(product
         tab.goto(production.invite(operator=True))
         tab.get_by_role("button", name="Entrer").click()
         first_screen_shows(tab, "#health", "Les messages passent, sauf vers")
-        row = "SAMU 50 n'est pas connecté", "au moins depuis", f"vhost {HERE}", "2 dossiers en attente", PHONE
+        row = "SAMU 05 n'est pas connecté", "au moins depuis", f"vhost {HERE}", "2 dossiers en attente", PHONE
         first_screen_shows(tab, "#calls li >> nth=0", *row)
         expect(tab.locator("header")).not_to_contain_text("données fictives")
         expect(tab.locator("#chart-hour rect.forwarded").first).to_be_visible()  # from before the page was opened
@@ -165,13 +129,6 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(product
         tab.locator("#count-refused").click()
         expect(tab.locator("#search td.delivered")).to_have_count(0)
         expect(tab.locator("#search td.refused").first).to_be_visible()
-        go_to(tab, "Carte")
-        expect(tab.locator(".map a.bad", has_text=A)).to_contain_text("n'est pas connecté")
-        expect(tab.locator(".map a:is(.good, .warn)", has_text=S)).to_be_visible()
-        look(tab, "map-client-stopped", "light")
-        tab.route("**/api/overview", lambda route: route.abort())
-        expect(tab.locator(".map a.unknown")).to_have_count(len(hub.clients))
-        tab.unroute("**/api/overview")
         go_to(tab, "État")
         expect(tab.locator("#calls")).to_be_visible()
         script = "async ([name, all]) => all.map((await import('/pages/health.js'))[name])"
@@ -205,8 +162,8 @@ def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case
         tab = context.new_page()
         tab.goto(production.invite(operator=True))
         tab.get_by_role("button", name="Entrer").click()
-        row = tab.locator("#calls li", has_text="140")
-        for words in ("SAMU 140 n'acquitte pas", f"vhost {HERE}", "1 message en retard", ON_BOTH.phone):
+        row = tab.locator("#calls li", has_text=re.compile("SAMU.14"))
+        for words in ("SAMU 14 n'acquitte pas", f"vhost {HERE}", "1 message en retard", ON_BOTH.phone):
             expect(row).to_contain_text(words)
         expect(row).not_to_contain_text(THERE)
         tab.locator("#clients").scroll_into_view_if_needed()
@@ -251,11 +208,13 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(produ
             return tab.locator("#senders li").count() == 2
 
         wait_until("the page names it for its quota and for its inbox", is_named_twice)
-        over_quota = "SAMU 610 a dépassé son quota vers SAMU 72, qui ne lit pas"
-        for words in (over_quota, "SAMU 610 ne lit plus ses rapports", LOOPING.phone, NOT_READING.phone):
+        over_quota = "SAMU 61 a dépassé son quota vers SAMU 72, qui ne lit pas"
+        for words in (over_quota, "SAMU 61 ne lit plus ses rapports", LOOPING.phone, NOT_READING.phone):
             expect(tab.locator("#senders")).to_contain_text(words)
-        expect(tab.locator("#health")).to_contain_text("ceux de SAMU 610 vers SAMU 72")
-        expect(tab.locator("#clients tr", has_text="610")).to_contain_text("× quota, destinataire qui ne lit pas")
+        expect(tab.locator("#health")).to_contain_text("ceux de SAMU 61 vers SAMU 72")
+        expect(tab.locator("#clients tr", has_text=re.compile("SAMU.61"))).to_contain_text(
+            "× quota, destinataire qui ne lit pas"
+        )
         tab.locator("#senders").scroll_into_view_if_needed()
         look(tab, "overview-client-floods", "light")
         tab.locator("#senders button", has_text="non remis").click()
@@ -269,7 +228,7 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(produ
         go_to(tab, "État")
         tab.get_by_text("Menu").click()
         tab.get_by_role("button", name="English").click()
-        expect(tab.locator("#senders")).to_contain_text("SAMU 610 is over its quota to SAMU 72, which does not read")
+        expect(tab.locator("#senders")).to_contain_text("SAMU 61 is over its quota to SAMU 72, which does not read")
 
 
 @pytest.mark.covers("ihm", "router/status")

@@ -40,7 +40,7 @@ def test_reply_and_resend_prefill_the_editor_from_the_original_message(site: Sit
         expect(page.get_by_label("Identifiant local du dossier").first).to_have_value("typed since")
         page.keyboard.press("Control+Enter")
         page.wait_for_url(re.compile(r"/m/"))
-        expect(page.locator(".way")).to_contain_text("330")
+        expect(page.locator(".way")).to_contain_text("SAMU 33")
         assert identifier not in page.url
 
 
@@ -281,7 +281,7 @@ def test_the_message_history_survives_a_restart_of_the_web_ui(site: Site, browse
             site.start("ihm")
         expect(page.locator(".list > .tools")).not_to_contain_text("Le serveur ne répond pas")
         page.goto(f"{site.url}/c/{S}/m/{identifier}")
-        expect(page.locator(".detail h1")).to_contain_text("RC-EDA")
+        expect(page.locator(".detail .opened h2")).to_contain_text("RC-EDA")
 
 
 def hide(page: Page, hidden: bool) -> None:
@@ -383,7 +383,7 @@ def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(site: 
             page.goto(f"{site.url}/{address}")
             expect(page.locator("header > nav a")).to_have_text(["Démarrer", "Échanges", "Recette", "Référence"])
             expect(page.locator("header > nav [aria-current]")).to_have_text(place)
-        page.goto(f"{site.url}/carte")  # the operators' alone
+        page.goto(f"{site.url}/exploitation")  # the operators' alone
         page.wait_for_url(re.compile(f"/c/{A}"))
 
 

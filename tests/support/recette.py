@@ -15,7 +15,7 @@ from ihm.recette.view import models_in
 from router.settings.pack_folders import shipped_packs
 from validators import load_pack
 
-EDITOR, ROBOT = "fr.health.samu094", "fr.health.robot"
+EDITOR, ROBOT = "fr.health.samu940", "fr.health.robot"
 PACK: Final = load_pack(shipped_packs() / "v3")
 MODELS: Final = models_in(shipped_packs() / "v3")
 NOW: Final = 1_800_000_000.0

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from admin.demo import play as playing
-from admin.demo.files import EDITOR
+from admin.demo.files import CAST, EDITOR
 from admin.demo.log_tail import LogTail
 from admin.demo.play import SAMU, SDIS, StepMissing, play
 from clientlib.messages import sample_case
@@ -127,11 +127,18 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
         assert invitation is not None and overview is not None, said
         assert "<html" in page(int(invitation[2]), "/")[1] and "<html" in page(int(overview[2]), "/exploitation")[1]
         invited = json.loads(Guest(invitation[1]).ask("/api/me"))
-        assert {client["id"] for client in invited["clients"] if client["playable"]} == {SDIS, SAMU, EDITOR.id}
+        playable = {client["id"] for client in invited["clients"] if client["playable"]}
+        assert playable == {SDIS, SAMU, EDITOR.id, *(client.id for client in CAST.values())}
+        assert (invited["names"][SAMU], invited["names"][EDITOR.id]) == ("SAMU 50", "SAMU 94")
         assert invited["is_operator"]
         guest = Guest(invitation[1])
         first = json.loads(guest.ask(f"/api/c/{SAMU}/messages"))["messages"][-1]
         assert json.loads(guest.ask(f"/api/c/{SAMU}/messages/{first['id']}"))["content"] and first["title"]
+        home = f"/api/c/{invited['clients'][0]['name']}"
+        (rescue,) = {message["case_id"] for message in json.loads(guest.ask(f"{home}/messages"))["messages"]}
+        state = json.loads(guest.ask(f"{home}/cases/{rescue}"))["state"]
+        assert [vehicle["status"] for vehicle in state["vehicles"]] == ["ARRIVEE", "ARRIVEE"]
+        assert (state["reason"]["code"], state["contradictions"]) == ("M01.01", [])
         second = demo(root, "--once")
         assert second.returncode == 2 and "another demo is running" in second.stderr
         send, recv = map(shlex.split, re.findall(r"hubex'? ((?:send|recv) .*)", said))

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from admin.demo.play import SAMU, SDIS
+from admin.demo.files import SAMPLE_SAMU
+from admin.demo.play import SDIS
 from deploy.local import LocalCluster
 from router.broker.management import NotFound, management_of
 from router.settings.config import load_config
@@ -27,7 +28,7 @@ def lines(tls_cluster: LocalCluster) -> Iterator[str]:
     yield block.replace(".hubex/default", str(tls_cluster.folder)) + "kill %2; wait %2; kill %1; wait %1"
     config = load_config(tls_cluster.folder / "hubex.toml", {})
     vhosts = [("vhosts", config.hub.vhost), *(("vhosts", vhost.name) for vhost in listed_content(config).vhosts)]
-    for path in (*vhosts, ("users", SDIS), ("users", SAMU), ("users", NEW)):
+    for path in (*vhosts, ("users", SDIS), ("users", SAMPLE_SAMU), ("users", NEW)):
         try:
             management_of(config).delete(*path)
         except NotFound:

@@ -16,6 +16,7 @@ from clientlib.messages import (
     party,
     readdress,
     sample_case,
+    short_name,
     summary,
 )
 from tests.support.delivered import delivered
@@ -160,3 +161,22 @@ def test_the_client_library_writes_dates_in_the_format_of_the_schemas() -> None:
 def test_the_display_name_of_a_party_is_the_last_segment_of_its_id() -> None:
     assert party("fr.fire.nexsis.sdis-50") == {"name": "sdis-50", "URI": "hubex:fr.fire.nexsis.sdis-50"}
     assert party("alone")["name"] == "alone"
+
+
+@pytest.mark.parametrize(
+    ("client_id", "name"),
+    [
+        ("fr.health.samu010", "SAMU 01"),
+        ("fr.health.samu100", "SAMU 10"),
+        ("fr.health.samu2A0", "SAMU 2A"),
+        ("fr.health.samu76A", "SAMU 76A"),
+        ("fr.health.samu971", "SAMU 971"),
+        ("fr.health.samu094", "SAMU 094"),
+        ("fr.health.samu60", "SAMU 60"),
+        ("fr.fire.nexsis.sdis-50", "SDIS 50"),
+        ("fr.health.robot-v2", "Robot SAMU v2"),
+        ("fr.police.hub.pn75", "pn75"),
+    ],
+)
+def test_a_short_name_drops_only_the_final_zero_of_a_samu_code_of_three_characters(client_id: str, name: str) -> None:
+    assert short_name(client_id) == name

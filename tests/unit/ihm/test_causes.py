@@ -51,9 +51,10 @@ def test_the_overview_does_not_report_the_broker_down_on_a_single_failed_check()
     assert rows(*NO_WORKER, watch="hears nothing") == ["none", "hub"]
 
 
-def test_the_overview_says_messages_flow_if_another_router_replica_is_consuming() -> None:
+def test_the_overview_says_messages_pass_without_its_own_router_only_if_another_one_forwards() -> None:
     read = BrokerView(queues=(QueueDepth("dispatch.fr.health.a", "v", consumers=1),))
-    assert rows(NO_ROUTER, broker=read) == ["all", "hub"]
+    assert rows(NO_ROUTER, broker=read) == ["unproven", "hub"], "a frozen router is still a consumer"
+    assert find_causes(report([NO_ROUTER]), read, "", others_forward=True)[0] == "all"
     assert rows(NO_ROUTER, broker=BrokerView(queues=(QueueDepth("dispatch.fr.health.a", "v"),))) == ["none", "hub"]
 
 

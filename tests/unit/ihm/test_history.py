@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from ihm import history as history_module
-from ihm.history import KEPT_SECONDS, PAGE_ROWS, History, Message, Software, id_of_digest
+from ihm.history import KEPT_SECONDS, PAGE_ROWS, Copy, History, Message, Software, id_of_digest
 from ihm.recent import EVENTS_MAX
 from router.observe.events import MessageEvent
 from watch.state import State
@@ -221,9 +221,9 @@ def test_the_test_robot_copy_of_a_message_is_private_to_its_client_and_deleted_w
     assert history.messages("v", SENDER) == []
     history.take([line("sent", "received"), line("sent", "forwarded")])
     assert history.by_software("v", SENDER).has_sent
-    assert [history.robot_copy(message, client) for client in (SENDER, RECIPIENT)] == [("v", b"{}"), None]
+    assert [history.copy(message, client) for client in (SENDER, RECIPIENT)] == [Copy("v", b"{}", True), None]
     history.trim(KEPT_SECONDS + 2.0)
-    assert history.robot_copy(message, SENDER) is None
+    assert history.copy(message, SENDER) is None
 
 
 @pytest.mark.parametrize(("gone", "stays"), [(SENDER, RECIPIENT), (RECIPIENT, SENDER)])
@@ -243,3 +243,22 @@ def test_the_history_shows_a_sender_no_title_of_what_only_its_recipient_has_read
     for _ in range(2):  # a new row, then a known one
         history.keep_body(replace(written("sent", 1.0), title="Malaise, Nantes"), RECIPIENT, b"{}")
         assert [message.title for message in history.messages("v", SENDER)] == [""]
+
+
+@pytest.mark.parametrize("notice", ["noticed", "unreported"])
+def test_the_history_marks_a_message_as_overdue_from_its_notice_until_its_answer(history: History, notice: str) -> None:
+    history.take([line("late", "forwarded")])
+    assert [message.reason for message in history.messages("v", SENDER)] == [""]
+    history.take([line("late", notice, at=2.0)])
+    assert [message.reason for message in history.messages("v", SENDER)] == ["overdue"]
+    back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "late"}
+    history.take([line("ack", "forwarded", RECIPIENT, at=3.0, **back)])
+    assert [message.reason for message in history.messages("v", SENDER)] == [""]
+
+
+def test_the_history_finds_the_parts_of_a_converted_message_and_no_similar_id(history: History) -> None:
+    for identifier in ("a:hub-10", "a", "a:hub-2", "a1", "a:x", "a:hub-x"):
+        history.keep_body(written(identifier, 1.0), RECIPIENT, identifier.encode())
+    copies = history.copies_at(written("a:hub-2", 1.0), RECIPIENT)
+    assert [copy.body for copy in copies] == [b"a", b"a:hub-2", b"a:hub-10"]
+    assert history.copies_at(written("a", 1.0), STRANGER) == []

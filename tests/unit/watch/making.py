@@ -13,7 +13,7 @@ from watch.listening import Entry
 from watch.store import Store, Taken
 
 NOW = 1_800_000_000.0
-SAMU = Client("fr.health.samu050", vhosts=("v",), phone="02 33 00 00 15")
+SAMU = Client("fr.health.samu500", vhosts=("v",), phone="02 33 00 00 15")
 HUB = Client("fr.fire.nexsis", vhosts=("v",), naming=Naming.FLAT, speaks_for=("fr.fire",))
 SDIS = "fr.fire.nexsis.sdis-50"
 CONTENT = Content((SAMU, HUB), vhosts=(Vhost("v", "v3"),))

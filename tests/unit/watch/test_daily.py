@@ -79,6 +79,8 @@ def test_a_refusal_for_quota_names_both_clients_and_a_refused_answer_counts_for_
 def test_a_client_is_found_by_its_display_name() -> None:
     assert all(is_named(name, SDIS) for name in ("SDIS 50", "SDIS\N{NO-BREAK SPACE}50", "sdis50", "SDIS", SDIS))
     assert is_named("SAMU 50", SAMU.id)
+    assert all(is_named(name, "fr.health.samu010") for name in ("SAMU 01", "samu010"))
+    assert not is_named("SAMU 10", "fr.health.samu010")
     assert not any(is_named(name, SDIS) for name in ("SDIS 5", "SDIS 500", "SAMU 50", HUB.id, "%", "sdis.50"))
 
 

@@ -60,13 +60,13 @@ def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_ste
 def test_the_test_robot_generates_fresh_ids_and_dates_and_reuses_the_ids_of_the_client() -> None:
     case = case_of(("send", "chest-request"), ("receive", "chest-answer"), ("receive", "chest-engaged"))
     run, request = new_run(case), deepcopy(case.steps[0].content)
-    request["resourcesRequest"]["caseId"] = "fr.health.samu094.D7"
-    request["resourcesRequest"]["request"]["requestId"] = "fr.health.samu094.request.9"
+    request["resourcesRequest"]["caseId"] = "fr.health.samu940.D7"
+    request["resourcesRequest"]["request"]["requestId"] = "fr.health.samu940.request.9"
     send(run, 0)
     take(run, "e", request)
     answer, vehicles = send(run, 1), send(run, 2)
-    assert answer and vehicles and {case_id_of(answer), case_id_of(vehicles)} == {"fr.health.samu094.D7"}
-    assert answer["resourcesResponse"]["requestId"] == "fr.health.samu094.request.9"
+    assert answer and vehicles and {case_id_of(answer), case_id_of(vehicles)} == {"fr.health.samu940.D7"}
+    assert answer["resourcesResponse"]["requestId"] == "fr.health.samu940.request.9"
     made, book = (each["resourcesInfo"]["resource"][0]["resourceId"] for each in (vehicles, case.steps[2].content))
     assert made != book and NOW - 600 < latest_moment(vehicles) <= NOW + 120
 

@@ -1,0 +1,218 @@
+"""The pages show cases: their names, titles, state, timeline, delays and conversions, and the form's victims."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import quote, urlencode
+
+import psutil
+import pytest
+from playwright.sync_api import Browser, Locator, Page, expect
+
+from deploy.local import LocalCluster
+from router.core.clients import Client, Format
+from router.core.listing import Listing
+from router.core.overdue import Deadline
+from router.settings.directory_file import read_directory, write_directory
+from tests.support.browser import look, window
+from tests.support.hub import FENCE, S, wait_until
+from tests.support.ihm import Site, enter, running_site, say
+from tests.support.messages import inner
+from tests.support.pages import Guest
+
+pytestmark = pytest.mark.covers("ihm", "watch/index.py")
+
+OWN, PEER, ABSENT, LISTED = (f"fr.health.samu{code}" for code in ("140", "010", "100", "76A"))
+HEALTH, FIRE = "cases", "cases-fire"
+
+
+@pytest.fixture(scope="module")
+def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    clients = (
+        *(Client(name, vhosts=(HEALTH,), test=True) for name in (OWN, PEER, ABSENT, LISTED, FENCE)),
+        Client(S, format=Format.XML, vhosts=(FIRE,), test=True),
+    )
+    more: dict[str, Any] = {
+        "other_vhosts": [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}],
+        "deadlines": [Deadline("RS-DR", 2)],
+    }
+    with running_site(cluster, tmp_path_factory.mktemp("hub"), HEALTH, clients, **more) as made:
+        file = made.hub.folder / "clients.toml"
+        write_directory(file, read_directory(file), listings=(Listing(LISTED, "Centre 15 de Rouen"),))
+        made.hub.apply()
+        yield made
+
+
+@pytest.fixture
+def page(site: Site, browser: Browser) -> Iterator[Page]:
+    with window(browser, timezone_id="Europe/Paris", bypass_csp=True) as context:
+        yield enter(context, site.invite(OWN, S, operator=True))
+
+
+def draft(site: Site, page: Page, story: str, case: str = "", to: str = PEER) -> Any:
+    return page.request.get(
+        f"{site.url}/api/c/{OWN}/draft?{urlencode({'story': story, 'to': to, 'case': case})}"
+    ).json()
+
+
+def send(site: Site, page: Page, message: Any) -> str:
+    body = message if isinstance(message, bytes) else json.dumps(message).encode()
+    return str(page.request.post(f"{site.url}/api/c/{OWN}/messages", data=body).json()["id"])
+
+
+def row(page: Page, identifier: str) -> Locator:
+    return page.locator(f'.rows a[title="{identifier}"]')
+
+
+def test_the_pages_and_the_search_name_a_samu_by_the_directory_or_by_its_departement(site: Site, page: Page) -> None:
+    guest = Guest(site.invite(OWN, operator=True))
+
+    def is_listed() -> bool:
+        guest.ask("/api/me")  # reads the directory again
+        return b"Rouen" in guest.ask("/api/names", LISTED.encode())
+
+    def found(name: str) -> set[str]:
+        answer = json.loads(guest.ask(f"/api/operations?{urlencode({'to': name})}"))
+        return {message["recipient"] for message in answer["messages"]}
+
+    wait_until("the pages have the listing", is_listed)
+    page.goto(f"{site.url}/c/{OWN}/ecrire")
+    for client, name in ((PEER, "SAMU 01"), (ABSENT, "SAMU 10"), (LISTED, "Centre 15 de Rouen")):
+        expect(page.locator(f"option[value='{client}']")).to_have_text(name)
+        say(page, OWN, client)
+    wait_until("each name finds its own", lambda: found("centre 15 de rouen") == found("SAMU 76") == {LISTED})
+    assert (found("SAMU 01"), found("SAMU 10")) == ({PEER}, {ABSENT})
+
+
+def test_the_exchanges_page_folds_the_messages_of_a_case_into_one_row_a_state_and_a_timeline(
+    site: Site, page: Page
+) -> None:
+    opening = draft(site, page, "chest-case")
+    case = inner(opening)["createCaseHealth"]
+    case["qualification"] = {
+        "locationKind": {"code": "L01.00.00", "label": "Domicile"},
+        "healthMotive": {"code": "M01.01", "label": "Suspicion d’arrêt cardiaque, mort subite"},
+    }
+    case["patient"][0]["detail"] = {"age": "P67Y"}
+    first = send(site, page, opening)
+
+    def send_status(status: str, at: str) -> str:
+        message = draft(site, page, "chest-case")
+        del inner(message)["createCaseHealth"]
+        vehicle = {"caseId": case["caseId"], "resourceId": f"{OWN}.resource.VLM1"}
+        inner(message)["resourcesStatus"] = vehicle | {"state": {"datetime": at, "status": status}}
+        return send(site, page, message)
+
+    send_status("ARRIVEE", "2026-01-12T15:10:00+01:00")
+    stale = send_status("DEPART", "2026-01-12T15:00:00+01:00")
+    refused = send_status("no status", "2026-01-12T15:20:00+01:00")
+    expect(row(page, refused)).to_contain_text(re.compile("arrêt cardiaque.*4.messages.*refusé 300", re.DOTALL))
+    expect(row(page, first)).to_have_count(0)
+    expect(page.locator(".detail h1")).to_contain_text("arrêt cardiaque")
+    expect(page.locator(".timeline li")).to_have_count(4)
+    expect(page.locator(".case")).to_contain_text(re.compile(r"67.ans.*VLM1\s+Arrivée", re.DOTALL))
+    line = page.locator(".timeline li", has=page.locator(".contradiction", has_text="daté d'avant"))
+    look(page, "case", "light")
+    line.get_by_role("link", name="JSON").click()
+    expect(page.locator(".reading pre")).to_contain_text(stale)
+    expect(page.locator(".reading pre")).to_be_in_viewport()
+
+
+def test_an_overdue_case_says_so_until_it_is_acknowledged_and_leaves_the_headline_green(site: Site, page: Page) -> None:
+    request = draft(site, page, "chest-request", to=ABSENT)
+    late = send(site, page, request)
+    send(site, page, draft(site, page, "chest-case", inner(request)["resourcesRequest"]["caseId"], ABSENT))
+    expect(row(page, late)).to_contain_text("en retard")
+    page.get_by_role("button", name="En erreur").click()
+    row(page, late).click()
+    expect(page.locator(".detail .why")).to_contain_text(re.compile("téléphonez", re.IGNORECASE))
+    look(page, "case-overdue", "light")
+
+    operator = page.context.new_page()
+    operator.goto(f"{site.url}/exploitation")
+    waiting = operator.locator("#calls li", has_text=re.compile(r"SAMU.10\b"))
+    expect(waiting).to_contain_text("client d'essai")
+    expect(operator.locator("#verdict.UP h1")).to_have_text("Les messages passent")
+    waiting.get_by_role("link", name="en attente").click()
+    expect(operator.locator("#search table")).to_contain_text("RS-DR")
+
+    absent = site.hub.party(ABSENT)
+    absent.send(absent.message(OWN, "Ack", about=late))
+    expect(page.locator(".timeline .acknowledged")).to_have_count(1)
+    expect(page.locator(".detail .overdue")).to_have_count(0)
+
+
+@pytest.mark.parametrize("body", [b'{"Dupont": ', b"<edxlDistribution>Dupont</edxlDistribution>", b'["Dupont"]'])
+def test_a_refused_message_without_readable_fields_shows_its_body(site: Site, page: Page, body: bytes) -> None:
+    page.goto(f"{site.url}/c/{OWN}/m/{quote(send(site, page, body), safe='')}")
+    expect(page.locator(".detail .refused").first).to_be_visible()
+    expect(page.locator(".reading pre")).to_have_text(body.decode())
+
+
+def test_a_converted_message_shows_both_sides_to_a_guest_of_both_clients_only(site: Site, page: Page) -> None:
+    sent = say(page, OWN, S, "chest-case")
+    page.goto(f"{site.url}/c/{S}/m/{sent}")  # the page reads the fire service's inbox
+    sides = page.locator(".conversion .reading")
+    expect(sides).to_contain_text([re.compile(r"Envoyé par SAMU.14\s*RS-EDA"), re.compile(r"SDIS.50\s*RC-EDA")])
+    page.goto(f"{site.url}/c/{OWN}/m/{sent}")
+    expect(sides).to_contain_text(["RS-EDA", "RC-EDA"])
+    expect(page.locator(".changes")).to_contain_text(re.compile("Perdu.*Patient.*Rempli par le hub", re.DOTALL))
+    page.locator(".conversion").evaluate("each => each.scrollIntoView()")
+    look(page, "case-converted", "light")
+
+    firefighter = Guest(site.invite(S))
+    seen = json.loads(firefighter.ask(f"/api/c/{S}/messages/{sent}"))
+    assert (len(seen["conversion"]["sent"]), len(seen["conversion"]["arrived"])) == (0, 1)
+    case = f"cases/{seen['message']['case_id']}"
+    assert json.loads(firefighter.ask(f"/api/c/{S}/{case}"))["state"]["victims"] == []
+    stranger = json.loads(Guest(site.invite(PEER)).ask(f"/api/c/{PEER}/{case}"))
+    assert (stranger["messages"], stranger["state"]["id"]) == ([], "")
+
+
+def test_the_form_links_each_note_to_the_victim_on_whose_card_it_is_written(site: Site, page: Page) -> None:
+    def fill(card: int, label: str, words: str) -> None:
+        page.locator(".victim").nth(card).get_by_label(label, exact=True).last.fill(words)
+        page.keyboard.press("Tab")
+
+    def notes_by_name() -> list[tuple[str, str]]:
+        case = inner(json.loads(page.locator("hub-editor").evaluate("editor => editor.value")))["createCaseHealth"]
+        names = {each["patientId"]: each["identity"]["nonStrictFeatures"]["complete"] for each in case["patient"]}
+        return [(names[note["patientId"]], note["freetext"]) for note in case["medicalNote"]]
+
+    page.goto(f"{site.url}/c/{OWN}/ecrire?to={PEER}")
+    page.get_by_role("button", name="RS-EDA", exact=True).click()
+    expect(page.locator(".verdict")).to_contain_text("Valide")
+    fill(0, "Observation médicale", "Incarcéré")  # before the victim has anything else
+    fill(0, "Prénom et nom du patient", "Paul")
+    page.get_by_role("button", name="Ajouter une victime").click()
+    expect(page.get_by_label("Prénom et nom du patient").nth(1)).to_be_focused()
+    page.keyboard.type("Anne")
+    page.keyboard.press("Tab")
+    fill(1, "Observation médicale", "Consciente")
+    page.get_by_role("button", name="Autre observation").first.click()
+    fill(0, "Observation médicale", "Glasgow 6")
+    assert notes_by_name() == [("Paul", "Incarcéré"), ("Anne", "Consciente"), ("Paul", "Glasgow 6")]
+    expect(page.locator(".verdict")).to_contain_text("Valide")
+    look(page, "write-victims", "light")
+    page.get_by_role("button", name="Retirer la victime").first.click()
+    assert notes_by_name() == [("Anne", "Consciente")]
+    expect(page.locator(".victim").get_by_label("Observation médicale")).to_have_value("Consciente")
+
+
+def test_the_overview_does_not_say_that_messages_pass_while_the_only_router_is_frozen(site: Site, page: Page) -> None:
+    page.goto(f"{site.url}/exploitation")
+    say(page, OWN, PEER)  # a message that passed just before proves nothing
+    expect(page.locator("#health")).to_have_text("Les messages passent")
+    supervisor = psutil.Process(site.hub.running_pid)
+    frozen = [supervisor, *supervisor.children()]
+    try:
+        for process in frozen:
+            process.suspend()
+        expect(page.locator("#causes")).to_contain_text("Le routeur de cette machine ne fonctionne pas")
+        assert not page.locator("#health").inner_text().startswith("Les messages passent")
+        look(page, "overview-frozen", "light")
+    finally:
+        for process in frozen:
+            process.resume()
+    expect(page.locator("#health")).to_have_text("Les messages passent")
