@@ -60,6 +60,8 @@ _OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELEC
 """A client's messages. One that reuses the id of a delivered one is shown only to its publisher, so it cannot replace
 another."""
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
+_NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
+"""The watch has found a delivered message overdue."""
 _DATED_TABLES: Final = ("message", "body", "robot_copy", "recent")
 
 Key = tuple[str, str, str]
@@ -205,7 +207,7 @@ class History:
             for event in events
             if event.action == Action.FORWARDED or event.dead_in
         }
-        found = statuses(event for event in events if (event.client, event.at) in reached)
+        found = statuses(event for event in events if (event.client, event.at) in reached or event.action in _NOTICES)
         return [each for each in found if each.subject.distribution_id == identifier and each.delivered_at is not None]
 
     def _next(self) -> int:
@@ -412,7 +414,7 @@ def _is_overdue(status: Status) -> bool:
     """Return whether the watch has found a message overdue since its delivery, and no answer has come."""
     if status.state is not State.DELIVERED or status.delivered_at is None:
         return False
-    notices = (event for event in status.events if event.action in (Action.NOTICED, Action.UNREPORTED))
+    notices = (event for event in status.events if event.action in _NOTICES)
     return any(notice.at >= status.delivered_at for notice in notices)
 
 

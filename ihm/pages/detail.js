@@ -55,7 +55,7 @@ export async function detail(place, found, whole, page) {
         <div class="row"><button class="narrow-only" @click=${() => open(null)}>${text("back")}</button>
           <h1>${title || modelOf(messages[0])}</h1>${badge(worst)}<span class="hint push">${text("lastMessage")} ${ago(messages.at(-1).at)}</span></div>
         ${why()}
-        ${troubleOf(message) === "overdue" ? html`<div class="note bad why"><h2>${text("overdueTitle")}</h2><p>${notice ? causeOf(notice) : text("overdueAdvice")}</p></div>` : ""}
+        ${troubleOf(message) === "overdue" ? html`<div class="note bad why"><h2>${text("overdueTitle")}</h2><p>${notice ? causeOf(notice) : text(received ? "overdueHere" : "overdueAdvice")}</p></div>` : ""}
         ${whole ? caseState(whole) : ""}
         ${timeline({ ...whole, messages }, message, { modelOf, link, redraw })}
         <div class="row opened"><h2>${modelOf(message)}</h2>

@@ -54,6 +54,7 @@ const TEXTS = {
   olderLeftOut: ["Les messages plus anciens sont omis, ici et dans l'état.", "Older messages are left out, here and in the state."],
   contradiction: ["Contradiction :", "Contradiction:"], justNow: ["à l'instant", "just now"], lastMessage: ["Dernier message", "Last message"],
   overdueTitle: ["En retard", "Overdue"], overdueAdvice: ["Le destinataire n'a pas acquitté ce message à temps. Téléphonez-lui.", "The recipient has not acknowledged this message in time. Telephone it."],
+  overdueHere: ["Ce client n'a pas acquitté ce message à temps.", "This client has not acknowledged this message in time."],
   converted: ["Converti par le hub :", "Converted by the hub:"], sentBy: ["Envoyé par", "Sent by"], arrivedAt: ["Arrivé chez", "Arrived at"],
   enterTitle: ["Vous êtes invité", "You are invited"], enter: ["Entrer", "Enter"],
   enterWhat: ["Les pages du hub entre services d'urgence : messages d'essai, vérification, exploitation.", "The pages of the hub between emergency services: test messages, checks, operations."],

@@ -250,7 +250,8 @@ def test_the_history_marks_a_message_as_overdue_from_its_notice_until_its_answer
     history.take([line("late", "forwarded")])
     assert [message.reason for message in history.messages("v", SENDER)] == [""]
     history.take([line("late", notice, at=2.0)])
-    assert [message.reason for message in history.messages("v", SENDER)] == ["overdue"]
+    for client in (SENDER, RECIPIENT):
+        assert [message.reason for message in history.messages("v", client)] == ["overdue"]
     back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "late"}
     history.take([line("ack", "forwarded", RECIPIENT, at=3.0, **back)])
     assert [message.reason for message in history.messages("v", SENDER)] == [""]
