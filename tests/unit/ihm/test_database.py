@@ -17,13 +17,15 @@ from ihm.players import Player, Players
 from ihm.recette import report, view
 from ihm.recette.store import Store
 from router.settings.strict import SettingsError
-from tests.support.recette import EDITOR, MODELS, PACK
+from tests.support.recette import MODELS, PACK
 from watch.state import State
 
 DUMPS = Path(__file__).with_name("files_of_1_0_0")
 FILES = {"ihm": IHM_STEPS, "ihm-recette": RECETTE_STEPS}
 STEPS = ("CREATE TABLE word (text TEXT); INSERT INTO word VALUES ('a;b');", "ALTER TABLE word ADD count DEFAULT 7")
 A, B = "fr.health.a", "fr.fire.b"
+EDITOR = "fr.health.samu094"
+"""The client of the acceptance run in the dumps."""
 
 
 def old_file(folder: Path, name: str) -> Path:
