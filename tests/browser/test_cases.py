@@ -58,7 +58,7 @@ def draft(site: Site, page: Page, story: str, case: str = "", to: str = PEER) ->
 
 def send(site: Site, page: Page, message: Any) -> str:
     body = message if isinstance(message, bytes) else json.dumps(message).encode()
-    return str(page.request.post(f"{site.url}/api/c/{OWN}/messages", data=body).json()["id"])
+    return str(page.request.post(f"{site.url}/api/c/{OWN}/messages?kind=message", data=body).json()["id"])
 
 
 def row(page: Page, identifier: str) -> Locator:
@@ -113,6 +113,7 @@ def test_the_exchanges_page_folds_the_messages_of_a_case_into_one_row_a_state_an
     expect(page.locator(".timeline li")).to_have_count(4)
     expect(page.locator(".case")).to_contain_text(re.compile(r"67.ans.*VLM1\s+Arrivée", re.DOTALL))
     line = page.locator(".timeline li", has=page.locator(".contradiction", has_text="daté d'avant"))
+    row(page, refused).click()
     look(page, "case", "light")
     line.get_by_role("link", name="JSON").click()
     expect(page.locator(".reading pre")).to_contain_text(stale)
@@ -126,7 +127,7 @@ def test_an_overdue_case_says_so_until_it_is_acknowledged_and_leaves_the_headlin
     expect(row(page, late)).to_contain_text("en retard")
     page.get_by_role("button", name="En erreur").click()
     row(page, late).click()
-    expect(page.locator(".detail .why")).to_contain_text(re.compile("téléphonez", re.IGNORECASE))
+    expect(page.locator(".detail .why")).to_contain_text("En retard")
     look(page, "case-overdue", "light")
 
     operator = page.context.new_page()
