@@ -2,11 +2,19 @@
 
 import { html } from "/vendor/lit-html.js";
 import { label, model } from "./model.js";
+import { age, exact } from "./names.js";
 import { text } from "./texts.js";
 
 const HEADER = new Set(["messageId", "sender", "sentAt", "kind", "status", "recipient"]);
 const models = new Map();
-const word = (given) => (typeof given === "boolean" ? text(given ? "yes" : "no") : String(given));
+const DATE_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d$/;
+
+/** Returns the value of the field `name` as a person reads it. */
+function word(given, name) {
+  if (typeof given === "boolean") return text(given ? "yes" : "no");
+  if (DATE_TIME.test(given) && !Number.isNaN(Date.parse(given))) return exact(given);
+  return name === "age" ? age(String(given)) : String(given);
+}
 
 /** `redraw` is called when a model has come that was not there yet. */
 export function reading(pack, content, verdict, redraw) {
@@ -51,7 +59,7 @@ function value(given, schema, known, path, faults) {
       if (items.every((item) => typeof item?.label === "string")) {
         plain.push([title, items.map((item) => html`<div>${item.label} <span class="quiet code">${item.code}</span></div>`), wrong, told(faults, within)]);
       } else deep.push(html`<section><h3>${title}</h3>${wrong}${value(inner, target, known, here, faults)}</section>`);
-    } else plain.push([title, Array.isArray(inner) ? inner.join(" · ") : word(inner), wrong, told(faults, within)]);
+    } else plain.push([title, Array.isArray(inner) ? inner.join(" · ") : wrong.length ? String(inner) : word(inner, name), wrong, told(faults, within)]);
   }
   return html`${plain.length ? html`<dl>${plain.map(([title, ...shown]) => html`<dt>${title}</dt><dd>${shown}</dd>`)}</dl>` : ""}${deep}`;
 }

@@ -35,7 +35,7 @@ def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
     )
     more: dict[str, Any] = {
         "other_vhosts": [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}],
-        "deadlines": [Deadline("RS-DR", 2)],
+        "deadlines": [Deadline("*", 0), Deadline("RS-DR", 2)],
     }
     with running_site(cluster, tmp_path_factory.mktemp("hub"), HEALTH, clients, **more) as made:
         file = made.hub.folder / "clients.toml"
