@@ -1,8 +1,9 @@
 """The API of one case: its messages as a client sees them, and what `fold_case` makes of their contents."""
 
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
+from itertools import chain
 from typing import Final
 
 import orjson
@@ -12,9 +13,7 @@ from starlette.responses import Response
 from ihm.case import Case, fold_case
 from ihm.fairness import turn
 from ihm.history import CASE_ROWS, Copy, History, Message
-from ihm.parties import Party
 from ihm.requests import answer, guest_of, hub_of, off_loop, party_of
-from router.conversions.context import own_id
 from validators import Pack
 from validators.documents import judge
 from validators.model import Text, find_node
@@ -41,48 +40,39 @@ async def case(request: Request) -> Response:
     that older messages are left out."""
     party, hub = await party_of(request), hub_of(request)
     async with turn(guest_of(request)):
-        found = hub.history.case_messages(party.vhost, party.client.id, request.path_params["id"])
-        messages = _without_own_parts(found, party.client.id)
+        messages = hub.history.case_messages(party.vhost, party.client.id, request.path_params["id"])
         believed = [message for message in messages if message.state not in _NOT_BELIEVED]
-        copies = _copies_of(hub.history, party, believed) if party.playable else []
+        copies = _copies_of(hub.history, party.client.id, believed) if party.playable else []
     packs = dict(hub.parties.packs)
-    state = await off_loop(request, lambda: _fold(copies, packs))
+    state = await off_loop(request, lambda: _fold(chain.from_iterable(copies), packs))
     return answer(
         {
             "messages": messages,
             "state": state,
             "labels": _labels(packs[party.vhost]) if copies else {},
             "unread": len(believed) - len(copies),
-            "is_cut": len(found) == CASE_ROWS,
+            "is_cut": len(messages) == CASE_ROWS,
         }
     )
 
 
-def _without_own_parts(messages: Sequence[Message], client: str) -> list[Message]:
-    """Leave out the further messages that a conversion made of one that the client sent, unless their state differs."""
-    states = {message.id: message.state for message in messages if message.publisher == client}
-    return [
-        message
-        for message in messages
-        if own_id(message.id) == message.id or states.get(own_id(message.id)) != message.state
-    ]
+def _copies_of(history: History, client: str, messages: Sequence[Message]) -> list[list[Copy]]:
+    """Return the known bodies of the newest messages that fit into `MOST_FOLDED_BYTES`, oldest first.
 
-
-def _copies_of(history: History, party: Party, messages: Sequence[Message]) -> list[Copy]:
-    """Return the known bodies of the newest messages that fit into `MOST_FOLDED_BYTES`, oldest first."""
-    copies: list[Copy] = []
+    A message has several bodies if a conversion has split it. A message without a known body is left out."""
+    found: list[list[Copy]] = []
     size_bytes = 0
     for message in reversed(messages):
-        copy = history.copy(message, party.client.id)
-        if copy is not None:
-            size_bytes += len(copy.body)
-            if size_bytes > MOST_FOLDED_BYTES:
-                break
-            copies.append(copy)
-    return copies[::-1]
+        copies = history.copies_at(message, client) or history.copies_at(message, client, by_robot=True)
+        size_bytes += sum(len(copy.body) for copy in copies)
+        if size_bytes > MOST_FOLDED_BYTES:
+            break
+        if copies:
+            found.append(copies)
+    return found[::-1]
 
 
-def _fold(copies: Sequence[Copy], packs: Mapping[str, Pack]) -> Case:
+def _fold(copies: Iterable[Copy], packs: Mapping[str, Pack]) -> Case:
     """`packs` is by vhost."""
     envelopes = []
     for copy in copies:

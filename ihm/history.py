@@ -59,6 +59,8 @@ _OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELEC
     WHERE first.vhost = message.vhost AND first.id = message.id AND first.rowid < message.rowid))"""
 """A client's messages. One that reuses the id of a delivered one is shown only to its publisher, so it cannot replace
 another."""
+_IS_LISTED: Final = f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{MARK}[0-9]*')"
+"""Leaves out the further messages that a conversion made of one. They have no events, and are shown with that one."""
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 """The watch has found a delivered message overdue."""
@@ -229,7 +231,7 @@ class History:
 
         def rows(since: float, most: int) -> list[Message]:
             found = self._database.execute(
-                f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND at < :before AND at >= :since"
+                f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND at < :before AND at >= :since"
                 " AND (kind NOT IN ('Ack', 'Error') OR NOT EXISTS (SELECT 1 FROM message AS one"
                 " WHERE one.vhost = message.vhost AND one.id = message.about"
                 " AND :client IN (one.publisher, one.recipient)))"
@@ -245,7 +247,8 @@ class History:
     def changed_since(self, number: int, vhost: str, client: str) -> list[Message]:
         """Return the messages of a client that changed after change `number`, in the order of the changes."""
         rows = self._database.execute(
-            f"SELECT {_COLUMNS} FROM message WHERE changed > :number AND {_OF_CLIENT} ORDER BY changed LIMIT :most",
+            f"SELECT {_COLUMNS} FROM message WHERE changed > :number AND {_OF_CLIENT} AND {_IS_LISTED}"
+            " ORDER BY changed LIMIT :most",
             {"vhost": vhost, "client": client, "number": number, "most": CHANGED_ROWS},
         )
         return [Message(*row) for row in rows]
@@ -261,7 +264,7 @@ class History:
     def case_messages(self, vhost: str, client: str, case_id: str) -> list[Message]:
         """Return the client's last `CASE_ROWS` messages of a case, oldest first, without their answers."""
         rows = self._database.execute(
-            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_SEEN['case_id']} = :case"
+            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND {_SEEN['case_id']} = :case"
             f" AND {_SEEN['kind']} NOT IN ('Ack', 'Error') ORDER BY at DESC, id DESC LIMIT :most",
             {"vhost": vhost, "client": client, "case": case_id, "most": CASE_ROWS},
         ).fetchall()

@@ -263,3 +263,15 @@ def test_the_history_finds_the_parts_of_a_converted_message_and_no_similar_id(hi
     copies = history.copies_at(written("a:hub-2", 1.0), RECIPIENT)
     assert [copy.body for copy in copies] == [b"a", b"a:hub-2", b"a:hub-10"]
     assert history.copies_at(written("a", 1.0), STRANGER) == []
+
+
+def test_the_history_lists_a_message_that_a_conversion_has_split_only_once(history: History) -> None:
+    history.take([line("a", "forwarded", case_id="case")])
+    for identifier in ("a", "a:hub-2"):
+        history.keep_body(replace(written(identifier, 1.0), case_id="case"), RECIPIENT, b"{}")
+    for found in (
+        history.messages("v", RECIPIENT),
+        history.changed_since(0, "v", RECIPIENT),
+        history.case_messages("v", RECIPIENT, "case"),
+    ):
+        assert [message.id for message in found] == ["a"]
