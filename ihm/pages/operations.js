@@ -27,7 +27,7 @@ export function show(main) {
     await learnNames(answer.messages?.flatMap((each) => [each.sender, each.client, each.recipient]) ?? []);
     if (asked !== wanted) return;
     [found, problem, rows] = answer instanceof Error ? [null, answer.message, ROWS] : [answer, "", ROWS];
-    open = found?.messages.length === 1 ? found.messages[0] : null;
+    open = wanted.to && found?.messages.length === 1 ? found.messages[0] : null; // the one case that waits for a client
     draw();
   }
   function submit(event) {
