@@ -24,6 +24,7 @@ const when = (written) => {
   const seconds = Date.parse(written) / 1000;
   return Number.isNaN(seconds) ? "" : html`<span class="quiet" title=${exact(written)}>${hour(seconds)}, ${ago(seconds)}</span>`;
 };
+const born = (day) => day && `${text("born")} ${day.split("-").reverse().join("/")}`;
 const lastPart = (id) => id.split(".").at(-1);
 
 /** Draws what the partner believes. Draws nothing while no content of the case is known. */
@@ -32,7 +33,7 @@ export function caseState({ state, labels, unread }) {
   const { place, priority, victims, vehicles, requests } = state;
   const note = (each) => html`<p class="quiet">${each.text}</p>`;
   const victim = (each, index) => html`<div><b>${each.name || `${text("victim")} ${index + 1}`}</b>
-    ${joined([age(each.age) || each.birth_date, label("sex", each.sex), each.diagnosis?.label, label("orientation", each.orientation)])}${each.notes.map(note)}</div>`;
+    ${joined([age(each.age) || born(each.birth_date), label("sex", each.sex), each.diagnosis?.label, label("orientation", each.orientation)])}${each.notes.map(note)}</div>`;
   const vehicle = (each) => html`<p><b>${each.name || lastPart(each.id)}</b> ${label("status", each.status)} ${when(each.status_at)}</p>`;
   const answer = (each) => html`<b class=${ANSWER_COLOURS[each.answer] ?? "warn"}>${text(`answer ${each.answer}`).replace(/^answer /, "")}</b> ${when(each.at)}`;
   const request = (each) => html`<p>${label("purpose", each.purpose) || lastPart(each.id)} :

@@ -52,7 +52,7 @@ const TEXTS = {
   unreadMessages: ["message manque à cet état : la page n'a pas son contenu.|messages manquent à cet état : la page n'a pas leur contenu.",
     "message is missing from this state: the page lacks its content.|messages are missing from this state: the page lacks their content."],
   olderLeftOut: ["Les messages plus anciens sont omis, ici et dans l'état.", "Older messages are left out, here and in the state."],
-  contradiction: ["Contradiction :", "Contradiction:"], justNow: ["à l'instant", "just now"], lastMessage: ["Dernier message", "Last message"],
+  born: ["né(e) le", "born"], contradiction: ["Contradiction :", "Contradiction:"], justNow: ["à l'instant", "just now"], lastMessage: ["Dernier message", "Last message"],
   overdueTitle: ["En retard", "Overdue"], overdueAdvice: ["Le destinataire n'a pas acquitté ce message à temps. Téléphonez-lui.", "The recipient has not acknowledged this message in time. Telephone it."],
   overdueHere: ["Ce client n'a pas acquitté ce message à temps.", "This client has not acknowledged this message in time."],
   converted: ["Converti par le hub :", "Converted by the hub:"], sentBy: ["Envoyé par", "Sent by"], arrivedAt: ["Arrivé chez", "Arrived at"],

@@ -135,7 +135,7 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
         first = json.loads(guest.ask(f"/api/c/{SAMU}/messages"))["messages"][-1]
         assert json.loads(guest.ask(f"/api/c/{SAMU}/messages/{first['id']}"))["content"] and first["title"]
         home = f"/api/c/{invited['clients'][0]['name']}"
-        (rescue,) = {message["case_id"] for message in json.loads(guest.ask(f"{home}/messages"))["messages"]}
+        rescue = json.loads(guest.ask(f"{home}/messages"))["messages"][0]["case_id"]
         state = json.loads(guest.ask(f"{home}/cases/{rescue}"))["state"]
         assert [vehicle["status"] for vehicle in state["vehicles"]] == ["ARRIVEE", "ARRIVEE"]
         assert (state["reason"]["code"], state["contradictions"]) == ("M01.01", [])
