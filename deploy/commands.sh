@@ -14,7 +14,8 @@ systemd)
         router) echo hubex ;;
         watch) echo hubex-watch ;;
         ihm) echo hubex-ihm ;;
-        sandbox | backup) echo "hubex-$1" ;;
+        sandbox) echo hubex-sandbox ;;
+        backup) echo hubex-backup ;;
         broker) echo rabbitmq-server ;;
         alertmanager) echo prometheus-alertmanager ;;
         lists) echo hubex-revocation-lists ;;

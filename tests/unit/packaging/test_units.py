@@ -30,7 +30,12 @@ def test_runbook_commands_name_exactly_the_shipped_systemd_units() -> None:
     assert set(called) == set(UNITS)
 
 
-@pytest.mark.parametrize("name", UNITS)
+def test_the_backup_unit_runs_the_script_that_the_playbook_installs() -> None:
+    (script,) = re.findall(r"^ExecStart=/bin/sh /usr/local/share/hubex/(.+)$", UNITS["hubex-backup"], re.MULTILINE)
+    assert (DEPLOY / "ansible" / "hubex" / "files" / script).is_file()
+
+
+@pytest.mark.parametrize("name", sorted(UNITS.keys() - {"hubex-backup"}))
 def test_each_systemd_unit_runs_an_existing_hubex_command(name: str) -> None:
     (command,) = re.findall(r"^ExecStart=/opt/hubex/bin/hubex (\w+) ", UNITS[name], re.MULTILINE)
     assert command in groups()
