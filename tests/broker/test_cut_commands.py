@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router.core.clients import Client, Naming
-from router.names import all_inboxes
+from router.names import DISPATCH_PREFIX, all_inboxes
 from router.settings.config import load_config
 from router.settings.directory_file import read_directory
 from tests.support.amqp import Amqp, Closed, Lost
@@ -84,7 +84,7 @@ class Stage:
             writer.write(replace(now, number=now.number + 1, content=content, former=(), changes=()))
             for vhost in VHOSTS:
                 for queue in api.get("queues", vhost):
-                    if queue["name"].startswith(SUBJECTS):
+                    if queue["name"].removeprefix(DISPATCH_PREFIX).startswith(SUBJECTS):
                         api.delete("queues", vhost, queue["name"])
         self._subjects.clear()
         self.hub.write_clients(RESIDENTS)
