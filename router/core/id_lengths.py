@@ -13,6 +13,8 @@ from router.core.error_codes import MAX_ID_CHARACTERS
 ENVELOPE_ID_MAX_CHARACTERS: Final = MAX_ID_CHARACTERS
 """Reports and events hold so much of an id, so no two accepted ids look alike there. The ids of the national samples
 have less than 100 characters."""
+PARTY_ID_MAX_CHARACTERS: Final = 512
+"""Twice the longest possible client id, so that a mistaken recipient is refused as unknown."""
 CONTENT_ID_MAX_CHARACTERS: Final = 4 * ENVELOPE_ID_MAX_CHARACTERS
 """Larger, so that an answer can quote any distributionID, even one that a conversion has lengthened."""
 
@@ -37,10 +39,10 @@ def find_long_id(reading: Reading) -> LongId | None:
     envelope = reading.envelope
     if len(envelope.distributionID) > ENVELOPE_ID_MAX_CHARACTERS:
         return LongId("distributionID", ENVELOPE_ID_MAX_CHARACTERS)
-    if len(envelope.senderID) > ENVELOPE_ID_MAX_CHARACTERS:
-        return LongId("senderID", ENVELOPE_ID_MAX_CHARACTERS)
-    if len(envelope.descriptor.explicitAddress.explicitAddressValue) > ENVELOPE_ID_MAX_CHARACTERS:
-        return LongId("explicitAddressValue", ENVELOPE_ID_MAX_CHARACTERS)
+    if len(envelope.senderID) > PARTY_ID_MAX_CHARACTERS:
+        return LongId("senderID", PARTY_ID_MAX_CHARACTERS)
+    if len(envelope.descriptor.explicitAddress.explicitAddressValue) > PARTY_ID_MAX_CHARACTERS:
+        return LongId("explicitAddressValue", PARTY_ID_MAX_CHARACTERS)
     if not _may_have_long_string(reading.text):
         return None
     # An object becomes a tuple of pairs, because a dictionary would hide the first value of a repeated key.

@@ -280,7 +280,7 @@ def test_a_message_returned_as_unroutable_is_refused_with_501() -> None:
 
 
 @pytest.mark.parametrize(
-    "recipient", ("fr.health.nowhere", "", "*", "#", "hub.parked", "fr.x\x00", "fr.\u2028é", "fr.health." + "é" * 246)
+    "recipient", ("fr.health.nowhere", "", "*", "#", "hub.parked", "fr.x\x00", "fr.\u2028é", "fr.health." + "é" * 300)
 )
 def test_a_message_to_an_unknown_recipient_is_refused_with_501(recipient: str) -> None:
     decision = refused(body(SAMU, recipient))

@@ -179,6 +179,6 @@ def test_the_sharing_policy_is_checked_after_the_checks_on_the_sender(spoil: Cal
 
 
 def test_a_sharing_refusal_does_not_reveal_whether_the_recipient_exists() -> None:
-    for recipient in (SDIS, "fr.nobody", "x" * 256):
+    for recipient in (SDIS, "fr.nobody", "x" * 300):
         refused = decided(SHUT, SAMU, recipient)
         assert isinstance(refused, Refuse) and refused.rule == "shut"
