@@ -28,7 +28,7 @@ from tests.support.pages import Guest
 from tests.support.recette import PACK, write_public_book
 
 HEALTH, FIRE, SMUR = "recette", "recette-fire", "recette-smur"
-OWN, IN_JSON, IN_XML, BY_HAND, BY_PAGE = (f"fr.health.samu0{number}" for number in (91, 92, 93, 94, 95))
+OWN, IN_JSON, IN_XML, BY_HAND, BY_PAGE = (f"fr.health.samu{number}0" for number in (91, 92, 93, 94, 95))
 CLIENTS = (
     Client(OWN, test=True, vhosts=(HEALTH, FIRE, SMUR)),
     Client(IN_JSON, test=True, vhosts=(HEALTH,)),
