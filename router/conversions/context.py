@@ -91,9 +91,9 @@ class Context(Struct):
         notes = self.root.setdefault("medicalNote", [])
         patient = element.get("patientId") or element.get("idPat") or ""
         patient_field, id_field = self.note_ids
-        about = {patient_field: patient} if patient else {}
         has_usual_form = ".patient." in patient
-        if patient and not has_usual_form:  # the target may fold it in the note and not in the patient
+        about = {patient_field: patient} if has_usual_form else {}
+        if patient and not has_usual_form:  # the note's field would refuse this id
             text += f" (patient {patient})"
         if "decisionType" in element and "creation" in element:  # a decision has no id
             text += f" (décision {element['decisionType']} du {element['creation']})"

@@ -95,10 +95,11 @@ def test_the_allergy_in_an_update_becomes_a_medical_note_about_its_patient() -> 
 
 
 @pytest.mark.parametrize("target", ("v2", "v3"))
-def test_a_note_about_a_patient_with_an_unusual_id_has_the_id_that_this_patient_gets(target: str) -> None:
+def test_a_note_about_a_patient_with_an_unusual_id_names_that_id_in_its_text(target: str) -> None:
     patient = {"idPat": "P 1", "hypothesis": {"mainDiagnosis": {"code": "I219", "label": "Infarctus"}}}
     sent = whole({"createCaseHealthUpdate": {"caseId": f"{SAMU_A}.D1", "patient": [patient]}})
     (message,) = conversion(Side("v1"), Side(target)).convert(sent).messages
     update = use_case_in(message)["createCaseHealthUpdate"]
-    assert [note["patientId"] for note in update["medicalNote"]] == [update["patient"][0]["patientId"]]
+    (note,) = update["medicalNote"]
+    assert note["freetext"].endswith("(patient P 1)")
     assert pack(target).check_message(message) == ()
