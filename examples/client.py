@@ -1,6 +1,6 @@
 """Un client du hub qui tient les cinq règles du protocole. Python 3.9 ou plus récent.
 
-    python3 -m venv .venv && .venv/bin/pip install "pika>=@PIKA@"
+    python3 -I -m venv .venv && .venv/bin/pip install "pika>=@PIKA@"
     .venv/bin/python client.py [message.json ...]
 
 Le dossier boite/ tient lieu de base de données : dans votre logiciel, ce sont trois tables.

@@ -30,7 +30,7 @@ from validators import Pack
 SECRET: Final = ("cle.pem", "certificat.p12")
 """Files that only their owner may read."""
 COMMANDS: Final = {
-    "Python": "python3 -m venv .venv && .venv/bin/pip install pika && .venv/bin/python client.py",
+    "Python": "python3 -I -m venv .venv && .venv/bin/pip install pika && .venv/bin/python client.py",
     "Node": "npm install amqplib @xmldom/xmldom && node client.js",
     "Java": "mvn -q dependency:copy-dependencies -DoutputDirectory=lib"
     ' && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java',
