@@ -8,7 +8,7 @@ import pytest
 
 from router.core.clients import Client, Format
 from tests.support.hub import Hub
-from tests.support.waiting import PATIENCE_SECONDS
+from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
 
 SENDER, ABSENT = "fr.health.sends", "fr.health.absent"
@@ -23,7 +23,7 @@ def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(mak
     partner = Client(PARTNER, format=Format.JSON, test=True, speaks_for=("fr.fire.test",))
     hub = make_hub((Client(SENDER), Client(ABSENT), tester, partner), deadlines=(), workers={"count": 1})
     hub.start()
-    sender, floods = hub.party(SENDER), hub.party(TESTER)
+    sender, floods, other = hub.party(SENDER), hub.party(TESTER), hub.party(PARTNER)
     with Watch(hub) as watch:
         watch.start()
         assert watch.process is not None
@@ -37,17 +37,20 @@ def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(mak
                     identifier = f"{TESTER}_{number}" if is_reused else None
                     floods.publish(floods.message(f"fr.fire.test.r{party}", identifier=identifier))
                 assert floods.amqp.confirm()
-            floods.send(last := floods.message("fr.fire.test.last"))
+            # The watch keeps only so many events of one client, so another client's message marks the end.
+            wait_until("the flood is routed", lambda: not hub.waiting())
+            other.send(last := other.message(TESTER))
+            floods.take("message")
             watch.wait_stored(last["distributionID"])
             return sum(process.cpu_times()[:2]) - before
 
-        distinct_seconds, _ = flood(is_reused=False), flood(is_reused=True)
+        distinct_seconds, within_limit_seconds = flood(is_reused=False), flood(is_reused=True)
         sender.send(case := sender.message(ABSENT))
-        began, reused_seconds = time.monotonic(), []
-        while not (reused_seconds and sender.amqp.depth(sender.inbox("info"))):
+        began, reused_seconds = time.monotonic(), [within_limit_seconds]
+        while not sender.amqp.depth(sender.inbox("info")):
             assert time.monotonic() - began < PATIENCE_SECONDS, "no notice"
             hub.admin.call("queue_purge", queue=partner.inbox("message"))
             reused_seconds.append(flood(is_reused=True))
         sender.reported(500, case["distributionID"], f"{ABSENT} is not connected")
     print(f"{IDS * PARTIES} messages: {distinct_seconds:.2f} s, with reused ids {max(reused_seconds):.2f} s at most")
-    assert min(reused_seconds) < 3 * distinct_seconds
+    assert within_limit_seconds < 3 * distinct_seconds
