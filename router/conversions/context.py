@@ -13,6 +13,7 @@ Element = dict[str, Any]
 Way = tuple[str, ...]
 """The path to a field, as its names."""
 ALERT_NOTES: Final = "initialAlert.notes"
+LATER_CALLS: Final = "newAlert"
 _LETTERS: Final = bytes(b"abcdefghijklmnopqrstuvwxyz0123456789"[byte % 36] for byte in range(256))
 """Maps each byte to a letter or a digit."""
 MARK: Final = ":hub-"
@@ -25,6 +26,11 @@ def own_id(identifier: str) -> str:
     """Return the id that the sender gave its message, without the hub's mark."""
     found = _MADE(identifier)
     return identifier[: found.start()] if found else identifier
+
+
+def about_call(text: str, call_id: str) -> str:
+    """Return a text that ends with the id of the later call that it is about."""
+    return f"{text} (appel {call_id})"
 
 
 class Context(Struct):
@@ -79,8 +85,9 @@ class Context(Struct):
         elif into.endswith("[]"):
             start, slash, name = into[:-2].rpartition("/")
             holder = self.outer if start else self.root if slash else element
-            if slash and any(element is call for call in self.root.get("newAlert", ())):
-                text += f" (appel {element.get('id', '?')})"
+            is_later_call = "id" in element and element is not self.root.get("initialAlert")
+            if slash and is_later_call:
+                text = about_call(text, element["id"])
             holder.setdefault(name, []).append(text)
         else:
             way = tuple(into.split("."))

@@ -11,7 +11,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from router.conversions.context import ALERT_NOTES, Context, Element, Way, get
+from router.conversions.context import ALERT_NOTES, LATER_CALLS, Context, Element, Way, get
 from router.conversions.crossing import may_become_text, stays_in_case
 from router.conversions.ids import KINDS
 from router.conversions.notes import UNREADABLE, Names, label_of, name_code, render
@@ -24,7 +24,6 @@ _TEXT_FIELDS: Final = ("freetext", "FREETEXT")
 _MEDICAL_NOTES: Final = "medicalNote"
 _MEDICAL_OWNERS: Final = ("patient", "decision")
 """Text about these never goes to the general free text of a case, where nobody could tell whom it concerns."""
-_LATER_CALLS: Final = "newAlert"
 _Check = Callable[[Any], object]
 _IS_TEXT: Final = str.__instancecheck__
 _Holder = tuple[Element, Object]
@@ -227,7 +226,7 @@ class Fitting:
                 return element, into
         body, model = self._holders[0]
         into = _find_text_field(model)
-        if into.endswith("[]") and way[0] == _LATER_CALLS and len(self._holders) > 1:
+        if into.endswith("[]") and way[0] == LATER_CALLS and len(self._holders) > 1:
             return self._holders[1][0], f"/{into}"
         if into and way[0] not in _MEDICAL_OWNERS:
             return body, into

@@ -9,7 +9,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.conversions.context import Context, Element, Rule
+from router.conversions.context import LATER_CALLS, Context, Element, Rule, about_call
 from router.conversions.fit import Meanings
 from router.conversions.notes import label_of, render
 from validators import Pack
@@ -96,10 +96,12 @@ def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows, m
                     if new is not None:
                         kept.append(new)
                     elif place.into is not None and ((text := render("", item)) not in told or place is _PATIENT):
-                        if not call_id:  # each later call is told
+                        note = f"{label_of((field,))}{place.where} : {text}"
+                        if call_id:
+                            note = about_call(note, call_id)
+                        else:  # two later calls with the same code each get their text
                             told.add(text)
-                        whose = f" (appel {call_id})" if call_id else ""
-                        context.write_note(holder, place.into, f"{label_of((field,))}{place.where} : {text}{whose}")
+                        context.write_note(holder, place.into, note)
                 if kept:
                     holder[field] = kept if type(holder[field]) is list else kept[0]
                 elif holder.get(field):
@@ -111,7 +113,7 @@ def _map_field(field: str, places: tuple[_Place, ...], rows: Rows, back: Rows, m
 def _find_holders(body: Element, way: list[str]) -> Iterator[tuple[str, Element]]:
     """Yield the objects at a path, each with the id of the later call that it belongs to, or with ""."""
     for outer in _find_objects(body, way[:1]):
-        call_id = outer.get("id", "") if way[0] == "newAlert" else ""
+        call_id = outer.get("id", "") if way[0] == LATER_CALLS else ""
         for holder in _find_objects(outer, way[1:]) if way[1:] else (outer,):
             yield call_id, holder
 

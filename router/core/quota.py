@@ -71,8 +71,10 @@ CASE_QUOTA_SHARE: Final = _SHARES[Traffic.CASE].unread
 """The share of an inbox that the unread cases of one sender may take, unless the inbox is crowded."""
 CROWDED_SHARE: Final = 1 / 2
 ALL_INBOXES_SHARE: Final = 2
-"""When one sender has so many times an inbox's limit in inboxes that nobody reads, its quota in each of them is the
-smallest one. Otherwise a flood to all absent recipients would fill the broker's disk, and stop every client."""
+"""The limit on what one sender has in all inboxes that nobody reads, as a multiple of one inbox's limit. Beyond it,
+the sender's quota in each of them is `unread_if_crowded`.
+
+Without this limit, a flood to all absent recipients would fill the broker's disk, and stop every client."""
 ALL_UPDATES_SHARE: Final = 1 / 16
 """The share of a retry queue, or of the parking queue, for all statuses and positions that one worker publishes."""
 WARNING_RATIO: Final = 0.5
@@ -134,11 +136,18 @@ class InboxAccount:
     """
 
     def __init__(
-        self, sender: str, vhost: str, inbox: str, inbox_bytes: int, now: float, abandoned: Counter[str] | None = None
+        self,
+        sender: str,
+        vhost: str,
+        inbox: str,
+        inbox_bytes: int,
+        now: float,
+        unread_by_sender: Counter[str] | None = None,
     ) -> None:
-        """`abandoned` is shared by all accounts. It has, by sender, the bytes in the inboxes that nobody reads."""
-        self._abandoned = Counter() if abandoned is None else abandoned
-        self._abandoned_bytes = 0
+        """All accounts share `unread_by_sender`: the bytes that each sender has in inboxes that nobody reads."""
+        self._unread_by_sender = Counter() if unread_by_sender is None else unread_by_sender
+        self._counted_bytes = 0
+        """This account's part of its sender's total."""
         self.sender = sender
         self.vhost = vhost
         self.inbox = inbox
@@ -272,10 +281,10 @@ class InboxAccount:
         self.unread_bytes = sum(unread_bytes)
         self.used_ratio = 0.0
         filled = max(self.unread_bytes, all_senders_bytes) / self._inbox_bytes
-        abandoned_bytes = 0 if self.is_being_read(now) else self.unread_bytes
-        self._abandoned[self.sender] += abandoned_bytes - self._abandoned_bytes
-        self._abandoned_bytes = abandoned_bytes
-        total_ratio = self._abandoned[self.sender] / (ALL_INBOXES_SHARE * self._inbox_bytes)
+        counted_bytes = 0 if self.is_being_read(now) else self.unread_bytes
+        self._unread_by_sender[self.sender] += counted_bytes - self._counted_bytes
+        self._counted_bytes = counted_bytes
+        total_ratio = self._unread_by_sender[self.sender] / (ALL_INBOXES_SHARE * self._inbox_bytes)
         for traffic, shares in _SHARES.items():
             own = unread_bytes[traffic] / self._inbox_bytes
             if self.is_being_read(now):
@@ -339,13 +348,13 @@ class Quotas:
         self._stored: dict[tuple[str, str, str, Traffic], _Stored] = {}
         """By sender, queue, recipient and kind of traffic."""
         self._parked_messages = inf
-        self._abandoned: Counter[str] = Counter()
+        self._unread_by_sender: Counter[str] = Counter()
 
     def account(self, sender: str, vhost: str, inbox: str, limits: QueueLimits, now: float) -> InboxAccount:
         """Return the account of a sender in an inbox, opening it if this is the first message."""
         account = self._inboxes.get((sender, vhost, inbox))
         if account is None:
-            account = InboxAccount(sender, vhost, inbox, limits.inbox_bytes, now, self._abandoned)
+            account = InboxAccount(sender, vhost, inbox, limits.inbox_bytes, now, self._unread_by_sender)
             self._inboxes[sender, vhost, inbox] = account
         return account
 

@@ -30,7 +30,7 @@ from router.observe import events
 from router.observe.crash_output import traceback_of
 from router.observe.events import ACTIONS, MESSAGES, Action, MessageEvent
 from router.observe.logs import EventLog
-from router.observe.message_metrics import MessageMetrics
+from router.observe.message_metrics import DECLINED, MessageMetrics, outcome_of
 from router.observe.metrics import FLUSH_SECONDS, Cell, Counts
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
@@ -209,8 +209,7 @@ class Recorder:
         """Count a report that reached nobody, and return its event with all that the client would have been told."""
         assert delivery.unreported is not None
         client_id, why = delivery.unreported
-        is_declined = isinstance(delivery.decision, Refuse) and delivery.decision.is_declined
-        if not is_declined:  # this count pages the on-call
+        if outcome_of(delivery.decision) != DECLINED:  # this count pages the on-call
             self._untold.add(self._tallies.unreported(client_id))
         event.unreported, event.unreported_to = str(why), cut(client_id)
         event.text = events.UNTOLD_TEXTS.get(event.action, event.text)
