@@ -6,7 +6,6 @@ from collections.abc import AsyncGenerator
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
-from hashlib import sha256
 from typing import Any, Final
 from uuid import uuid4
 
@@ -23,10 +22,10 @@ from clientlib.send import fresh_body, kind_of, send
 from ihm import stories
 from ihm.cases import case
 from ihm.checking import check, convert, packs
-from ihm.contents import as_published, cause_in, message_of, written_in
+from ihm.contents import as_published, cause_in, published_message, written_in
 from ihm.event_stream import EventStream
 from ihm.fairness import turn
-from ihm.history import Copy, Message, id_of_digest
+from ihm.history import Copy, Message
 from ihm.hub import Hub
 from ihm.operations import operations, overview
 from ihm.parties import Party
@@ -36,8 +35,6 @@ from ihm.requests import ApiError, answer, find_guest, guest_of, hub_of, number_
 from ihm.sheet import checklist, connected_and_reading, facts
 from ihm.software import PAGE_CONNECTION_NAME
 from ihm.specs.kit import COMMANDS, robot_for
-from router.core.envelope import reference_id
-from router.names import NO_REFERENCE
 from router.observe.audit import Audit
 from router.observe.events import Action
 from router.settings.strict import SettingsError
@@ -163,7 +160,7 @@ def _found(hub: Hub, party: Party, identifier: str) -> Message:
 
 
 async def _content_for(request: Request, party: Party, found: Message) -> dict[str, Any] | None:
-    """Return a message's content as the page wrote or read it, else as a robot did; None if neither has."""
+    """Return a message's content as the client sent or read it, else as a robot did; None if it is unknown."""
     copy = hub_of(request).history.copy(found, party.client.id)
     return next(iter(await _contents(request, [copy] if copy else [])), None)
 
@@ -281,13 +278,9 @@ async def _sent(request: Request, party: Party, written: bytes, kind: str) -> Re
     hub, guest = hub_of(request), guest_of(request)
     pack = hub.parties.packs[party.vhost]
     body = await off_loop(request, lambda: as_published(party.client, pack, written))
-    row = await off_loop(request, lambda: message_of(body, pack, party.vhost, party.client.id))
-    if not row.id:  # the hub will refuse it: take the id that its event will have
-        found = reference_id(body)
-        made = id_of_digest(party.client.id, sha256(body).hexdigest())
-        row = msgspec.structs.replace(row, id=made if found == NO_REFERENCE else found)
+    row = await off_loop(request, lambda: published_message(body, pack, party.vhost, party.client.id))
     state = State.UNKNOWN if hub.following.why else State.SENT
-    row = msgspec.structs.replace(row, sender=party.client.id, state=state)
+    row = msgspec.structs.replace(row, state=state)
     try:
         kind = kind_of(summary(body), kind)
         Audit.of(hub.parties.config, guest.person).note("ihm send", guest=guest.name, client=party.client.id, id=row.id)

@@ -2,16 +2,20 @@
 
 import math
 from contextlib import suppress
+from hashlib import sha256
 from typing import Final
 
 import orjson
+from msgspec.structs import replace
 
 from clientlib.messages import summary
 from ihm.case import fold_case
-from ihm.history import Message, new_message
+from ihm.history import Message, id_of_digest, new_message
 from router.core.clients import Client
 from router.core.clients import Format as ClientFormat
+from router.core.envelope import reference_id
 from router.core.message_ids import CASE_ID, first_id
+from router.names import NO_REFERENCE
 from validators import Pack
 from validators.documents import Format, convert_document, judge
 from validators.xml.writing import Unwritable
@@ -36,6 +40,15 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
         about=about,
         title=title(text, pack) or said[:TITLE_CHARACTERS],
     )
+
+
+def published_message(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
+    """Build the list entry for a body that a client publishes, under the id that the hub's events will give it."""
+    message = message_of(body, pack, vhost, publisher)
+    identifier = message.id or reference_id(body)
+    if identifier == NO_REFERENCE:
+        identifier = id_of_digest(publisher, sha256(body).hexdigest())
+    return replace(message, id=identifier, sender=publisher)
 
 
 def written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:

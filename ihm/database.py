@@ -68,12 +68,19 @@ CREATE TABLE revocation (name TEXT PRIMARY KEY, at REAL NOT NULL) WITHOUT ROWID;
 CREATE TABLE revocations_known (since REAL NOT NULL);
 INSERT INTO revocations_known VALUES ((julianday('now') - julianday('1970-01-01')) * 86400);
 """,
+    """
+CREATE TABLE sent_copy (
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    title TEXT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (id, publisher, client)
+);
+CREATE INDEX sent_copy_at ON sent_copy (at);
+""",
 )
 """Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox. It has
 the row as this recipient sees it, because the sender may use the id for other bodies that never arrive. `recent.id` is
 the message that the event is about: the event's own id, or the one that it answers. `robot_copy`: as a robot, in its
-own vhost, read it from this client or wrote it to this client. `revocations_known` has one row: when this file
-began to note revoked names."""
+own vhost, read it from this client or wrote it to this client. `sent_copy`: as the router got it from this client.
+`revocations_known` has one row: when this file began to note revoked names."""
 
 RECETTE_STEPS: Final = (
     """

@@ -35,13 +35,16 @@ CASE_ROWS: Final = 500
 MOST_PARTS: Final = 20
 
 _OWN: Final = "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND client = :client"
-"""Finds the client's own row of `body`, `robot_copy` or `arrival`."""
+"""Finds the client's own row of `body`, `sent_copy`, `robot_copy` or `arrival`."""
 _SEEN: Final = {
     name: f"iif(publisher = :client, {name}, (SELECT {name} FROM arrival WHERE {_OWN}))"
     for name in ("sender", "recipient", "kind", "use_case", "case_id", "about", "title", "state", "code", "reason")
 }
 """The columns as the client may see them."""
-_SEEN["title"] = f"coalesce(nullif({_SEEN['title']}, ''), (SELECT title FROM robot_copy WHERE {_OWN}), '')"
+_SEEN["title"] = (
+    f"coalesce(nullif({_SEEN['title']}, ''), (SELECT title FROM sent_copy WHERE {_OWN}),"
+    f" (SELECT title FROM robot_copy WHERE {_OWN}), '')"
+)
 _COLUMNS: Final = (
     "vhost, id, changed, at, {sender}, {recipient}, publisher, {kind}, {use_case}, {case_id}, {about}, {title},"
     " {state}, {code}, {reason}"
@@ -64,7 +67,7 @@ _IS_LISTED: Final = f"NOT (publisher != :client AND message.state = 'unknown' AN
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 """The watch has found a delivered message overdue."""
-_DATED_TABLES: Final = ("message", "body", "robot_copy", "recent")
+_DATED_TABLES: Final = ("message", "body", "sent_copy", "robot_copy", "recent")
 
 Key = tuple[str, str, str]
 """Vhost, id, publisher."""
@@ -182,9 +185,18 @@ class History:
         """Store what a robot read from `client` or wrote to it. Only the hub's events list the message.
 
         Raises sqlite3.Error."""
+        self._keep_copy("robot_copy", message, client, content)
+
+    def keep_sent_copy(self, message: Message, content: bytes) -> None:
+        """Store what the router got from the message's publisher. Only the hub's events list the message.
+
+        Raises sqlite3.Error."""
+        self._keep_copy("sent_copy", message, message.publisher, content)
+
+    def _keep_copy(self, table: str, message: Message, client: str, content: bytes) -> None:
         with self._transaction():
             row = *message.key, client, message.at, message.title, content
-            self._database.execute("INSERT OR REPLACE INTO robot_copy VALUES (?, ?, ?, ?, ?, ?, ?)", row)
+            self._database.execute(f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?, ?, ?, ?)", row)
             self._database.execute(f"UPDATE message SET changed = ? WHERE {_ONE}", (self._next(), *message.key))
 
     def _update(self, key: Key, status: Status) -> None:
@@ -317,20 +329,23 @@ class History:
         return None if row is None else bytes(row[0])
 
     def copy(self, message: Message, client: str) -> Copy | None:
-        """Return a message's body as this client wrote or read it, else as a robot did for this client."""
-        own = self.body(message, client)
-        if own is not None:
-            return Copy(message.vhost, own)
+        """Return a message's body as this client sent or read it, else as a robot did for this client."""
+        own = self._copy_in("sent_copy", message, client) or self._copy_in("body", message, client)
+        return own or self._copy_in("robot_copy", message, client)
+
+    def _copy_in(self, table: str, message: Message, client: str) -> Copy | None:
         row = self._database.execute(
-            "SELECT vhost, content FROM robot_copy WHERE id = ? AND publisher = ? AND client = ?",
-            (redact(message.id), message.publisher, client),
+            f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ? ORDER BY vhost != ?",
+            (redact(message.id), message.publisher, client, message.vhost),
         ).fetchone()
-        return None if row is None else Copy(row[0], bytes(row[1]), is_robots=True)
+        return None if row is None else Copy(row[0], bytes(row[1]), is_robots=table == "robot_copy")
 
     def copies_at(self, message: Message, holder: str, *, by_robot: bool = False) -> list[Copy]:
         """Return the bodies that `holder` has of a message and of the other messages that a conversion made with it.
 
         With `by_robot`, return those that a robot exchanged with `holder`. The caller checks who may see them."""
+        if not by_robot and (sent := self._copy_in("sent_copy", message, holder)):
+            return [sent]
         whole = redact(own_id(message.id))
         rows = self._database.execute(
             f"SELECT vhost, content FROM {'robot_copy' if by_robot else 'body'}"
@@ -349,6 +364,7 @@ class History:
         self._database.create_function("limit_of", 1, before.get)
         with self._transaction():
             self._database.execute("DELETE FROM body WHERE at < limit_of(client)")
+            self._database.execute("DELETE FROM sent_copy WHERE at < limit_of(client)")
             self._database.execute("DELETE FROM robot_copy WHERE at < limit_of(client)")
             self._database.execute("UPDATE message SET title = '' WHERE title != '' AND at < limit_of(publisher)")
             self._database.execute(

@@ -18,7 +18,7 @@ from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
 from router.core.overdue import Reason
 from router.core.version import Content
-from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, PROBE
+from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, PROBE, SANDBOX
 from router.settings.config import Config
 from router.status.health import HealthReport
 from watch.api import ClientDay, EventsError, Minute, Verdict, WatchClient
@@ -153,7 +153,7 @@ def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:
     found = [
         WaitingQueue(queue.name, queue.vhost, queue.messages, queue.consumers)
         for queue in queues
-        # Probes expire after a second, and the messages of a stream wait for nobody.
-        if queue.messages and queue.name not in (PROBE, DIRECTORY, DIRECTORY_COPY, CASES, CASES_COPY)
+        # Probes expire after a second, and streams and copies wait for nobody.
+        if queue.messages and queue.name not in (PROBE, DIRECTORY, DIRECTORY_COPY, CASES, CASES_COPY, SANDBOX)
     ]
     return tuple(sorted(found, key=lambda queue: (-queue.messages, queue.name))[:MOST_QUEUES])

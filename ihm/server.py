@@ -42,6 +42,7 @@ from ihm.recette.runner import Runner
 from ihm.recette.store import Store
 from ihm.requests import ApiError
 from ihm.robot.partner import Robots
+from ihm.sent_copies import SentCopies
 from ihm.signed_invitations import signing_key
 from ihm.specs import serving
 from ihm.specs.site import Site
@@ -127,9 +128,8 @@ def application(config: Config) -> Starlette:
 
     @asynccontextmanager
     async def living(_: Starlette) -> AsyncIterator[None]:
-        tasks = [
-            asyncio.create_task(work) for work in (following.run(), robots.run(), recette.run(), _trim_often(history))
-        ]
+        jobs = following.run(), SentCopies(parties, history).run(), robots.run(), recette.run(), _trim_often(history)
+        tasks = [asyncio.create_task(job) for job in jobs]
         try:
             yield
         finally:

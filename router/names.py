@@ -28,6 +28,7 @@ UPGRADE_EXCHANGE: Final = "hub.upgrade"  # direct; exists only while clients are
 OVERDUE: Final = "hub.overdue"  # fanout -> queue of the same name; the watch's requests for notices
 PROBE: Final = "hub.probe"  # fanout -> queue of the same name; every worker subscribes, to be counted
 EVENTS: Final = "hub.events"  # fanout -> stream of the same name, in the hub's own vhost; `hubex watch` reads it
+SANDBOX: Final = "hub.sandbox"  # fanout -> queue of the same name, in the hub's own vhost; `hubex ihm` reads it
 EVENTS_LOCK: Final = "hub.events.lock"  # exclusive queue of the one watch that sends the notices
 
 # ---- queues that are not named as their exchange -------------------------------------------------

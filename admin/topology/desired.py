@@ -18,6 +18,7 @@ from router.broker.queues import (
     hub_policies,
     hub_queues,
     partner_policies,
+    sandbox_policy,
 )
 from router.core.clients import Client
 from router.core.version import Version
@@ -26,12 +27,12 @@ from router.settings.config import Config
 MONITORING: Final = "monitoring"
 """The tag of the monitoring user. It sees queues, policies and shovels only in vhosts that it may enter, so it gets
 rights there that allow nothing."""
-EVENTS_ONLY: Final = names.exactly(names.EVENTS)
 EVERYTHING: Final = ".*"
 ROUTER_WRITE: Final = r"^hub\.|\.(message|ack|info)$"
 """Since RabbitMQ 4.2.7, asking an inbox for its depth needs some right on it. This one reads nothing."""
 ROUTER_READ: Final = r"^(dispatch\..+|hub\.(dead\.(inbox|shard|parked)|cases|cases\.copy|overdue|parked|probe))$"
-DIRECTORY_READ: Final = names.exactly(names.DIRECTORY, names.DIRECTORY_COPY)
+OWN_VHOST_READ: Final = (names.DIRECTORY, names.DIRECTORY_COPY, names.SANDBOX)
+"""What the router and the watch may read in the hub's own vhost. The pages log in as either of them."""
 
 
 class DesiredVhost(Struct, frozen=True):
@@ -60,12 +61,12 @@ def _own_vhost(config: Config) -> DesiredVhost:
     """Return the vhost of the directory and of the events. No client has rights in it."""
     rights = (
         Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
-        Rights(config.broker.user, NOTHING, EVENTS_ONLY, DIRECTORY_READ),
+        Rights(config.broker.user, NOTHING, names.exactly(names.EVENTS, names.SANDBOX), names.exactly(*OWN_VHOST_READ)),
         Rights(
             config.watch.user,
             names.exactly(names.EVENTS_LOCK),
-            EVENTS_ONLY,
-            names.exactly(names.EVENTS, names.DIRECTORY, names.DIRECTORY_COPY),
+            names.exactly(names.EVENTS),
+            names.exactly(names.EVENTS, *OWN_VHOST_READ),
         ),
         *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
     )
@@ -73,10 +74,10 @@ def _own_vhost(config: Config) -> DesiredVhost:
         name=config.hub.vhost,
         clients={},
         logins={},
-        exchanges=(Exchange(names.EVENTS, "fanout"),),
-        queues=(DIRECTORY_STREAM, Queue(names.DIRECTORY_COPY), EVENTS_STREAM),
-        bindings=(Binding(names.EVENTS, names.EVENTS, ""),),
-        policies=(directory_copy_policy(),),
+        exchanges=(Exchange(names.EVENTS, "fanout"), Exchange(names.SANDBOX, "fanout")),
+        queues=(DIRECTORY_STREAM, Queue(names.DIRECTORY_COPY), EVENTS_STREAM, Queue(names.SANDBOX)),
+        bindings=(Binding(names.EVENTS, names.EVENTS, ""), Binding(names.SANDBOX, names.SANDBOX, "")),
+        policies=(directory_copy_policy(), sandbox_policy()),
         rights=rights,
         topic_rights=(),
         shovels=(),

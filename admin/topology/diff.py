@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from admin.topology import operations, upgrade
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
-from admin.topology.desired import DIRECTORY_READ, MONITORING, DesiredVhost, desired_vhosts
+from admin.topology.desired import MONITORING, DesiredVhost, desired_vhosts
 from admin.topology.faults import (
     budget_faults,
     client_faults,
@@ -62,8 +62,15 @@ def has_directory(own: ActualVhost) -> bool:
 
     Reading the stream itself would take 30 s if it is empty.
     """
-    of_release_2_0 = names.exactly(names.DIRECTORY)
-    return any(rights.read in (DIRECTORY_READ, of_release_2_0) for rights in own.rights)
+    return any(map(_lets_router_read_directory, own.rights))
+
+
+def _lets_router_read_directory(rights: Rights) -> bool:
+    """Return whether these are the router's permissions in the hub's own vhost, of this release or an earlier one.
+
+    The watch may read the directory too, but it gets its permissions first. Only the watch may read the events."""
+    readable = named_in(rights.read)
+    return names.DIRECTORY in readable and names.EVENTS not in readable
 
 
 def plan(config: Config, version: Version, before: Version | None, actual: Actual) -> Plan:
@@ -144,7 +151,7 @@ def _lets_in(operation: Operation, known: Set[str], own_users: Container[str], n
             return binding.source == names.ENTRANCE
         case operations.CreateUser(user=user) | operations.SetUserLimits(user=user):
             return user not in known
-        case operations.SetRights(rights=rights) if rights.read == DIRECTORY_READ:
+        case operations.SetRights(rights=rights) if _lets_router_read_directory(rights):
             return True  # see `has_directory`
         case operations.SetTopicRights(rights=rights) | operations.SetRights(rights=rights):
             # RabbitMQ 4.3 refuses topic rights on an exchange that is not there yet, and the rights must follow them.

@@ -102,7 +102,7 @@ export async function detail(place, found, whole, page) {
         <div class="pair">${side("sentBy", message.sender, sent)}${side("arrivedAt", message.recipient, arrived)}</div></div>`;
   }
   function panel(shown) {
-    if (!shown) return html`<p class="quiet">${text(!client.playable ? "statesOnly" : message.state === "refused" ? "refusedBody" : "bodyWithSoftware")}</p>`;
+    if (!shown) return html`<p class="quiet">${text(!client.playable ? "statesOnly" : message.publisher === client.id ? "noCopy" : "bodyWithSoftware")}</p>`;
     const written = shown.texts[tab], asWritten = html`<pre>${shown.texts[shown.format]}</pre>`;
     if (tab !== "reading") return written ? html`<pre>${tab === "json" ? pretty(written) : written}</pre>` : asWritten;
     // A body that has no fields to show, such as broken JSON, is shown as it was sent.

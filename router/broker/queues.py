@@ -35,6 +35,10 @@ DIRECTORY_STREAM: Final = Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_
 EVENTS_MAX_BYTES: Final = 256 * MIB
 """All that a watch without its file can learn. The oldest events go first, so a hub without a watch is not held up."""
 EVENTS_STREAM: Final = Queue(names.EVENTS, stream_max_bytes=EVENTS_MAX_BYTES, stream_max_age="1D")
+SANDBOX_MAX_BYTES: Final = 16 * MIB
+SANDBOX_MAX_MESSAGES: Final = 8192
+SANDBOX_TTL_MS: Final = 600_000
+"""The copies of test clients' messages outlast a restart of the pages. Where no pages read them, they expire."""
 CASES_MAX_BYTES: Final = 16 * MIB
 """Room for the vehicle records of about twenty thousand messages."""
 CASES_COPY_MAX_BYTES: Final = 4 * MIB
@@ -87,7 +91,7 @@ def hub_queues(dispatch_queues: Iterable[str]) -> Iterable[Queue]:
 def own_max_bytes(dispatch_bytes: int, vhosts: int) -> int:
     """Return the disk budget that the hub's own queues need if a dispatch queue has the limit `dispatch_bytes`."""
     fixed_bytes = OVERDUE_MAX_BYTES + PROBE_MAX_BYTES + CASES_MAX_BYTES + CASES_COPY_MAX_BYTES
-    own_vhost_bytes = 2 * DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES  # the directory has a copy
+    own_vhost_bytes = 2 * DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES + SANDBOX_MAX_BYTES  # the directory has a copy
     return vhosts * (ceil(_shares() * dispatch_bytes) + fixed_bytes) + own_vhost_bytes
 
 
@@ -148,6 +152,12 @@ def directory_copy_policy() -> Policy:
     return _queue_policy("directory-copy", pattern, DIRECTORY_MAX_BYTES, **_keeping_newest(1))
 
 
+def sandbox_policy() -> Policy:
+    """Return the policy by which `hub.sandbox` keeps only the newest copies (docs/delivery.md#copies-for-the-pages)."""
+    limits = _keeping_newest(SANDBOX_MAX_MESSAGES) | {"message-ttl": SANDBOX_TTL_MS}
+    return _queue_policy("sandbox", names.exactly(names.SANDBOX), SANDBOX_MAX_BYTES, **limits)
+
+
 def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> Iterable[Policy]:
     """Yield the policies that give partner hubs a larger dispatch queue, and inboxes without a delivery limit.
 
@@ -175,7 +185,7 @@ def _dispatch_policy(name: str, pattern: str, max_bytes: int) -> Policy:
 
 
 def _keeping_newest(messages: int) -> dict[str, str | int]:
-    """Return the limit of the copy of a stream's end (docs/delivery.md#power-cuts). It holds no client's message."""
+    """Return the limit of a queue that holds only copies, and so may drop its oldest message."""
     return {"overflow": "drop-head", "max-length": messages}
 
 

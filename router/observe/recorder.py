@@ -32,6 +32,7 @@ from router.observe.events import ACTIONS, MESSAGES, Action, MessageEvent
 from router.observe.logs import EventLog
 from router.observe.message_metrics import DECLINED, MessageMetrics, outcome_of
 from router.observe.metrics import FLUSH_SECONDS, Cell, Counts
+from router.observe.sandbox import SandboxCopy
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
 _TRACEPARENT: Final = re.compile(rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})")
@@ -52,8 +53,12 @@ class Recorder:
         vhost: str,
         clients: Iterable[Client] = (),
         send_counts: Callable[[], None] = lambda: None,
+        offer_copy: Callable[[SandboxCopy], None] = lambda _: None,
     ) -> None:
-        """Make the recorder. `send_counts` sends the changes of `counts` to the supervisor at once."""
+        """Make the recorder. `send_counts` sends the changes of `counts` to the supervisor at once, and `offer_copy`
+        gets each message that a test client has published."""
+        self._offer_copy = offer_copy
+        self._test_clients: set[str] = set()
         self._log, self._send_counts = log, send_counts
         self._write: Callable[[events.Event], None] = log.event
         self._untold: set[Cell] = set()
@@ -83,7 +88,9 @@ class Recorder:
 
     def know(self, clients: Iterable[Client]) -> None:
         """Set the clients of the whole hub."""
+        clients = tuple(clients)
         self._tallies.know(clients)
+        self._test_clients = {client.id for client in clients if client.test}
 
     def received(self, delivery: Delivery, wall: float) -> None:
         """Record a delivery that was just decided. `wall` is seconds since 1970."""
@@ -96,6 +103,9 @@ class Recorder:
         delivery.decided_at = self._at_seconds
         facts = delivery.decision.facts
         body = delivery.body
+        # In any other queue, the body may be one that the hub has converted, or that another client has sent.
+        if delivery.decision.client_id in self._test_clients and delivery.role is Role.DISPATCH:
+            self._offer_copy(SandboxCopy(self._vhost, delivery.decision.client_id, wall, body))
         delivery.body_sha256 = digest = sha256(body).hexdigest()
         self._write(
             MessageEvent(

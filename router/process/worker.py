@@ -35,6 +35,7 @@ from router.observe.events import Fact, Level, Notice
 from router.observe.logs import EventLog
 from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
+from router.observe.sandbox import SandboxLink
 from router.observe.stream import EventStream
 from router.process.directory_follower import DirectoryFollower
 from router.process.heartbeat import SupervisorLink, crash_marks, refuse, replica_name, supervised_workers
@@ -77,6 +78,7 @@ class Worker:
         self._stop_now = asyncio.Event()
         self._recorders: dict[str, Recorder] = {}
         self._tls = broker_tls(config.broker, self._certificates_read)
+        self._sandbox = SandboxLink(self._url(config.hub.vhost, "sandbox"), lambda: next_context(self._tls))
         self._directory = DirectoryFollower(config, self._replace_rules, self._report_state, self._notice)
 
     async def run(self) -> int:
@@ -101,6 +103,7 @@ class Worker:
             self._url(own, "events"), self._events, self._id(self._index), lambda: next_context(self._tls)
         )
         others = [following, loop.create_task(link.run()), loop.create_task(self._flush_often(events))]
+        others.append(loop.create_task(self._sandbox.run()))
         publishing = loop.create_task(events.run())
         await self._stop.wait()
         tasks = self._running
@@ -138,7 +141,9 @@ class Worker:
                 self._counts.cell("hubex_pack_info", vhost, before.name, before.version).n = 0
                 collect_everything()
         for vhost in [name for name in rules if name not in self._sessions]:
-            self._recorders[vhost] = Recorder(self._log, self._counts, self._index, vhost, (), self._send_counts)
+            self._recorders[vhost] = Recorder(
+                self._log, self._counts, self._index, vhost, (), self._send_counts, self._sandbox.offer
+            )
             self._why[vhost] = STARTING
             if is_running:
                 self._joining.add(vhost)

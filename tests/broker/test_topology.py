@@ -540,7 +540,7 @@ def test_apply_replaces_the_events_queue_of_an_earlier_release_although_it_is_in
             assert "a stream replaces it" in hub.plan(A)[0]
             await asyncio.to_thread(hub.apply, A)
             assert hub.plan(A) == []
-            assert [each["name"] for each in hub.api.get("policies", own)] == ["hub-directory-copy"]
+            assert {each["name"] for each in hub.api.get("policies", own)} == {"hub-directory-copy", "hub-sandbox"}
             await publish(channel, names.EVENTS, "", b"new")
             await channel.basic_consume(names.EVENTS, heard.put, arguments={"x-stream-offset": "first"})
             assert (await asyncio.wait_for(heard.get(), PATIENCE_SECONDS)).body == b"new"

@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Iterator
+from hashlib import sha256
 from typing import Any
 from urllib.parse import quote, urlencode
 
@@ -11,6 +12,7 @@ import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
 from deploy.local import LocalCluster
+from ihm.history import id_of_digest
 from router.core.clients import Client, Format
 from router.core.listing import Listing
 from router.core.overdue import Deadline
@@ -149,6 +151,32 @@ def test_a_refused_message_without_readable_fields_shows_its_body(site: Site, pa
     page.goto(f"{site.url}/c/{OWN}/m/{quote(send(site, page, body), safe='')}")
     expect(page.locator(".detail .refused").first).to_be_visible()
     expect(page.locator(".reading pre")).to_have_text(body.decode())
+
+
+@pytest.mark.parametrize("body", [b'{"Durand": ', b'{"distributionID": "fr.health.samu140_own", "Durand": 1}'])
+def test_a_refused_message_of_the_clients_own_software_shows_its_body(site: Site, page: Page, body: bytes) -> None:
+    site.hub.party(OWN).send(body, key=f"{OWN}.out.message")
+    identifier = id_of_digest(OWN, sha256(body).hexdigest()) if b"ID" not in body else f"{OWN}_own"
+    page.goto(f"{site.url}/c/{OWN}/")
+    row(page, identifier).click()
+    expect(page.locator(".detail .refused").first).to_be_visible()
+    expect(page.locator(".reading pre")).to_have_text(body.decode())
+
+
+def test_a_converted_message_of_the_clients_own_software_shows_what_was_sent_to_its_sender_only(
+    site: Site, page: Page
+) -> None:
+    message = draft(site, page, "chest-case", to=S)
+    site.hub.party(OWN).send(message)
+    sent = message["distributionID"]
+    page.goto(f"{site.url}/c/{S}/")  # the page reads the fire service's inbox
+    expect(row(page, sent)).to_be_visible()
+    page.goto(f"{site.url}/c/{OWN}/m/{sent}")
+    expect(page.locator(".conversion .reading")).to_contain_text(["RS-EDA", "RC-EDA"])
+    expect(row(page, sent)).to_contain_text("Douleur")
+
+    seen = json.loads(Guest(site.invite(S)).ask(f"/api/c/{S}/messages/{sent}"))
+    assert seen["conversion"]["sent"] == []
 
 
 def test_a_converted_message_shows_both_sides_to_a_guest_of_both_clients_only(site: Site, page: Page) -> None:

@@ -200,21 +200,26 @@ def test_router_permissions_cover_only_the_internal_queues_and_exchanges(desired
 def test_the_internal_vhost_has_the_directory_and_event_streams_with_minimal_permissions() -> None:
     own, other = desired_vhosts(config_in(), version(A, B))
     assert own.name == names.HUB_VHOST
-    assert [queue.name for queue in own.queues] == [names.DIRECTORY, names.DIRECTORY_COPY, names.EVENTS]
+    assert [queue.name for queue in own.queues] == [names.DIRECTORY, names.DIRECTORY_COPY, names.EVENTS, names.SANDBOX]
     admin, router, watch = own.rights
-    events, directory = names.exactly(names.EVENTS), names.exactly(names.DIRECTORY, names.DIRECTORY_COPY)
+    events, directory = names.exactly(names.EVENTS), names.exactly(names.DIRECTORY, names.DIRECTORY_COPY, names.SANDBOX)
     assert (admin.user, router.user, watch.user) == ("hubex-admin", "hubex-router", "hubex-watch")
-    assert (router.configure, router.write, router.read) == ("^$", events, directory)
+    assert (router.configure, router.write, router.read) == (
+        "^$",
+        names.exactly(names.EVENTS, names.SANDBOX),
+        directory,
+    )
     assert (watch.configure, watch.write, watch.read) == (
         r"^hub\.events\.lock$",
         events,
-        r"^(hub\.events|hub\.directory|hub\.directory\.copy)$",
+        r"^(hub\.events|hub\.directory|hub\.directory\.copy|hub\.sandbox)$",
     )
     (elsewhere,) = (rights for rights in other.rights if rights.user == watch.user)
     assert (elsewhere.configure, elsewhere.write, elsewhere.read) == ("^$", r"^hub\.overdue$", "^$")
     stream = own.queues[2].arguments
     assert (stream["x-queue-type"], stream["x-max-length-bytes"], stream["x-max-age"]) == ("stream", 256 << 20, "1D")
-    (copy,) = own.policies
+    copy, sandbox = own.policies
+    assert (sandbox.definition["message-ttl"], sandbox.definition["overflow"]) == (600_000, "drop-head")
     assert (copy.definition["max-length"], copy.definition["overflow"]) == (1, "drop-head")
 
 

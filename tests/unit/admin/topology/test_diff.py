@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from admin.topology.broker_state import Actual, ActualQueue, ActualVhost
-from admin.topology.desired import DIRECTORY_READ, desired_vhost
+from admin.topology.desired import OWN_VHOST_READ, desired_vhost
 from admin.topology.diff import Plan, plan
 from admin.topology.operations import (
     Bind,
@@ -29,7 +29,7 @@ from admin.topology.operations import (
 from admin.topology.rights import login_rights
 from router import names
 from router.broker.objects import Binding, Policy, Queue, Rights, UserLimits
-from router.broker.queues import directory_copy_policy
+from router.broker.queues import directory_copy_policy, sandbox_policy
 from router.core.clients import Client, Naming
 from router.core.version import Version
 from router.settings.config import Config
@@ -78,17 +78,19 @@ def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_
     actual = Actual(missing, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
     result = plan(config, version(A, B), None, actual)
     assert not result.faults and not result.lock_out and not result.take_away
-    own = [type(each).__name__ for each in result.make[:11]]
-    assert own[:8] == ["CreateVhost", "SetRights", "PutPolicy", "CreateExchange", *["CreateQueue"] * 3, "Bind"]
-    assert own[8:] == ["CreateUser", "CreateUser", "SetRights"] and names.DIRECTORY in str(result.make[4])
-    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[11:]))
+    own = [type(each).__name__ for each in result.make[:15]]
+    objects = [*["PutPolicy"] * 2, *["CreateExchange"] * 2, *["CreateQueue"] * 4, *["Bind"] * 2]
+    assert own == ["CreateVhost", "SetRights", *objects, "CreateUser", "CreateUser", "SetRights"]
+    assert names.DIRECTORY in str(result.make[6])
+    order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[15:]))
     assert order[:2] == ["CreateVhost", "SetRights"]  # without rights of its own the administrator declares nothing
     assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind"]
     # Before the version is written nobody publishes whom it does not name.
     assert not any(names.ENTRANCE in text and "policy" not in text for text in texts(result.make))
     assert not any(isinstance(each, CreateUser | SetRights) and A.id in str(each) for each in result.make)
     reader, *others = result.let_in
-    assert reader == SetRights(config.hub.vhost, Rights("hubex-router", "^$", r"^hub\.events$", DIRECTORY_READ), None)
+    write, read = names.exactly(names.EVENTS, names.SANDBOX), names.exactly(*OWN_VHOST_READ)
+    assert reader == SetRights(config.hub.vhost, Rights("hubex-router", "^$", write, read), None)
     order = list(dict.fromkeys(type(operation).__name__ for operation in others))
     assert order == ["CreateExchange", "Bind", "CreateUser", "SetTopicRights", "SetRights"]
     assert all(len(text.splitlines()) == 1 for text in texts(result.operations))
@@ -112,7 +114,7 @@ def with_own(config: Config, *queues: ActualQueue, **parts: Any) -> Actual:
 def test_the_topology_plan_replaces_an_old_events_quorum_queue_with_a_stream(config: Config) -> None:
     old = ActualQueue(names.EVENTS, arguments=Queue(names.EVENTS, True).arguments, messages=7, consumers=1)
     policy = Policy("hub-events", names.exactly(names.EVENTS), "queues", 100, {"overflow": "drop-head"})
-    result = repaired(config, with_own(config, old, policies=(policy, directory_copy_policy())), A)
+    result = repaired(config, with_own(config, old, policies=(policy, directory_copy_policy(), sandbox_policy())), A)
     assert not result.faults
     assert [text.replace(f" [{config.hub.vhost}]", "") for text in texts(result.operations)] == [
         "- queue hub.events (events, no messages): a stream replaces it",

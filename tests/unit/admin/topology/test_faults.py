@@ -13,7 +13,7 @@ from tests.unit.admin.topology.support import config_in, content, version
 
 MIB = 1 << 20
 ONE_VHOST = (8 * 256 + 3 * 128 + 4 * 64 + 256 + 64 + 16 + 1 + 16 + 4) * MIB
-OWN_VHOST = (16 + 16 + 256) * MIB
+OWN_VHOST = (16 + 16 + 256 + 16) * MIB
 WHOLE = ONE_VHOST + OWN_VHOST
 
 
