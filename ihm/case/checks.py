@@ -21,8 +21,16 @@ _PAST_TIMES: Final = (
     *("departSmur", "arrivedSmur", "departLocation", "arrivedDestination", "teamAvailable", "returnSmur"),
     *("CREATION", "DECL_DATIME", "OBS_DATIME"),
 )
-_MAINLAND_LATITUDES: Final = (41.0, 51.5)
-_MAINLAND_LONGITUDES: Final = (-5.5, 10.0)
+# South, north, west and east, in degrees. With its coordinates swapped, none of these lies in a French territory.
+_TERRITORIES: Final = {
+    "mainland and Corsica": (41.0, 51.5, -5.5, 10.0),
+    "Antilles": (14.3, 18.2, -63.2, -60.7),
+    "Guyane": (2.0, 5.9, -54.7, -51.5),
+    "Réunion": (-21.5, -20.8, 55.1, 55.9),
+    "Mayotte": (-13.1, -12.5, 44.9, 45.4),
+    "Saint-Pierre-et-Miquelon": (46.7, 47.2, -56.5, -56.1),
+}
+_EARLIEST_MIDNIGHT: Final = "T00:00:00+14:00"
 
 
 def check_envelope(message_id: str, envelope: Field, now_seconds: float) -> Iterator[Contradiction]:
@@ -63,6 +71,8 @@ def check_use_case(
         for name in _PAST_TIMES:
             if name in found.value and _is_future(found.get(name), now_seconds):
                 yield contradiction(message_id, found.get(name).path, "future_time")
+        if "birthDate" in found.value and _is_future_day(found.get("birthDate"), now_seconds):
+            yield contradiction(message_id, found.get("birthDate").path, "future_time")
         position = position_of(found)
         if position is not None and not _is_possible(position):
             yield contradiction(message_id, found.path, "impossible_position")
@@ -88,13 +98,17 @@ def _is_future(time: Field, now_seconds: float) -> bool:
     return seconds is not None and seconds > now_seconds + CLOCK_TOLERANCE_SECONDS
 
 
+def _is_future_day(date: Field, now_seconds: float) -> bool:
+    """Return whether a day has begun nowhere on earth. A date does not name its time zone."""
+    return _is_future(Field(date.text().partition("T")[0] + _EARLIEST_MIDNIGHT), now_seconds)
+
+
 def _is_possible(position: Position) -> bool:
     is_on_the_globe = abs(position.lat) <= 90 and abs(position.lon) <= 180
     is_unset = position.lat == 0 and position.lon == 0
-    # Mainland France with its coordinates swapped lies in and off Somalia, far from every French territory.
-    is_swapped = (
-        _MAINLAND_LATITUDES[0] <= position.lon <= _MAINLAND_LATITUDES[1]
-        and _MAINLAND_LONGITUDES[0] <= position.lat <= _MAINLAND_LONGITUDES[1]
+    is_swapped = any(
+        south <= position.lon <= north and west <= position.lat <= east
+        for south, north, west, east in _TERRITORIES.values()
     )
     return is_on_the_globe and not is_unset and not is_swapped
 

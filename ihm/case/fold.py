@@ -4,7 +4,7 @@ A later message replaces what it names and leaves the rest. A message is never b
 have said: an update alone may speak of any patient.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 from typing import Any, Final
 
@@ -18,11 +18,15 @@ _OPENINGS: Final = ("createCase", "createCaseHealth")
 _CLOSED_STATUSES: Final = ("CLOTURE", "CLASSE", "ARCHIVE")
 _IS_GRANTED: Final = {"ACCEPTEE": True, "PARTIELLE": True, "REFUSEE": False}
 # The usual order of a vehicle's statuses, in the spellings of all packs.
+_WAY_OUT: Final = ("DECISION", "DECLENCHE", "DEPART", "ARRIVE", "ARRIVEE")
 _STAGES: Final = (
-    *("DECISION", "DECLENCHE", "DEPART", "ARRIVE", "ARRIVEE", "PEC", "BILAN", "ORIENTAT", "TRANSPOR", "TRANSP"),
-    *("ETAPE1", "TRANSP2", "ETAPE2", "TRANSP3", "DESTIN", "FINMED", "FINPEC", "ANNULE", "RETOUR", "RET-BASE"),
-    "REN-BASE",
+    *_WAY_OUT,
+    *("PEC", "BILAN", "ORIENTAT", "TRANSPOR", "TRANSP", "ETAPE1", "TRANSP2", "ETAPE2", "TRANSP3", "DESTIN"),
+    *("FINMED", "FINPEC", "ANNULE", "RETOUR", "RET-BASE", "REN-BASE"),
 )
+
+_History = list[tuple[float, Field]]
+"""The statuses of one vehicle in one message, each with its epoch seconds."""
 
 
 def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]) -> Case:
@@ -34,8 +38,13 @@ def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]
     nomenclatures say which label belongs to which code.
     """
     fold = _Fold(now_seconds, tuple(packs))
-    for message in messages:
-        fold.read(Field(message))
+    envelopes = [Field(message) for message in messages]
+    # An update may overtake the message that opens its case. The opening is still the older of the two.
+    opening_index = next((index for index, each in enumerate(envelopes) if _is_opening(each)), 0)
+    if opening_index:
+        envelopes.insert(0, envelopes.pop(opening_index))
+    for envelope in envelopes:
+        fold.read(envelope)
     return fold.finish()
 
 
@@ -53,6 +62,8 @@ class _Fold:
         self._requests: dict[str, Request] = {}
         self._seen_messages: set[str] = set()
         self._seen_statuses: set[tuple[str, str, float]] = set()
+        self._position_seconds: dict[str, float] = {}
+        """The time of each vehicle's position, by the vehicle's id."""
         self._is_granted: dict[tuple[str, str], bool] = {}
         """The last yes or no, by the ids of the request and of the client that answered."""
         self._has_patient_list = False
@@ -66,8 +77,7 @@ class _Fold:
             return
         self._seen_messages.add(self._message_id)
         self._case.contradictions += check_envelope(self._message_id, envelope, self._now_seconds)
-        contents = [each.get("jsonContent.embeddedJsonContent.message") for each in envelope.each("content")]
-        for message in contents or [envelope]:
+        for message in _messages_in(envelope):
             self._case.contradictions += check_header(self._message_id, envelope, message)
             for name in message.value if isinstance(message.value, dict) else ():
                 if name in self._roots:
@@ -75,7 +85,7 @@ class _Fold:
 
     def finish(self) -> Case:
         case = self._case
-        # An update may overtake the message that opens its case, so its patients are looked up last.
+        # A note may overtake the update that adds its patient, so the patients of updates are looked up last.
         if self._has_patient_list:
             case.contradictions += [
                 found for patient, found in self._patients_of_updates if patient not in self._victims
@@ -116,13 +126,13 @@ class _Fold:
             case "resourcesInfo" | "resourcesInfoCisu":
                 for resource in body.each("resource", "mobilizedResource"):
                     self._read_vehicle(resource, resource.each("state"))
+                    self._patient_meant(root, resource)
             case "resourcesStatus":
                 # The first pack has the status beside the vehicle's id, and no `state`.
                 self._read_vehicle(body, body.each("state") or [body])
             case "geoPositionsUpdate":
                 for position in body.each("position"):
-                    vehicle = self._vehicle(position.text("resourceId", "id"))
-                    vehicle.position = _last_position(position.each("coord")) or vehicle.position
+                    self._read_position(position)
             case "resourcesRequest":
                 self._read_request(body)
             case "resourcesResponse":
@@ -130,11 +140,8 @@ class _Fold:
 
     def _read_situation(self, root: str, body: Field) -> None:
         case, qualification = self._case, body.get("qualification")
-        # An opening that was overtaken by an update is the older of the two.
-        is_overtaken = root in _OPENINGS and not case.is_opened
-        priority, status = qualification.text("details.priority"), qualification.text("details.status")
-        case.priority = (case.priority or priority) if is_overtaken else (priority or case.priority)
-        case.status = (case.status or status) if is_overtaken else (status or case.status)
+        case.priority = qualification.text("details.priority") or case.priority
+        case.status = qualification.text("details.status") or case.status
         case.is_opened = case.is_opened or root in _OPENINGS
         case.is_cancelled = case.is_cancelled or self._is_cancel
         case.opened_at = case.opened_at or body.text("creation")
@@ -185,9 +192,9 @@ class _Fold:
         victim.care_level = patient.text("detail.careLevel") or victim.care_level
         victim.diagnosis = _coded(patient.get("hypothesis.mainDiagnosis")) or victim.diagnosis
 
-    def _patient_meant(self, root: str, note_or_decision: Field) -> str:
-        """Return the id of the patient that a note or a decision is about, and warn if the case lacks that patient."""
-        reference = note_or_decision.get("patientId", "idPat")
+    def _patient_meant(self, root: str, item: Field) -> str:
+        """Return the id of the patient that a note, a decision or a vehicle names, and warn if the case lacks it."""
+        reference = item.get("patientId", "idPat")
         patient_id = reference.text()
         if patient_id and patient_id not in self._victims:
             found = contradiction(self._message_id, reference.path, "unknown_patient")
@@ -208,22 +215,42 @@ class _Fold:
         vehicle.position = _last_position(resource.each("position.coord", "coord")) or vehicle.position
 
         dated = [(seconds, state) for state in states if (seconds := state.seconds("datetime")) is not None]
-        for (previous_seconds, previous), (seconds, state) in pairwise(dated):
-            # A history may be listed newest first; its statuses then go backwards too.
-            if seconds < previous_seconds and _stage(state) > _stage(previous):
-                self._warn(state.get("datetime"), "stale_status")
+        stale = [*_stale_in_history(dated), *self._stale_after_known_status(vehicle, dated)]
+        for state in {each.path: each for each in stale}.values():
+            self._warn(state.get("datetime"), "stale_status")
         if dated:
-            self._keep_newest_status(vehicle, *max(dated, key=lambda each: (each[0], _stage(each[1]))))
+            self._keep_newest_status(vehicle, *_newest(dated))
         self._seen_statuses.update((vehicle.id, state.text("status"), seconds) for seconds, state in dated)
+
+    def _stale_after_known_status(self, vehicle: Vehicle, dated: _History) -> Iterator[Field]:
+        """Yield the new statuses that follow the vehicle's known status, and are dated before it."""
+        known_seconds = Field(vehicle.status_at).seconds()
+        if known_seconds is None or not dated:
+            return
+        _, newest = _newest(dated)
+        for seconds, state in dated:
+            # A history may add what happened before the known status. Only on the way out is the order certain.
+            follows = state is newest or (vehicle.status in _WAY_OUT and _stage(state) > _STAGES.index(vehicle.status))
+            if follows and seconds < known_seconds and not self._is_repeated(vehicle, seconds, state):
+                yield state
+
+    def _is_repeated(self, vehicle: Vehicle, seconds: float, state: Field) -> bool:
+        """Return whether a status was sent before, as those in a list of vehicles often were."""
+        return (vehicle.id, state.text("status"), seconds) in self._seen_statuses
 
     def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: Field) -> None:
         known_seconds = Field(vehicle.status_at).seconds()
-        if known_seconds is not None and (vehicle.id, state.text("status"), seconds) in self._seen_statuses:
-            return  # a list of vehicles repeats statuses that were sent before
-        if known_seconds is not None and seconds < known_seconds:
-            self._warn(state.get("datetime"), "stale_status")
-        else:
+        if known_seconds is None or (seconds >= known_seconds and not self._is_repeated(vehicle, seconds, state)):
             vehicle.status, vehicle.status_at = state.text("status"), state.text("datetime")
+
+    def _read_position(self, report: Field) -> None:
+        vehicle = self._vehicle(report.text("resourceId", "id"))
+        seconds = report.seconds("datetime")
+        if seconds is not None:
+            if seconds < self._position_seconds.get(vehicle.id, seconds):
+                return
+            self._position_seconds[vehicle.id] = seconds
+        vehicle.position = _last_position(report.each("coord")) or vehicle.position
 
     def _request(self, request_id: str) -> Request:
         return self._requests.setdefault(request_id, Request(request_id))
@@ -252,6 +279,33 @@ class _Fold:
         if self._is_granted.get((request.id, answer.sender), is_granted) != is_granted:
             self._warn(response.get("answer"), "reversed_answer")
         self._is_granted[request.id, answer.sender] = is_granted
+
+
+def _messages_in(envelope: Field) -> list[Field]:
+    """Return the objects that hold a header and a use case. A use case without an envelope is its own."""
+    contents = [each.get("jsonContent.embeddedJsonContent.message") for each in envelope.each("content")]
+    return contents or [envelope]
+
+
+def _is_opening(envelope: Field) -> bool:
+    return any(message.get(*_OPENINGS).value is not None for message in _messages_in(envelope))
+
+
+def _newest(dated: _History) -> tuple[float, Field]:
+    return max(dated, key=lambda each: (each[0], _stage(each[1])))
+
+
+def _stale_in_history(dated: _History) -> list[Field]:
+    """Return the statuses that follow their predecessor in the list, and are dated before it."""
+    times = [seconds for seconds, _ in dated]
+    goes_backwards = any(_stage(state) < _stage(previous) for (_, previous), (_, state) in pairwise(dated))
+    if goes_backwards and times == sorted(times, reverse=True):
+        return []  # the history is listed newest first
+    return [
+        state
+        for (previous_seconds, previous), (seconds, state) in pairwise(dated)
+        if seconds < previous_seconds and _stage(state) > _stage(previous)
+    ]
 
 
 def _coded(field: Field) -> Coded | None:

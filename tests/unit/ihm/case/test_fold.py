@@ -112,6 +112,57 @@ def test_an_update_that_overtakes_its_opening_keeps_its_priority_and_finds_its_p
     assert (case.priority, len(case.victims[0].notes), found(case)) == ("P0", 1, [])
 
 
+def test_an_opening_that_was_overtaken_does_not_undo_what_its_update_says_of_a_victim() -> None:
+    early = update(patient=[{"patientId": "p1", "detail": {"careLevel": "R1"}}])
+    (victim,) = fold(early, opening(patient=[{"patientId": "p1", "detail": {"careLevel": "R4", "age": "P7Y"}}])).victims
+    assert (victim.care_level, victim.age) == ("R1", "P7Y")
+
+
+def test_a_position_that_comes_late_does_not_replace_a_newer_one() -> None:
+    def position(seconds: float, lat: float) -> Content:
+        report = {"resourceId": "v1", "datetime": at(seconds), "coord": [{"lat": lat, "lon": 2}]}
+        return {"geoPositionsUpdate": {"position": [report]}}
+
+    assert fold(position(-60, 46), position(0, 48), position(-30, 47)).vehicles[0].position == Position(48, 2)
+
+
+@pytest.mark.parametrize(("patient_id", "contradicts"), [("p1", False), ("p2", True)])
+def test_a_vehicle_for_an_absent_patient_contradicts(patient_id: str, contradicts: bool) -> None:
+    vehicles = {"resourcesInfo": {"resource": [{"resourceId": "v1", "patientId": patient_id}]}}
+    case = fold(opening(patient=[{"patientId": "p1"}]), vehicles)
+    assert found(case) == [("m1", "unknown_patient", "resourcesInfo.resource[0].patientId")] * contradicts
+
+
+def test_a_history_that_is_newest_first_may_have_its_statuses_in_an_unusual_order() -> None:
+    assert found(fold(history(state("FINPEC", -60), state("RETOUR", -600), state("DEPART", -900)))) == []
+
+
+def test_a_sorted_history_contradicts_if_its_new_status_is_older_than_the_one_that_it_follows() -> None:
+    left = state("DEPART", -60)
+    assert found(fold(status("DEPART", -60), history(state("DECISION", -7200), left))) == []
+    assert found(fold(status("DEPART", -60), history(state("ARRIVEE", -7200), left))) == [
+        ("m1", "stale_status", "resourcesInfo.resource[0].state[0].datetime")
+    ]
+
+
+@pytest.mark.parametrize(("hours", "contradicts"), [(-24, False), (12, False), (48, True)])
+def test_a_date_of_birth_contradicts_if_that_day_has_begun_nowhere(hours: int, contradicts: bool) -> None:
+    patient = {"patientId": "p1", "identity": {"strictFeatures": {"birthDate": at(3600 * hours)[:10]}}}
+    path = "createCaseHealth.patient[0].identity.strictFeatures.birthDate"
+    assert found(fold(opening(patient=[patient]))) == [("m0", "future_time", path)] * contradicts
+
+
+@pytest.mark.parametrize(("lat", "lon"), [(42.7, 9.45), (16.24, -61.53), (4.93, -52.33), (-20.88, 55.45)])
+def test_a_position_in_corsica_or_overseas_contradicts_only_if_it_is_swapped(lat: float, lon: float) -> None:
+    right, swapped = (
+        opening(location={"geometry": {"point": {"coord": coord}}})
+        for coord in ({"lat": lat, "lon": lon}, {"lat": lon, "lon": lat})
+    )
+    assert [(message_id, rule) for message_id, rule, _ in found(fold(right, swapped))] == [
+        ("m1", "impossible_position")
+    ]
+
+
 @pytest.mark.parametrize("field", ["medicalNote", "decision"])
 def test_a_note_about_an_absent_patient_contradicts_only_if_the_opening_is_known(field: str) -> None:
     one, about_two = {"patient": [{"patientId": "p1"}]}, {field: [{"patientId": "p2"}]}
