@@ -369,7 +369,7 @@ def take(run: Run, read: Summary, envelope: dict[str, Any], pack: Pack, now: flo
         _take_answer(run, read, content, now, supplier, is_awaited=at is not None)
         answered = step_that_sent(run, reference_in(content))
         if at is None and answered is not None:
-            _add_contradictions(run.attempts[answered], envelope_faults(envelope, now))
+            _add_contradictions(run.attempts[answered], envelope_faults(envelope, run.started_at, now))
     elif at is None:
         _take_stray(run, distribution_id, content, now, supplier)
     if at is not None:
@@ -380,7 +380,7 @@ def take(run: Run, read: Summary, envelope: dict[str, Any], pack: Pack, now: flo
             attempt.fail(now, "Ce message a trop de valeurs.", "This message has too many values.")
         else:
             comparison = _compare(run, at, read, content)
-            _add_contradictions(attempt, envelope_faults(envelope, now))
+            _add_contradictions(attempt, envelope_faults(envelope, run.started_at, now))
             _judge_in_story(run, at, content, comparison, pack, now)
         _count_early_strays(run, attempt)
     return at

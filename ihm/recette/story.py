@@ -10,7 +10,10 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from ihm.case import Case, Contradiction, fold_case
+from clientlib.messages import use_case_of
+from ihm.case import Case, Contradiction, Position, fold_case
+from ihm.case.checks import CLOCK_TOLERANCE_SECONDS
+from ihm.case.fields import Field
 from ihm.recette.texts import as_seen
 from ihm.recette.values import Kind, Place, Value, changed, family_of, leaves, moment_of, path_of
 from validators import Pack
@@ -20,10 +23,15 @@ Content = dict[str, Any]
 
 MESSAGE_PATH: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
 _KEPT_CHARACTERS: Final = 300
+_COMPARED_CHARACTERS: Final = 200
+"""Fewer than are kept, because blanks that do not count move the place where a text was cut."""
+_SAME_PLACE_DEGREES: Final = 0.01
+"""About a kilometre: software may round a position, or find it again from the address."""
 _THIS_MESSAGE: Final = "this message"
 _SUBJECTS: Final = {
     **dict.fromkeys(("createCase", "createCaseHealth", "createCaseHealthUpdate"), "case"),
     **dict.fromkeys(("resourcesInfo", "resourcesInfoCisu"), "vehicles"),
+    "resourcesRequest": "request",
 }
 """The use cases that speak of the same things, at the same places."""
 _IDS_OF_ELEMENTS: Final = {
@@ -59,10 +67,26 @@ def abridged(content: Content) -> Content:
     return shorter
 
 
-def envelope_faults(envelope: dict[str, Any], now_seconds: float) -> list[Value]:
-    """Return a difference for each contradiction in an envelope, or between the envelope and its header."""
+def envelope_faults(envelope: dict[str, Any], run_started_at: float, now_seconds: float) -> list[Value]:
+    """Return a difference for each contradiction in an envelope, with its header, or with the run."""
     found = fold_case([envelope], now_seconds, packs=()).contradictions  # without a pack, no use case is read
-    return _differences(found, envelope)
+    faults = _differences(found, envelope)
+
+    sent = Field(envelope).get("dateTimeSent")
+    sent_seconds = sent.seconds()
+    if sent_seconds is not None and sent_seconds < run_started_at - CLOCK_TOLERANCE_SECONDS:
+        why = (
+            "Ce message est daté d'avant le début du cas : vérifiez l'horloge et le fuseau horaire.",
+            "This message is dated before the case began: check the clock and the time zone.",
+        )
+        faults.append(Value(sent.path, Kind.CONTRADICTION, received=sent.value, why=why))
+
+    # A step is compared with the first use case alone, but the partner may read them all.
+    for block in Field(envelope).each("content")[1:]:
+        why = "Aucune étape ne demande ce contenu de plus.", "No step asks for this further content."
+        for root in use_case_of({"content": [block.value]}):
+            faults.append(Value(block.path, Kind.CONTRADICTION, received=root, why=why))
+    return faults
 
 
 def story_faults(story: Story, content: Content, extras: Sequence[Place]) -> list[Value]:
@@ -129,7 +153,13 @@ def _without_indices(contradiction: Contradiction) -> tuple[str, str]:
 
 
 def _contradicting_extras(story: Story, content: Content, extras: Sequence[Place]) -> Iterator[Value]:
-    said = {fact: value for earlier, _ in story.told for fact, _, value in _facts(earlier)}
+    said: dict[Place, list[Any]] = {}
+    for earlier, _ in story.told:
+        # One message may give a fact several values: a published file gives one id to two notes.
+        in_message: dict[Place, list[Any]] = {}
+        for fact, _, value in _facts(earlier):
+            in_message.setdefault(fact, []).append(value)
+        said |= in_message
     extra_places = set(extras)
     why = (
         "L'étape ne demande pas ce champ, et il contredit un message précédent.",
@@ -137,12 +167,12 @@ def _contradicting_extras(story: Story, content: Content, extras: Sequence[Place
     )
     for fact, place, value in _facts(content):
         is_extra = any(place[:length] in extra_places for length in range(len(place) + 1))
-        if is_extra and _plain(said.get(fact, value)) != _plain(value):
-            yield Value(path_of(place), Kind.CONTRADICTION, said[fact], value, why)
+        if is_extra and fact in said and _plain(value) not in map(_plain, said[fact]):
+            yield Value(path_of(place), Kind.CONTRADICTION, said[fact][-1], value, why)
 
 
 def _plain(value: Any) -> Any:
-    return as_seen(value) if isinstance(value, str) else value
+    return as_seen(value)[:_COMPARED_CHARACTERS] if isinstance(value, str) else value
 
 
 def _facts(content: Content) -> Iterator[tuple[Place, Place, Any]]:
@@ -151,12 +181,17 @@ def _facts(content: Content) -> Iterator[tuple[Place, Place, Any]]:
     In a name, an element of a list is known by its id. Elements without one are additions, and replace nothing.
     """
     ((root, body),) = content.items()
-    waiting: list[tuple[Place, Place, Any]] = [((_SUBJECTS[root],), (root,), body)] if root in _SUBJECTS else []
+    if root not in _SUBJECTS:
+        return
+    subject = _SUBJECTS[root], Field(body).text("request.requestId")
+    waiting: list[tuple[Place, Place, Any]] = [(subject, (root,), body)]
     while waiting:
         fact, place, value = waiting.pop()
         if isinstance(value, dict):
             # A code says what its label says, and each side words its labels.
             names = value.keys() - _EXPECTED_TO_CHANGE - ({"label"} if "code" in value else set())
+            if "medicalNote" in place:  # another text under a note's id replaces that note
+                names |= value.keys() & {"freetext"}
             waiting += [((*fact, name), (*place, name), value[name]) for name in sorted(names, reverse=True)]
         elif isinstance(value, list):
             for at, element in enumerate(value):
@@ -164,6 +199,10 @@ def _facts(content: Content) -> Iterator[tuple[Place, Place, Any]]:
                 waiting += [((*fact, str(each)), (*place, at), element) for each in ids if each]
         elif not moment_of(place, value) and family_of(place) not in ("local", "free"):
             yield fact, place, value
+
+
+def _are_apart(one: Position, other: Position) -> bool:
+    return max(abs(one.lat - other.lat), abs(one.lon - other.lon)) > _SAME_PLACE_DEGREES
 
 
 def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Value]:
@@ -182,6 +221,10 @@ def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Va
     if 0 < len(asked_for.victims) < len(believed.victims):
         counts = len(asked_for.victims), len(believed.victims)
         yield change("patient", *counts, "ajoute un patient au dossier", "adds a patient to the case")
+    due_position, position = asked_for.place.position, believed.place.position
+    if due_position and position and _are_apart(due_position, position):
+        due_text, text = (f"{each.lat}, {each.lon}" for each in (due_position, position))
+        yield change("location.geometry.point.coord", due_text, text, "déplace le dossier", "moves the case")
     cancelled = {request.id for request in asked_for.requests if request.is_cancelled}
     if any(request.is_cancelled and request.id not in cancelled for request in believed.requests):
         yield change("status", None, "ANNULEE", "annule la demande", "cancels the request")

@@ -35,7 +35,8 @@ class Played:
     def __init__(self, store: Store) -> None:
         self._around: Any = SimpleNamespace(packs={"v": PACK}, last_change=0, is_sent_by_page=lambda *_: False)
         self._store = store
-        Runner(store, self._around, self._around, self._around).start(new_run(case_of(("receive", "chest-case"))))
+        run = replace(new_run(case_of(("receive", "chest-case"))), started_at=time.time())
+        Runner(store, self._around, self._around, self._around).start(run)
 
     @property
     def run(self) -> Run:

@@ -11,7 +11,7 @@ from ihm.recette import run as rules
 from ihm.recette.book import Case, Step
 from ihm.recette.run import Run, Verdict
 from ihm.recette.values import Kind, Mark
-from tests.support.recette import EDITOR, NOW, acknowledge, new_run, report_of, send, take
+from tests.support.recette import EDITOR, NOW, acknowledge, envelope_of, new_run, report_of, send, take, take_whole
 
 Content = dict[str, Any]
 BOOK = "fr.health.samu001"
@@ -169,3 +169,49 @@ def test_a_case_that_becomes_an_exercise_halfway_fails_that_step() -> None:
     take(run, "opening", opening(EDITOR))
     take(run, "update", update(EDITOR), status="Exercise")
     assert wrong_paths(run) == [(1, "$.distributionStatus")]
+
+
+@pytest.mark.parametrize(("lat", "is_right"), [(49.1829, True), (43.3, False)])
+def test_an_extra_position_fails_its_step_only_if_it_moves_the_case(lat: float, is_right: bool) -> None:
+    def placed(who: str, lat: float) -> Content:
+        return opening(who, location={"geometry": {"point": {"coord": {"lat": lat, "lon": -0.37}}}})
+
+    run = run_of(("send", placed(BOOK, 49.18)), ("send", opening(BOOK)))
+    take(run, "opening", placed(EDITOR, 49.18))
+    take(run, "again", placed(EDITOR, lat))
+    assert wrong_paths(run) == ([] if is_right else [(1, "$.createCaseHealth.location.geometry.point.coord")])
+
+
+@pytest.mark.parametrize(("text", "is_right"), [("Allergie  connue " * 30, True), ("Vu", True), ("RAS", False)])
+def test_an_extra_note_fails_its_step_only_if_it_rewrites_an_earlier_note(text: str, is_right: bool) -> None:
+    notes = [{"medicalNoteId": "n1", "freetext": each} for each in ("Allergie connue " * 30, "Vu")]
+    run = run_of(("send", opening(BOOK, medicalNote=notes)), ("send", update(BOOK)))
+    take(run, "opening", opening(EDITOR, medicalNote=notes))
+    take(run, "update", update(EDITOR, medicalNote=[{"medicalNoteId": "n1", "freetext": text}]))
+    assert wrong_paths(run) == ([] if is_right else [(1, "$.createCaseHealthUpdate.medicalNote[0].freetext")])
+
+
+@pytest.mark.parametrize(("request_id", "is_right"), [("r1", False), ("r2", True)])
+def test_an_extra_deadline_fails_its_step_only_if_it_changes_the_same_request(request_id: str, is_right: bool) -> None:
+    def request(who: str, request_id: str, **more: Any) -> Content:
+        return {"resourcesRequest": {"caseId": f"{who}.D1", "request": {"requestId": request_id} | more}}
+
+    run = run_of(("send", request(BOOK, "r1", deadline="DEL0")), ("send", request(BOOK, request_id)))
+    take(run, "first", request(EDITOR, "r1", deadline="DEL0"))
+    take(run, "second", request(EDITOR, request_id, deadline="RDV"))
+    assert wrong_paths(run) == ([] if is_right else [(1, "$.resourcesRequest.request.deadline")])
+
+
+@pytest.mark.parametrize(("seconds", "is_right"), [(-200, True), (-3600, False)])
+def test_an_envelope_dated_before_the_run_began_fails_its_step(seconds: int, is_right: bool) -> None:
+    run = run_of(("send", opening(BOOK)))
+    take_whole(run, envelope_of("opening", opening(EDITOR), NOW + seconds))
+    assert wrong_paths(run) == ([] if is_right else [(0, "$.dateTimeSent")])
+
+
+def test_a_second_use_case_in_one_envelope_fails_its_step() -> None:
+    run = run_of(("send", opening(BOOK)))
+    envelope = envelope_of("opening", opening(EDITOR))
+    envelope["content"] += envelope_of("opening", update(EDITOR))["content"]
+    take_whole(run, envelope)
+    assert wrong_paths(run) == [(0, "$.content[1]")]
