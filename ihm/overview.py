@@ -29,6 +29,8 @@ REST_FACTOR: Final = 10
 """The broker is asked again after so many times as long as its last answer took: an open page must not load it."""
 PROOF_SECONDS: Final = 60.0
 """While this machine's router is down, a forwarded message proves for so long that another router works."""
+UNOBSERVED_SECONDS: Final = 10.0
+"""After a longer pause between two collections, this machine's router may have worked and gone down again."""
 MOST_QUEUES: Final = 12
 """The longest ones: what a page can show."""
 
@@ -90,7 +92,10 @@ class Overview:
             return self._kept
 
     def _collect(self, content: Content) -> Figures:
-        if (began := time.monotonic()) >= self._broker_due_at:
+        began = time.monotonic()
+        if began - self._asked_at > UNOBSERVED_SECONDS:
+            self._router_down_at = None
+        if began >= self._broker_due_at:
             self._broker = self._ask_broker(content)
             self._broker_due_at = began + (0 if self._broker.error else REST_FACTOR * (time.monotonic() - began))
         try:

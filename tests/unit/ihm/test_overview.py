@@ -1,9 +1,11 @@
 """The page's figures from counters and from what the management API says."""
 
+import time
 from typing import Any
 
 import pytest
 
+from ihm.causes import Passing
 from ihm.overview import Figures, Overview, WaitingQueue, waiting
 from router.broker.management import Management, Unreachable
 from router.broker.monitor import Monitor, QueueDepth
@@ -11,6 +13,7 @@ from router.core.clients import Client
 from router.core.overdue import Reason
 from router.core.version import Content
 from router.core.vhosts import HEALTH, Vhost
+from router.names import DISPATCH_PREFIX
 from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
 from watch.api import Summary, Verdict, WatchClient
@@ -58,6 +61,20 @@ def test_the_overview_shows_overdue_figures_as_unknown_when_the_watch_is_not_up_
 ) -> None:
     found = watched(monkeypatch, hears=False)
     assert (found.calls, found.overdue) == (None, None)
+
+
+@pytest.mark.parametrize(("pause_seconds", "passing"), [(3, Passing.ALL), (3600, Passing.UNPROVEN)])
+def test_a_message_forwarded_while_nobody_looked_does_not_prove_that_another_router_works(
+    monkeypatch: pytest.MonkeyPatch, pause_seconds: int, passing: Passing
+) -> None:
+    now = [time.time()]
+    for clock in ("time", "monotonic"):
+        monkeypatch.setattr(time, clock, lambda: now[0])
+    monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(True, now[0] - 1, [], [], []))
+    overview = gathering(Api([queue(f"{DISPATCH_PREFIX}a", 0, consumers=1)]))
+    assert overview.figures(CONTENT).passing is Passing.UNPROVEN
+    now[0] += pause_seconds
+    assert overview.figures(CONTENT).passing is passing
 
 
 def test_the_overview_lists_the_longest_queues_first_and_omits_empty_ones() -> None:
