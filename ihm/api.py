@@ -363,11 +363,12 @@ async def all_stories(request: Request) -> Response:
 async def sheet(request: Request) -> Response:
     """Return what an editor needs to connect this client, and which of the first steps already work."""
     party, hub = await party_of(request), hub_of(request)
+    receiving_vhosts = [vhost.name for vhost in hub.parties.vhosts if party.client.receives_on(vhost.name)]
     async with turn(party.client.id):  # not the guest's, whose other pages must not wait for a slow broker
-        by, readers = await asyncio.to_thread(connected_and_reading, hub.parties.config, party)
+        by, readers = await asyncio.to_thread(connected_and_reading, hub.parties.config, party, receiving_vhosts)
         steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
     robot = robot_for(hub.parties.config, await hub.parties.directory(party.vhost), party.client)
-    values = facts(hub.parties.config, party, robot)
+    values = facts(hub.parties.config, party, robot, receiving_vhosts)
     return answer({"facts": values, "steps": steps, "commands": COMMANDS, "player": hub.mailboxes.player(party)})
 
 

@@ -15,7 +15,8 @@ const TICKS = {
   ],
   reads: [
     say("Lecture des trois files", "Reading of the three queues"),
-    say("Lisez les messages, les acquittements et les rapports d'erreur.", "Read messages, acknowledgements and error reports."),
+    say("Lisez les messages, les acquittements et les rapports d'erreur, sur chaque vhost où vous recevez.",
+      "Read messages, acknowledgements and error reports, on each vhost where you receive."),
   ],
   firstAccepted: [
     say("Premier message accepté", "First message accepted"),

@@ -84,7 +84,7 @@ const TEXTS = {
   exchange: ["Publier sur l'échange", "Publish to the exchange"], key_message: ["Clé des messages", "Key of messages"], key_ack: ["Clé des acquittements", "Key of acknowledgements"],
   key_info: ["Clé des erreurs", "Key of errors"], queue_message: ["File des messages", "Queue of messages"], queue_ack: ["File des acquittements", "Queue of acknowledgements"],
   queue_info: ["File des rapports d'erreur", "Queue of error reports"], content_type: ["content_type", "content_type"], distribution_id: ["distributionID commence par", "distributionID begins with"],
-  firstRecipient: ["Premier destinataire : le robot", "First recipient: the robot"],
+  otherVhost: ["Autre vhost à lire", "Other vhost to read"], firstRecipient: ["Premier destinataire : le robot", "First recipient: the robot"],
   largest: ["Taille maximale, octets", "Largest body, bytes"],
   // "Exploitation". A "|" parts a singular from its plural.
   updated: ["mis à jour à ", "updated at "],

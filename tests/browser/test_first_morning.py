@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 from playwright.sync_api import Browser, expect
 
 from deploy.local import LocalCluster
@@ -17,15 +18,18 @@ from tests.support.kit import Install, java, node, python, running
 from tests.support.messages import inner
 
 EDITORS = {python: "fr.health.samu010", node: "fr.health.samu020", java: "fr.health.samu030"}
+HEALTH, FIRE = "morning", "morning-fire"
 
 
 @pytest.fixture(scope="module")
 def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    clients = (*(Client(name, test=True) for name in (*EDITORS.values(), FENCE)), *ROBOTS)
+    editors = (Client(name, test=True, vhosts=(HEALTH, FIRE)) for name in EDITORS.values())
+    clients = (*editors, *(replace(each, vhosts=(HEALTH,)) for each in (Client(FENCE, test=True), *ROBOTS)))
+    other = [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}]
     assert tls_cluster.certificates is not None
     for client in clients:
         tls_cluster.certificates.client(client.id)
-    with running_site(tls_cluster, tmp_path_factory.mktemp("hub"), "morning", clients) as made:
+    with running_site(tls_cluster, tmp_path_factory.mktemp("hub"), HEALTH, clients, other_vhosts=other) as made:
         yield made
 
 
@@ -37,6 +41,7 @@ def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_m
     with window(browser, bypass_csp=True) as context:
         page = accept(context, site.invite(EDITORS[install]))
         expect(page.locator(".facts")).to_contain_text(HEALTH_ROBOT)
+        expect(page.locator(".facts dt", has_text="Autre vhost à lire").locator("+ dd")).to_contain_text(FIRE)
         with page.expect_download() as download:
             page.get_by_role("link", name="Télécharger le kit").click()
         with zipfile.ZipFile(download.value.path()) as kit:
@@ -46,6 +51,7 @@ def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_m
         with running(tmp_path, *command) as program:
             (sent,) = program.wait("acquitté")
             expect(page.locator(".checks .good")).to_have_count(5)  # the last by the robot's vehicles
+            expect(page.locator(".checks")).to_contain_text(f"3/3 ({FIRE})")
             look(page, "start-all-green", "light")
             page.get_by_role("link", name="Voir les échanges").click()
             expect(page.locator(f'.rows a[title="{sent}"]')).to_contain_text("acquitté")
