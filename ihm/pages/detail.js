@@ -6,7 +6,7 @@ import { caseState, summarise, timeline } from "./case.js";
 import { causeList, fieldList, sentencesOf } from "./cause.js";
 import { causeOf, said } from "./hub.js";
 import { guided, rootOf } from "./model.js";
-import { ago, badge, duration, exact, short, sign, troubleOf } from "./names.js";
+import { ago, badge, duration, exact, hour, short, sign, troubleOf } from "./names.js";
 import { copyButton } from "./parts.js";
 import { reading } from "./reading.js";
 import { language, text } from "./texts.js";
@@ -14,6 +14,11 @@ import { language, text } from "./texts.js";
 let tab = "reading"; // stays from one message to the next
 let drawLatest = () => {}; // a model that comes late must not bring back what an earlier answer said
 let scrollsTo = ""; // the id of the message that was chosen in the timeline, until it is drawn
+
+/** Returns an overdue notice with the recipient's name for its id, and with the reader's own time for UTC. */
+const readableNotice = (notice, recipient) => causeOf(notice)
+  .replace(recipient, () => short(recipient))
+  .replace(/(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d) UTC/g, (_, day, time) => hour(Date.parse(`${day}T${time}Z`) / 1000));
 
 /** Draws the open case again, with the ages of now. */
 export const redraw = () => drawLatest();
@@ -55,7 +60,7 @@ export async function detail(place, found, whole, page) {
         <div class="row"><button class="narrow-only" @click=${() => open(null)}>${text("back")}</button>
           <h1>${title || modelOf(messages[0])}</h1>${badge(worst)}<span class="hint push">${text("lastMessage")} ${ago(messages.at(-1).at)}</span></div>
         ${why()}
-        ${troubleOf(message) === "overdue" ? html`<div class="note bad why"><h2>${text("overdueTitle")}</h2><p>${notice ? causeOf(notice) : text(received ? "overdueHere" : "overdueAdvice")}</p></div>` : ""}
+        ${troubleOf(message) === "overdue" ? html`<div class="note bad why"><h2>${text("overdueTitle")}</h2><p>${notice ? readableNotice(notice, message.recipient) : text(received ? "overdueHere" : "overdueAdvice")}</p></div>` : ""}
         ${whole ? caseState(whole) : ""}
         ${timeline({ ...whole, messages }, message, { modelOf, link, redraw })}
         <div class="row opened"><h2>${modelOf(message)}</h2>

@@ -128,6 +128,7 @@ def test_an_overdue_case_says_so_until_it_is_acknowledged_and_leaves_the_headlin
     page.get_by_role("button", name="En erreur").click()
     row(page, late).click()
     expect(page.locator(".detail .why")).to_contain_text("En retard")
+    expect(page.locator(".detail .why")).to_contain_text(re.compile(r"SAMU.10 n'est pas connecté.* \d\d:\d\d\. "))
     look(page, "case-overdue", "light")
 
     operator = page.context.new_page()
