@@ -79,10 +79,13 @@ export async function showRun(main, { api, home, runId, start }) {
     ${marks(value, ["close"])}${value.why ? html`<span class="comment bad">${value.why}</span><code class="comment quiet">${value.path}</code>` : ""}${comment(value)}`;
   const folded = (values, french, english) => (values.length ? html`<details><summary>${say(french, english)} (${values.length})</summary>${list(values, plain)}</details>` : "");
 
+  /** What to do about a mistake. A run that is closed or unattended has no buttons for it. */
+  const advice = () => (isLive() ? say(" : corrigez et recommencez, ou acceptez (≈).", ": correct and start over, or let it pass (≈).") : "");
+
   /** What contradicts the story of the case, and the messages that no step asks for. Any kind of step may have them. */
   function objections(step) {
     const found = step.values.filter((value) => ["contradiction", "surplus"].includes(value.kind));
-    return found.length ? html`<h3>${say("Contraire au déroulé du cas : corrigez et recommencez, ou acceptez (≈).", "Against the story of the case: correct and start over, or let it pass (≈).")}</h3>${list(found, objection)}` : "";
+    return found.length ? html`<h3>${say("Contraire au déroulé du cas", "Against the story of the case")}${advice()}</h3>${list(found, objection)}` : "";
   }
 
   function work(step) {
@@ -95,7 +98,7 @@ export async function showRun(main, { api, home, runId, start }) {
         <details><summary>${say("Un exemple en JSON", "An example in JSON")}</summary><pre>${JSON.stringify(step.awaited.example, null, 2)}</pre></details>`;
     }
     const count = of("different").length;
-    return html`${count || step.verdict === "conforme" ? html`<h3>${count ? `${count} ${say("différence", "difference")}${count > 1 ? "s" : ""}${say(" : corrigez et recommencez, ou acceptez (≈).", ": correct and start over, or let it pass (≈).")}` : say("Tout ce que votre logiciel a envoyé est juste.", "All that your software sent is right.")}</h3>` : ""}
+    return html`${count || step.verdict === "conforme" ? html`<h3>${count ? `${count} ${say("différence", "difference")}${count > 1 ? "s" : ""}${advice()}` : say("Tout ce que votre logiciel a envoyé est juste.", "All that your software sent is right.")}</h3>` : ""}
       ${list(of("different"), different)}${folded(of("equal"), "Valeurs justes", "Equal values")}${folded(of("extra"), "Champs en plus", "Extra fields")}`;
   }
 

@@ -349,6 +349,7 @@ def test_mistakes_against_the_story_fail_a_run_and_the_hub_confirms_its_report(s
         ):
             page.get_by_role("button", name=f"Étape {step},").click()
             expect(page.locator(".work")).to_contain_text(words)
+            expect(page.locator(".work")).not_to_contain_text("ou acceptez")  # the run is closed
             look(page, f"recette-{name}", "light")
         follow(page, "Voir le rapport")
         expect(page.locator(".verdict")).to_have_text("Verdict : non conforme")
