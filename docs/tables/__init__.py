@@ -94,12 +94,33 @@ def fill_in(app: Sphinx, page: str, source: list[str]) -> None:
     source[0] = PLACE.sub(lambda found: TABLES[found[1]](), with_french_error_codes(source[0]))
 
 
+def is_french(page: str) -> bool:
+    return page.startswith("fr/") or page == "start/premiers-pas"
+
+
 def set_language(app: Sphinx, page: str, template: str, context: dict[str, Any], tree: object) -> None:
     """Declare the French pages as French, so that browsers and screen readers treat them so."""
-    if page.startswith("fr/") or page == "start/premiers-pas":
+    if is_french(page):
         context["language"] = "fr"
+
+
+def bind_french_punctuation(app: Sphinx, tree: Any, page: str) -> None:
+    """Put a no-break space before a French colon or semicolon, so that no line begins with one. Code stays as it is."""
+    if not is_french(page):
+        return
+    for text in list(tree.findall(lambda node: node.tagname == "#text")):
+        if text.parent.tagname not in ("literal", "literal_block", "raw"):
+            text.parent.replace(text, type(text)(re.sub(r" (?=[:;?!])", "\N{NO-BREAK SPACE}", text)))
+
+
+def rank_menu_headings(app: Sphinx, page: str, template: str, context: dict[str, Any], tree: object) -> None:
+    """Give the menu's headings the level that screen readers need, and that Sphinx leaves out."""
+    menu = context["furo_navigation_tree"]
+    context["furo_navigation_tree"] = menu.replace('role="heading"', 'role="heading" aria-level="2"')
 
 
 def setup(app: Sphinx) -> None:
     app.connect("source-read", fill_in)
     app.connect("html-page-context", set_language)
+    app.connect("html-page-context", rank_menu_headings, priority=900)  # after the theme has made its menu
+    app.connect("doctree-resolved", bind_french_punctuation)

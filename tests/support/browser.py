@@ -76,9 +76,13 @@ def look(page: Page, name: str, scheme: str) -> None:
         if page.locator(".brand").count():  # a report has no frame
             assert page.locator("header").evaluate(IS_ONE_ROW), f"{name}, {size}"
             assert size == "wide" or (share := page.evaluate(BARS)) <= 1 / 5, f"{name}: bars take {share:.0%}"
-        serious = [
-            f"{found['id']} at {found['nodes'][0]['target']}"
-            for found in Axe().run(page).response["violations"]
-            if found["impact"] in ("serious", "critical")
-        ]
-        assert serious == [], f"{name}, {size}"
+        assert serious_violations(page) == [], f"{name}, {size}"
+
+
+def serious_violations(page: Page) -> list[str]:
+    """What axe-core finds serious or critical."""
+    return [
+        f"{found['id']} at {found['nodes'][0]['target']}"
+        for found in Axe().run(page).response["violations"]
+        if found["impact"] in ("serious", "critical")
+    ]
