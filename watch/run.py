@@ -46,6 +46,9 @@ ROUND_SECONDS: Final = 1.5
 ROUND_MAX_SECONDS: Final = 5.0
 REST_FACTOR: Final = 4
 """Between two rounds the watch rests for so many times as long as one took, within the two bounds."""
+REST_SECONDS_PER_CLIENT: Final = 0.01
+LARGE_REST_MAX_SECONDS: Final = 15.0
+"""A round costs the broker 2.5 ms for each client, so a large hub rests longer (docs/how-to/scale.md#limits)."""
 READING_STALE_SECONDS: Final = 10.0
 """An older reading tells nothing: a client may have come back since."""
 HAND_OVER_SECONDS: Final = 2.0
@@ -206,7 +209,8 @@ class Watch:
             known_until = self._store.position().time.known_until
             if (content := self.findings.content) and (seen := await self._read_broker(content)) is not None:
                 await self._judge(content, seen, known_until)
-            await asyncio.sleep(min(max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS))
+            rest_seconds = min(max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS)
+            await asyncio.sleep(max(rest_seconds, _least_rest_seconds(content)))
 
     async def _read_broker(self, content: Content) -> dict[Place, Seen] | None:
         """Return what the broker says; nothing if it cannot be asked. None: wait for the next round."""
@@ -216,7 +220,8 @@ class Watch:
             seconds = await asyncio.to_thread(readings.renew, content)
         except ManagementError as error:
             self._tell("management API", str(error))
-            return None if time.monotonic() - readings.read_at < READING_STALE_SECONDS else {}
+            overdue_seconds = time.monotonic() - readings.read_at - _least_rest_seconds(content)
+            return None if overdue_seconds < READING_STALE_SECONDS else {}
         self._tell("management API", "")
         present = {client for (_, client), each in readings.seen.items() if each.is_connected}
         with transaction(self._store.database):
@@ -240,6 +245,12 @@ class Watch:
             self._tell("notices", "")
         except BrokerRefusal as error:
             self._tell("notices", str(error))
+
+
+def _least_rest_seconds(content: Content | None) -> float:
+    """Return the shortest pause between two rounds that the size of the hub allows."""
+    clients = sum(len(client.vhosts) for client in content.clients) if content else 0
+    return min(clients * REST_SECONDS_PER_CLIENT, LARGE_REST_MAX_SECONDS)
 
 
 async def _until_one_ends(*work: Coroutine[Any, Any, object]) -> None:

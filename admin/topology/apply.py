@@ -16,6 +16,7 @@ from msgspec.structs import replace
 
 from admin.topology.broker_state import Actual, read_actual, read_depth, read_vhost
 from admin.topology.broker_version import version_faults
+from admin.topology.capacity import capacity_faults, capacity_warnings
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.directory_faults import declined_faults, directory_faults, kept_faults
 from admin.topology.marks import changing_sides, closing, inboxes_on_broker, shut_out, unblocked
@@ -36,6 +37,7 @@ from router.observe.person import command_person
 from router.settings.config import Config
 from router.settings.directory_file import DirectoryFile
 from router.settings.packs import Packs, PacksError
+from router.settings.sections import MIB
 from router.settings.strict import SettingsError, SettingsFault
 from router.settings.tls import file_ends
 
@@ -116,7 +118,8 @@ class Planned(Struct, frozen=True):
     routes: tuple[str, ...]
     """A line for each route that changes."""
     notes: tuple[str, ...]
-    """A line for each thing in which `wanted` differs from the file or from the edit, and for a lost directory."""
+    """A line for each thing in which `wanted` differs from the file or from the edit, for a lost directory, and for
+    each limit that is near."""
 
     @property
     def is_new(self) -> bool:
@@ -321,6 +324,11 @@ def _planned(
     version = replace(version, pack_digests=digests, shared_queues=shared_queues)
     if before is not None and _says_the_same(version, before):
         version = before
+    # A site that takes larger messages than the default has raised the broker's limit too.
+    max_message_bytes = max(config.delivery.max_message_bytes, MIB)
+    if faults := tuple(capacity_faults(version, before, max_message_bytes)):
+        raise TopologyRefused(*faults)
+    notes += tuple(capacity_warnings(version, before, max_message_bytes))
     routes = changed_routes(now.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
     return Planned(before, wanted, version, todo, kept, leaving, tuple(routes), notes)

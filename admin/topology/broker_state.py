@@ -79,13 +79,14 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
 
 def read_vhost(api: Management, name: str) -> ActualVhost:
     """Read the objects of an existing vhost. Raises ManagementError."""
+    queue_columns = ",".join(ActualQueue.__struct_fields__)
     return ActualVhost(
         name=name,
         exchanges=msgspec.convert(api.get("exchanges", name), tuple[ActualExchange, ...]),
-        queues=msgspec.convert(api.get("queues", name), tuple[ActualQueue, ...]),
+        queues=msgspec.convert(api.get_long_list("queues", name, columns=queue_columns), tuple[ActualQueue, ...]),
         bindings=frozenset(
             Binding(binding["source"], binding["destination"], binding["routing_key"])
-            for binding in api.get("bindings", name)
+            for binding in api.get_long_list("bindings", name)
             if binding["source"] and binding["destination_type"] == "queue"
         ),
         policies=read_policies(api, name),

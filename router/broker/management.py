@@ -5,6 +5,7 @@ The file of trusted authorities is read for each request, so that a new one need
 
 import base64
 import contextlib
+import copy
 import http.client
 import json
 import socket
@@ -19,6 +20,8 @@ from router.settings.http_client import opener
 from router.settings.sections import Config
 
 TIMEOUT_SECONDS: Final = 10.0
+LIST_TIMEOUT_SECONDS: Final = 120.0
+"""The timeout for a command's list of all queues or bindings. With 1 000 clients, a busy broker needs over 10 s."""
 SHORT_TIMEOUT_SECONDS: Final = 5.0
 """The timeout for the hub's own processes, which can work without an answer."""
 
@@ -67,6 +70,12 @@ class Management:
     def get(self, *path: str, **query: str) -> Any:
         """Send a GET and return the decoded answer. Each part of `path` is URL-encoded. Raises ManagementError."""
         return self._request("GET", path, None, f"?{urlencode(query)}" if query else "")
+
+    def get_long_list(self, *path: str, **query: str) -> Any:
+        """Send a GET as `get` does, but wait `LIST_TIMEOUT_SECONDS`, because the list grows with the clients."""
+        patient = copy.copy(self)
+        patient._timeout_seconds = LIST_TIMEOUT_SECONDS
+        return patient.get(*path, **query)
 
     def clock(self) -> float:
         """Return the time of the node that answers, in whole seconds since 1970. Raises ManagementError."""

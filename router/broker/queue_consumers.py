@@ -12,6 +12,8 @@ from router.names import HUB_PREFIXES
 
 READ_TIMEOUT_SECONDS: Final = 2.0
 """Short, because a stopping worker may have to wait this long."""
+READ_TIMEOUT_SECONDS_PER_CLIENT: Final = 0.004
+"""Added to that timeout: six times what an idle broker needs to list a client's consumers."""
 
 
 class Consumers:

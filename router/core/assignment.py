@@ -12,6 +12,7 @@ of ten.
 from collections.abc import Collection, Mapping, Sequence, Set
 from enum import Enum, auto
 from hashlib import blake2b
+from math import inf
 from typing import Final
 
 from msgspec import Struct
@@ -145,6 +146,9 @@ EAGER_SECONDS: Final = 15.0
 """After a change of workers or queues, a worker lists the consumers each second for this long."""
 RESTLESS_INTERVAL_SECONDS: Final = 5.0
 """The interval between two listings after that, while some queue is not with its owner and its stand-by."""
+LISTING_SECONDS_PER_QUEUE: Final = 0.001
+"""A listing costs the broker about half of this for each client. All workers together list no more often than this
+allows, so that they never take more than half a core (docs/how-to/scale.md#limits)."""
 CALM_INTERVAL_SECONDS: Final = 60.0
 """Otherwise all workers together list the consumers once in this time, because a listing is costly for the broker."""
 
@@ -174,6 +178,11 @@ class Assignment:
 
     def needs_listing(self, now: float) -> bool:
         """Return whether the consumers should be listed now. Call it once a second."""
+        if not self._workers:
+            return True  # the queues have changed, and a new client's messages wait for this listing
+        queues = sum(map(len, self._groups))
+        if now - self._listed_at < LISTING_SECONDS_PER_QUEUE * queues * len(self._workers):
+            return False
         if self._failing_since is not None or now - self._changed_at < EAGER_SECONDS:
             return True
         interval_seconds = CALM_INTERVAL_SECONDS * len(self._workers) if self.is_calm else RESTLESS_INTERVAL_SECONDS
@@ -182,6 +191,8 @@ class Assignment:
     def begin(self, now: float) -> None:
         """Reset the state for new connections, on which nothing is subscribed yet."""
         self._began = self._read_at = self._changed_at = now
+        self._listed_at = -inf
+        """When the last listing ended, even if it failed."""
         self._failing_since: float | None = None
         self.is_calm = False
         """Whether the last reading shows every queue, also those of other workers, with its owner and its stand-by."""
@@ -200,6 +211,7 @@ class Assignment:
 
         A failed reading changes nothing. After 10 s without one the worker subscribes to all other queues too.
         """
+        self._listed_at = now
         if seen is not None:
             self._read_at, self._failing_since = now, None
             self._seen = frozenset().union(*(each.workers for each in seen.values()))

@@ -22,7 +22,7 @@ from yarl import URL
 from router.broker.connection import cancel_all, own_url
 from router.broker.directory_reader import DirectoryLink
 from router.broker.monitor import monitor_of
-from router.broker.queue_consumers import READ_TIMEOUT_SECONDS
+from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, READ_TIMEOUT_SECONDS_PER_CLIENT
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment
 from router.core.clients import DirectoryError
@@ -181,7 +181,7 @@ class Worker:
             lambda role: self._url(vhost, role),
             rules,
             Assignment(self._id(self._index), {self._id(index) for index in range(self._workers)}, (), vhost),
-            self._statistics(vhost, recorder),
+            self._statistics(vhost, recorder, len(rules.directory)),
             Settings(
                 worker=self._id(self._index),
                 prefetch=config.workers.prefetch,
@@ -211,7 +211,7 @@ class Worker:
         """Return the id of this supervisor's worker `index`, which is unique on the broker."""
         return f"{self._replica}-{index}"
 
-    def _statistics(self, vhost: str, recorder: Recorder) -> Statistics:
+    def _statistics(self, vhost: str, recorder: Recorder, clients: int) -> Statistics:
         """Return a session's access to the management API. Raises ConfigError."""
 
         def log_reading(why: str) -> None:
@@ -220,7 +220,7 @@ class Worker:
             else:
                 recorder.notice("info", "consumers_read", "the management API tells again who consumes what")
 
-        monitor = monitor_of(self._config, READ_TIMEOUT_SECONDS)
+        monitor = monitor_of(self._config, READ_TIMEOUT_SECONDS + clients * READ_TIMEOUT_SECONDS_PER_CLIENT)
         return Statistics(monitor, vhost, self._config.broker.user, log_reading)
 
     def _url(self, vhost: str, role: str) -> URL:

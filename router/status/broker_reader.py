@@ -39,6 +39,10 @@ TIMEOUT_SECONDS: Final = 15.0
 STALE_SECONDS: Final = 45.0
 INBOXES_SECONDS: Final = 60.0
 """The interval at which the names of all inboxes are read."""
+PAUSE_SECONDS_PER_CLIENT: Final = 0.02
+PAUSE_MAX_SECONDS: Final = 20.0
+"""The figures of a client's queue cost the broker 1.4 ms. So a question about all queues is asked less often in a
+larger hub, and a router takes at most a tenth of a core of the broker (docs/how-to/scale.md#limits)."""
 STANDSTILLS_NAMED: Final = 8
 """Each name costs a question to the broker, and a worker that hangs may hold the queues of a hundred clients."""
 _CLIENT_QUEUE: Final = re.compile(f"{INBOX_PATTERN}|{DISPATCH_PATTERN}")
@@ -87,8 +91,13 @@ class BrokerReader:
             return list(self._kept.values())
 
     def check(self) -> None:
-        """Ask each question once."""
+        """Ask each question that is due."""
+        clients = sum(count for _, count in self._layout().dispatch_queues)
+        pause_seconds = min(clients * PAUSE_SECONDS_PER_CLIENT, PAUSE_MAX_SECONDS)
         for source in self._sources:
+            is_about_all_queues = source.kind in (PartKind.QUEUES, PartKind.POLICIES)
+            if is_about_all_queues and self._clock() - source.read_at < pause_seconds:
+                continue
             try:
                 source.last, source.read_at = source.read(), self._clock()
                 source.error = f"the broker has not answered for {STALE_SECONDS:.0f} s"

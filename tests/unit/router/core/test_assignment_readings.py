@@ -177,3 +177,14 @@ def test_an_assignment_is_settled_at_once_for_a_single_worker_or_without_a_consu
         made = share("a-0", siblings)
         made.moves(seen, set(), 100.0)
         assert made.settled
+
+
+def test_workers_of_a_large_hub_rest_between_listings_unless_a_client_was_added() -> None:
+    queues = [f"dispatch.client{number}" for number in range(1000)]
+    assignment = Assignment("a-0", {f"a-{index}" for index in range(8)}, (queues,), "v")
+    assignment.moves({}, set(), 1.0)
+    assert not assignment.needs_listing(8.0)
+    assert assignment.needs_listing(9.0)
+
+    assignment.regroup(([*queues, "dispatch.new"],), 2.0)
+    assert assignment.needs_listing(2.0)

@@ -359,6 +359,7 @@ def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeo
     monkeypatch.setattr(vhost, "Connections", Brief)
     monkeypatch.setattr(vhost, "FOLLOW_SECONDS", 0.01)
     monkeypatch.setattr("router.session.queues.DEAD_LETTERS_LATER_SECONDS", 0.0)
+    monkeypatch.setattr("router.core.assignment.LISTING_SECONDS_PER_QUEUE", 0.0)
     monkeypatch.setattr(vhost, "SETTLING_MAX_SECONDS", 0.1)
     readings = 0
     said: list[tuple[bool, int]] = []

@@ -1,0 +1,170 @@
+"""A hub of 1 000 clients on one node (docs/how-to/scale.md). It takes 25 minutes; `-rP` prints the figures.
+
+The tests share one hub, and the last one leaves it broken.
+"""
+
+import os
+import time
+from collections import Counter
+from collections.abc import Iterator
+from datetime import timedelta
+from pathlib import Path
+from typing import Final
+
+import psutil
+import pytest
+from msgspec.structs import replace
+
+from admin.topology.desired import ROUTER_WRITE
+from deploy.local import Shape, state_root, temporary_cluster
+from router import names
+from router.core.clients import Client, Ordering
+from tests.broker.loss.test_strict import limit
+from tests.support.crowd import Crowd
+from tests.support.hub import Hub
+from tests.support.messages import encoded, inner
+from tests.support.monitoring import monitoring
+from tests.support.needs import RABBITMQ_4
+from tests.support.waiting import wait_until
+from tests.support.watch import Watch
+from tests.unit.deploy.monitoring.deployed import needs_monitoring
+
+pytestmark = [needs_monitoring, pytest.mark.needs(RABBITMQ_4), pytest.mark.covers("admin/topology/capacity.py")]
+
+_PLAIN: Final = [Client(f"fr.health.samu{number:04}", phone="02 33 00 00 00") for number in range(1000)]
+CONNECTED: Final = _PLAIN[:990]
+SENDER, ABSENT, FLOODER, FLOODED, _STRICT, FULL, _DEAF, UNSERVED, LAST, _ = _PLAIN[990:]
+STRICT: Final = replace(_STRICT, ordering=Ordering.STRICT)
+DEAF: Final = replace(_DEAF, reports=False)
+CLIENTS: Final = [{STRICT.id: STRICT, DEAF.id: DEAF}.get(client.id, client) for client in _PLAIN]
+NEWCOMER: Final = Client("fr.health.newcomer")
+PATIENCE_SECONDS: Final = 300
+PAGED_WITHIN_SECONDS: Final = 480
+
+
+@pytest.fixture(scope="module")
+def hub(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
+    with temporary_cluster(state_root(), "thousand", Shape(tls=True)) as cluster:
+        # A local broker gathers its statistics five times as often as a site's.
+        cluster.ctl("eval", "application:set_env(rabbit, collect_statistics_interval, 5000).")
+        with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost="scale", deadlines=()) as made:
+            made.bench.apply()
+            yield made
+
+
+@pytest.fixture(scope="module")
+def crowd(hub: Hub) -> Iterator[Crowd]:
+    with Crowd(hub) as made:
+        made.connect(CONNECTED)
+        yield made
+
+
+def restart(hub: Hub, workers: int) -> None:
+    """Start the router anew with so many workers, and wait until they share the clients evenly."""
+    if hub.running:
+        hub.stop(PATIENCE_SECONDS)
+    hub.start(ready=False, within=("env", f"HUBEX_WORKERS__COUNT={workers}"))
+    hub.wait_ready(PATIENCE_SECONDS)
+
+    def is_even() -> bool:
+        time.sleep(4)  # the question is costly for the broker
+        loads = Counter(hub.consumers().values()).values()
+        return len(loads) == workers and max(loads) - min(loads) <= 1
+
+    wait_until("the workers share the clients", is_even, PATIENCE_SECONDS)
+
+
+def broker_cores(hub: Hub, seconds: float) -> float:
+    """Return the cores that the broker takes during the next seconds."""
+    broker = psutil.Process(hub.cluster.nodes[0].processes()[0].pid)
+    before = sum(broker.cpu_times()[:2])
+    time.sleep(seconds)
+    return (sum(broker.cpu_times()[:2]) - before) / seconds
+
+
+@pytest.mark.usefixtures("crowd")
+def test_the_idle_broker_takes_less_than_a_fifth_more_cpu_with_eight_workers_than_with_two(hub: Hub) -> None:
+    cores: dict[int, list[float]] = {2: [], 8: []}
+    for workers in (8, 2, 8, 2):
+        restart(hub, workers)
+        time.sleep(20)  # the workers list the consumers for 15 s after a change
+        cores[workers].append(broker_cores(hub, 60))
+    print(f"idle cores of the broker by workers: {cores}; load of the machine {os.getloadavg()[0]:.1f}")
+    assert sum(cores[8]) < 1.2 * sum(cores[2])
+
+
+def test_a_client_that_is_added_under_traffic_is_served_and_no_case_is_lost(hub: Hub, crowd: Crowd) -> None:
+    if not hub.running:
+        restart(hub, 2)
+    crowd.start_sending(per_second=15)
+    time.sleep(10)
+    assert hub.cluster.certificates is not None
+    hub.cluster.certificates.client(NEWCOMER.id)
+    hub.write_clients([*CLIENTS, NEWCOMER])
+    began = time.monotonic()
+    said = hub.apply()
+    applied_seconds = time.monotonic() - began
+    newcomer, last = hub.party(NEWCOMER.id), hub.party(LAST.id)
+    last.receives(newcomer.send(newcomer.message(last)))
+    newcomer.receives(last.send(last.message(newcomer)))
+    print(f"applied after {applied_seconds:.0f} s, served after {time.monotonic() - began:.0f} s")
+    time.sleep(20)
+    crowd.stop_sending()
+
+    wait_until("every case has arrived", lambda: not crowd.unread())
+    waits = crowd.waits_seconds()
+    print(f"{len(waits)} cases: median wait {waits[len(waits) // 2]:.2f} s, longest {waits[-1]:.1f} s")
+    assert "warning: the vhosts have 1001 clients" in said
+
+
+def cause_one_fault_for_each_alert(hub: Hub) -> None:
+    sender = hub.party(SENDER.id)
+    sender.send(sender.message(ABSENT.id))
+
+    deaf = hub.party(DEAF.id)
+    deaf.send(deaf.message("fr.health.nobody"))
+
+    limit(hub, FULL.inbox(names.MESSAGE))
+    strict = hub.party(STRICT.id)
+    for _ in range(2 * hub.bench.config.workers.prefetch):
+        strict.send(strict.message(FULL.id))
+
+    flooder = hub.party(FLOODER.id)
+    for _ in range(90):  # its quota is 64 MiB
+        case = flooder.message(FLOODED.id)
+        inner(case)["createCase"]["freetext"] += ["x" * 400] * 2200
+        flooder.send(encoded(case))
+
+
+def test_each_critical_alert_about_a_client_pages_at_the_shipped_times(hub: Hub, crowd: Crowd, tmp_path: Path) -> None:
+    assert hub.cluster.certificates is not None
+    expiring = Client("fr.health.expiring")
+    hub.cluster.certificates.authority.issue(expiring.id, lifetime=timedelta(hours=12))
+    hub.write_clients([*hub.clients, expiring])
+    hub.apply()
+    crowd.connect([expiring])
+    all_but_one = rf"^(?!{names.exactly(UNSERVED.dispatch_queue)})(dispatch|hub)\."
+    rights = {"configure": "^$", "write": ROUTER_WRITE, "read": all_but_one}
+    hub.management.put("permissions", hub.vhost, hub.bench.config.broker.user, body=rights)
+    restart(hub, 2)
+
+    expected = [
+        ("HubReportsUndeliverable", {"sender": DEAF.id}),
+        ("HubClientOverQuota", {"sender": FLOODER.id}),
+        ("HubUnhealthy", {"kind": "queues"}),
+        ("HubClientWaiting", {"client": ABSENT.id}),
+        ("HubCertificateDay", {"name": expiring.id}),
+    ]
+    ports = hub.http_port, hub.cluster.ports.prometheus
+    with Watch(hub) as watch, monitoring(tmp_path, *ports, watch_port=watch.port, is_hurried=False) as receivers:
+        watch.start()
+        began = time.monotonic()
+        cause_one_fault_for_each_alert(hub)
+        for alert, labels in expected:
+            page = receivers.wait("pager", alert, "firing", PAGED_WITHIN_SECONDS, **labels)
+            print(f"{alert} after {page['at'] - began:.0f} s: {page['annotations']['summary']}")
+        # The page about the queues names the one that stands still, and inhibits these two.
+        assert {"HubShardStalled", "HubShardWithoutConsumer"} <= receivers.firing()
+        pages = [each["labels"] for each in receivers.alerts if each["receiver"] == "pager"]
+    print("all that paged:", sorted({each["alertname"] for each in pages}))
+    assert not {each.get("client") for each in pages} & {client.id for client in CONNECTED}
