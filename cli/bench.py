@@ -17,6 +17,8 @@ from bench.chaos.result import TIMELINE_HEADING, Strike, timeline_row
 from bench.chaos.result import summary as chaos_summary
 from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
+from bench.micro.data_path import SCENARIOS
+from bench.micro.instructions import CountError, compare_with_last_release, count_instructions
 from bench.processes import LoadError
 from bench.results import (
     DEFAULT_PREFETCH,
@@ -247,11 +249,21 @@ def chaos(
     _end(("", timeline, *chaos_summary(found), f"written: {path}"), code)
 
 
-def micro() -> None:
+def micro(
+    instructions: Annotated[
+        bool, typer.Option("--instructions", help="Count a message's instructions, with valgrind.")
+    ] = False,
+    only: Annotated[str, typer.Option(help="Count only these messages, with commas between, such as json,ack.")] = "",
+) -> None:
     """Time each part of the data path with pytest-benchmark. It needs no broker.
 
-    Read the column Min, on a machine that does nothing else.
+    Read the column Min, on a machine that does nothing else. The counts of --instructions do not
+    depend on the machine's load.
     """
+    if instructions:
+        return _print_instructions(only.split(",") if only else list(SCENARIOS))
+    if only:
+        fail("bench micro: --only needs --instructions")
     folder = checkout()
     if folder is None:
         fail("bench micro: hubex was installed from a wheel; use the ./hubex of a checkout")
@@ -265,6 +277,16 @@ def micro() -> None:
         "--benchmark-columns=min,median",
     ]
     raise typer.Exit(subprocess.run(command, cwd=folder).returncode)
+
+
+def _print_instructions(scenarios: list[str]) -> None:
+    try:
+        counts = count_instructions(scenarios)
+    except CountError as error:
+        fail(f"bench micro: {error}")
+    heading, *rows = compare_with_last_release(scenarios, counts)
+    say("Thousands of instructions for one message:")
+    say(table(rows, heading))
 
 
 # ---- what they share -----------------------------------------------------------------------------

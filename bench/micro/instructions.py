@@ -1,0 +1,114 @@
+"""Counts the instructions that a message costs a worker, with valgrind's tool callgrind.
+
+Unlike a time, the count does not depend on what else the machine does. `count_instructions` runs
+this module as a program under callgrind (docs/how-to/contributors/measure.md#count-instructions).
+"""
+
+import csv
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from bench.micro.data_path import BATCH_MESSAGES, SCENARIOS, DataPath, make_batches
+from router.process.machine import exclude_from_collections
+
+LAST_RELEASE: Final = Path(__file__).with_name("instructions.csv")
+"""The columns are a scenario's name, its description, and the last release's count in thousands."""
+WARM_UP_BATCHES: Final = 4
+COUNTED_BATCHES: Final = 2
+
+
+class CountError(Exception):
+    """The instructions could not be counted. The text says why."""
+
+
+def count_instructions(scenarios: Sequence[str]) -> list[float]:
+    """Return the instructions for one message of each scenario. Raises CountError."""
+    unknown = [name for name in scenarios if name not in SCENARIOS]
+    if unknown:
+        raise CountError(f"no message is called {unknown[0]}; there are {', '.join(SCENARIOS)}")
+    if not (shutil.which("valgrind") and shutil.which("vgdb")):
+        raise CountError("valgrind is not installed; on Debian, run `apt install valgrind`")
+
+    with tempfile.TemporaryDirectory() as folder:
+        command = [
+            "valgrind",
+            "--quiet",
+            "--tool=callgrind",
+            "--instr-atstart=no",
+            "--dump-before=getppid",
+            f"--callgrind-out-file={folder}/counts",
+            *(sys.executable, "-P", "-m", __name__, *scenarios),
+        ]
+        environment = os.environ | {"PYTHONHASHSEED": "0"}
+        finished = subprocess.run(command, env=environment, stderr=subprocess.PIPE, text=True)
+        if finished.returncode:
+            raise CountError(f"the run under valgrind failed:\n{finished.stderr}")
+        # Each scenario makes two dumps: one of all that came before it, and one of its own work.
+        dumps = [Path(folder, f"counts.{2 * number}") for number in range(1, len(scenarios) + 1)]
+        return [_read_total(dump) / (COUNTED_BATCHES * BATCH_MESSAGES) for dump in dumps]
+
+
+def _read_total(dump: Path) -> int:
+    text = dump.read_text(errors="replace") if dump.exists() else ""
+    total = re.search(r"^totals: ([1-9]\d*)", text, re.MULTILINE)
+    if total is None:
+        raise CountError("callgrind counted nothing")
+    return int(total[1])
+
+
+def compare_with_last_release(scenarios: Sequence[str], counts: Sequence[float]) -> list[list[str]]:
+    """Return the rows of a table in thousands of instructions. The first row is the heading."""
+    heading, *rows = csv.reader(LAST_RELEASE.read_text().splitlines())
+    released = {row[0]: row for row in rows}
+    table = [[*heading, "now", "change"]]
+    for name, instructions in zip(scenarios, counts, strict=True):
+        thousands = instructions / 1000
+        change = thousands / int(released[name][-1]) - 1
+        table.append([*released[name], f"{thousands:.0f}", f"{change:+.0%}"])
+    return table
+
+
+# ---- the program that runs under callgrind -------------------------------------------------------
+
+
+def _start_counting() -> None:
+    """Turn callgrind's instrumentation on. With it, loading the packs would take minutes."""
+    command = ["vgdb", "--max-invoke-ms=0", f"--pid={os.getpid()}", "instrumentation", "on"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL) as request:
+        while request.poll() is None:
+            pass  # valgrind reads the request only while this process computes
+
+
+def _dump_counts() -> None:
+    """Make callgrind write its counts and reset them. Nothing else here calls `getppid`."""
+    os.getppid()
+
+
+def _run(scenarios: Sequence[str]) -> None:
+    prepared = []
+    for name in scenarios:
+        batches = make_batches(SCENARIOS[name], WARM_UP_BATCHES + COUNTED_BATCHES)
+        path = DataPath(SCENARIOS[name])
+        path.process(batches[:WARM_UP_BATCHES])
+        prepared.append((path, batches[WARM_UP_BATCHES:]))
+    exclude_from_collections()
+
+    _start_counting()
+    for path, batches in prepared:
+        _dump_counts()
+        path.process(batches)
+        _dump_counts()
+    for path, _ in prepared:
+        path.check_outcomes((WARM_UP_BATCHES + COUNTED_BATCHES) * BATCH_MESSAGES)
+        path.close()
+
+
+if __name__ == "__main__":
+    _run(sys.argv[1:])
