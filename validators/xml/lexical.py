@@ -23,7 +23,6 @@ _MODEL_DATE_TIME_LENGTH: Final = len("2024-01-31T12:00:00+01:00")
 MAX_TOKEN_LENGTH: Final = 1023
 _LANGUAGE: Final = re.compile(r"[a-zA-Z]{1,8}(?:-[a-zA-Z0-9]{1,8})*").fullmatch
 _BOOLEANS: Final = {"true": True, "1": True, "false": False, "0": False}
-_UNPLAIN: Final = re.compile("[^\t\n -%'-;=?-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]").search
 _FORBIDDEN: Final = re.compile("[^\t\n\r -\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]").search
 _NAME_START: Final = (
     "A-Z_a-z\u00c0-\u00d6\u00d8-\u00f6\u00f8-\u02ff\u0370-\u037d\u037f-\u1fff\u200c\u200d\u2070-\u218f"
@@ -105,8 +104,6 @@ def boolean(text: str) -> bool | str:
 
 def escape(text: str) -> str | None:
     """Escape text for an element; return None if it has a character that XML 1.0 forbids."""
-    if _UNPLAIN(text) is None:
-        return text
     if _FORBIDDEN(text) is not None:
         return None
     return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;").replace("\r", "&#13;")

@@ -10,7 +10,14 @@ from typing import Final, NamedTuple, cast
 from lxml import etree
 
 from validators.faults import ContentFaults, Fault
-from validators.reading import CROWDED, half_a_character, is_crowded_xml, refuse_other_encodings, refuse_wide
+from validators.reading import (
+    BYTE_ORDER_MARK,
+    CROWDED,
+    half_a_character,
+    is_crowded_xml,
+    refuse_other_encodings,
+    refuse_wide,
+)
 
 _PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(?:\s+|<\?.*?\?>|<!--.*?-->)*", re.DOTALL)
 _ENCODING: Final = re.compile(rb"(?:\xef\xbb\xbf)?<\?xml\s[^>]*?encoding\s*=\s*[\"']([^\"']*)[\"']")
@@ -80,12 +87,14 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
         raise _refused("utf8", "UTF-8", "declared")
     if len(body) > _SPARE_BYTES and _LONG_NAMESPACE(body) is not None:
         raise _refused("xml", "XML 1.0", "bytes")
-    if b"<!DOCTYPE" in body and body.startswith(b"<!DOCTYPE", _PROLOG.match(body).end()):  # type: ignore[union-attr]
+    # A search for one byte is many times faster than one for two, and most bodies lack this byte.
+    has_comment_cdata_or_doctype = b"!" in body and b"<!" in body
+    if has_comment_cdata_or_doctype and _has_doctype(body):
         raise _refused("doctype", "XML without DOCTYPE", "bytes")
     if b"\r" in body:  # line ends as XML 1.0 reads them (2.11); left to the parser, it would drop blanks before them
         body = body.replace(b"\r\n", b"\n").replace(b"\r", b"\n")
     # Beside comments and CDATA the parser would take a text's own blanks for blanks between elements.
-    split = b"<!" in body or body.rfind(b"<?") > 3
+    split = has_comment_cdata_or_doctype or _has_processing_instruction(body)
     try:
         return _split(body, envelope) if split else Parsed(_tree(body, _PLAIN))
     except (etree.XMLSyntaxError, ValueError) as error:
@@ -96,6 +105,20 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
         if getattr(error, "code", 0) == etree.ErrorTypes.ERR_INVALID_CHAR and _SURROGATE_REFERENCE(body) is not None:
             raise half_a_character(f"{line}:{column}") from None
         raise _refused("xml", "XML 1.0", f"{line}:{column}" if line else "bytes") from None
+
+
+def _has_doctype(body: bytes) -> bool:
+    if b"<!DOCTYPE" not in body:
+        return False
+    prolog = _PROLOG.match(body)
+    return prolog is not None and body.startswith(b"<!DOCTYPE", prolog.end())
+
+
+def _has_processing_instruction(body: bytes) -> bool:
+    """Return whether `<?` occurs behind the place where the XML declaration may begin."""
+    # The last question mark is quick to find, and is usually the end of the declaration.
+    end = body.rfind(b"?") + 1
+    return body.rfind(b"<?", 0, end) > len(BYTE_ORDER_MARK)
 
 
 def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:

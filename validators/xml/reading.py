@@ -57,7 +57,8 @@ class QuickReader:
 def _read(element: etree._Element, table: Quick) -> dict[str, Any]:
     out: dict[str, Any] = {}
     last = -1
-    for child in element:
+    # lxml makes a slice faster than an iterator. Its type stubs do not know slices.
+    for child in element[:]:  # type: ignore[index]
         entry = table.get(child.tag)
         if entry is None or ((tail := child.tail) and tail.strip(BLANKS)):
             raise Irregular

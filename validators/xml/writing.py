@@ -183,6 +183,9 @@ def _leaf(slot: Slot) -> Leaf:
 def _text(value: Any) -> str:
     if type(value) is not str:
         raise Unwritable("xml_list" if type(value) is list else "type", "string", kind_of(value))
+    # XML allows every printable character, so most texts need no search for a forbidden one.
+    if value.isprintable() and "&" not in value and "<" not in value and ">" not in value:
+        return value
     text = escape(value)
     if text is None:
         raise Unwritable("xml_text", "", "string")
