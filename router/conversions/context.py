@@ -19,6 +19,7 @@ _LETTERS: Final = bytes(b"abcdefghijklmnopqrstuvwxyz0123456789"[byte % 36] for b
 MARK: Final = ":hub-"
 """When one message becomes several, the second and later ones have this mark and their number behind its id."""
 _CAN_BEGIN_ID: Final = re.compile(r"[\w-]+(\.[\w-]+){2,7}", re.ASCII).fullmatch
+_NOT_DIGIT: Final = re.compile(r"\D")
 _MADE: Final = re.compile(rf"{MARK}\d+\Z").search
 
 
@@ -68,7 +69,9 @@ class Context(Struct):
         """Replace the placeholders `{recipient}` and `{stamp}`. All messages about one case have the same stamp."""
         if "{" not in template:
             return template
-        time = re.sub(r"\D", "", self.root.get("creation", "")[:19])
+        if "{stamp" not in template:
+            return template.format(recipient=self.recipient)
+        time = _NOT_DIGIT.sub("", self.root.get("creation", "")[:19])
         case = blake2b(self.root.get("caseId", "").encode("utf-8", "surrogatepass"), digest_size=4).digest()
         return template.format(recipient=self.recipient, stamp=f"{time}-{case.translate(_LETTERS).decode('ascii')}")
 
@@ -140,11 +143,13 @@ def put(element: Element, way: Way, value: Any) -> None:
 
 def take(element: Element, way: Way) -> Any:
     """Remove and return the value at a path, or None. Remove the objects that this leaves empty."""
+    if len(way) == 1:
+        return element.pop(way[0], None)
     holder: Any = element
     for name in way[:-1]:
         if type(holder := holder.get(name)) is not dict:
             return None
     found = holder.pop(way[-1], None)
-    if not holder and found is not None and len(way) > 1:
+    if not holder and found is not None:
         take(element, way[:-1])
     return found

@@ -40,6 +40,9 @@ class Fill(Struct, frozen=True, forbid_unknown_fields=True):
     assumed: str = ""
 
 
+_NO_FILL: Final = Fill()
+
+
 class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
     """The tables of `schemas/conversions/fit.toml`."""
 
@@ -51,8 +54,11 @@ class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
 
     def find_fill(self, way: Way) -> Fill | None:
         """Return the row that names the longest end of a path."""
-        ends = (".".join(way[start:]) for start in range(len(way)))
-        return next((self.fill[end] for end in ends if end in self.fill), None)
+        for start in range(len(way)):
+            end = ".".join(way[start:])
+            if end in self.fill:
+                return self.fill[end]
+        return None
 
     def is_vital(self, field: str, value: Any) -> bool:
         """Return whether a value, or one inside it, says refused, urgent, exercise or cancelled."""
@@ -104,9 +110,12 @@ class Fitting:
 
     def _fit_object(self, element: Element, model: Object, way: Way) -> None:
         self._holders.append((element, model))
+        checks = _compile_field_checks(model)
         for name, value in tuple(element.items()):
-            node = model.fields.get(name)
-            if node is not None:
+            if name in checks:
+                if checks[name](value):
+                    continue
+                node = model.fields[name]
                 fitted = self._fit_value(value, node, (*way, name), name in model.required)
             elif model.closed:
                 fitted = self._lose(value, (*way, name))
@@ -124,9 +133,7 @@ class Fitting:
         self._holders.pop()
 
     def _fit_value(self, value: Any, node: Node, way: Way, is_required: bool) -> Any:
-        """Return the value as the target takes it, or None if it has to go."""
-        if _compile_check(node, way[-1])(value):
-            return value
+        """Return what the target takes for a value that failed its check, or None to drop it."""
         if type(node) is Text and type(value) is str:
             return self._fit_code(value, node, way, is_required)
         if type(node) is Array and type(value) is list:
@@ -140,8 +147,12 @@ class Fitting:
         return value if is_required else self._lose(value, way)  # a list for a single value, or the like
 
     def _fit_list(self, items: list[Any], node: Array, way: Way, is_required: bool) -> list[Any] | None:
-        fitted = (self._fit_value(item, node.items, way, False) for item in items[: node.max_items])
-        kept = [item for item in fitted if item is not None]
+        fits = _compile_check(node.items, way[-1])
+        kept = []
+        for item in items[: node.max_items]:
+            fitted = item if fits(item) else self._fit_value(item, node.items, way, False)
+            if fitted is not None:
+                kept.append(fitted)
         if node.max_items is not None and (surplus := items[node.max_items :]):
             if self._find_place(way) is None:  # a vehicle or a position may not vanish
                 return [*kept, *surplus]
@@ -150,9 +161,10 @@ class Fitting:
 
     def _can_fit(self, element: Element, model: Object, way: Way) -> bool:
         """Return whether each required code of an object has a form in the target's models."""
+        checks = _compile_field_checks(model)
         for name in model.required:
             node, value = model.fields.get(name), element.get(name)
-            if type(node) is Text and type(value) is str and not _compile_check(node, name)(value):
+            if type(node) is Text and type(value) is str and not checks[name](value):
                 if not self._find_general(value, node, name) and not self._find_other(node, (*way, name)):
                     return False
         return True
@@ -178,7 +190,7 @@ class Fitting:
         if way not in self._others:
             fill = self._meanings.find_fill((self._root, *way))
             choices = (*self._meanings.unknown, *((fill.value,) if fill else ()))
-            self._others[way] = next((each for each in choices if each in (node.codes or ())), None)
+            self._others[way] = _find_first_listed(node, choices)
         return self._others[way]
 
     # ---- what the target lacks -----------------------------------------------------------------------
@@ -251,7 +263,7 @@ class Fitting:
 
     def _make(self, node: Node, way: Way) -> Any:
         """Return the least committal value of a required field, or None if each value would be a fact."""
-        fill, body = self._meanings.find_fill((self._root, *way)) or Fill(), self._context.root
+        fill, body = self._meanings.find_fill((self._root, *way)) or _NO_FILL, self._context.root
         if fill.like and not _mentions(body, fill.unless) and (same := get(body, _split(fill.like))) is not None:
             if type(node) is not Text or _compile_check(node, way[-1])(same):
                 return same
@@ -271,38 +283,78 @@ class Fitting:
         return unknown if not is_id and is_valid_text(unknown, node) else None
 
 
+@lru_cache(maxsize=4096)
+def _compile_field_checks(model: Object) -> Mapping[str, _Check]:
+    """Build the check of each field of a class, by the field's name."""
+    return {name: _compile_check(node, name) for name, node in model.fields.items()}
+
+
+def _compile_object_check(model: Object) -> _Check:
+    """Build the check that an object has each required field, and only fields that fit."""
+    checks: dict[str, _Check] = {}  # filled at first use: a class may contain itself
+    required = tuple(model.required)
+    # Most fields take any text. Testing their type here saves a call for each.
+    plain_texts = {name for name, node in model.fields.items() if _takes_any_text(node, name)}
+
+    def check_object(element: Any) -> bool:
+        if type(element) is not dict:
+            return False
+        for name in required:
+            if name not in element:
+                return False
+        if not checks:
+            checks.update(_compile_field_checks(model))
+        for name, value in element.items():
+            if name in plain_texts:
+                if type(value) is not str:
+                    return False
+            elif name not in checks or not checks[name](value):
+                return False
+        return True
+
+    return check_object
+
+
+def _takes_any_text(node: Node, name: str) -> bool:
+    """Return whether fitting leaves every text in this field as it is."""
+    if not isinstance(node, Text):
+        return False
+    # No other time can stand for a wrong one, and ids are folded later.
+    if node.date_time or name in KINDS:
+        return True
+    return node.codes is None and node.pattern is None and not node.limits
+
+
 @lru_cache(maxsize=16384)
 def _compile_check(node: Node, name: str) -> _Check:
     """Build the check of a field. Most of a message passes it, and is not walked."""
     if isinstance(node, Object):
-        checks: dict[str, _Check] = {}  # filled at first use: a class may contain itself
-
-        def check_object(value: Any) -> bool:
-            if type(value) is not dict or not node.required <= value.keys():
-                return False
-            if not checks:
-                checks.update((own, _compile_check(inner, own)) for own, inner in node.fields.items())
-            for own, inner in value.items():
-                if own not in checks or not checks[own](inner):
-                    return False
-            return True
-
-        return check_object
+        return _compile_object_check(node)
     if isinstance(node, Array):
         check, most = _compile_check(node.items, name), inf if node.max_items is None else node.max_items
         return lambda value: type(value) is list and len(value) <= most and all(map(check, value))
     if not isinstance(node, Text):
         return lambda value: isinstance(value, (int, float))
-    if node.date_time or name in KINDS:  # no other time can stand for a wrong one, and ids are folded later
+    if _takes_any_text(node, name):
         return _IS_TEXT
     if node.limits:
         return partial(is_valid_text, node=node)
-    if node.codes is None and node.pattern is None:
-        return _IS_TEXT
-    matches = frozenset(node.codes).__contains__ if node.codes is not None else matcher(node.pattern or "")
-    return lambda value: type(value) is str and matches(value)
+    if node.codes is not None:
+        codes = frozenset(node.codes)
+        return lambda value: type(value) is str and value in codes
+    matches = matcher(node.pattern or "")
+    # Most codes are published ones, and a lookup is much cheaper than a match.
+    published = frozenset(filter(matches, node.nomenclature_codes or ()))
+    return lambda value: type(value) is str and (value in published or matches(value))
 
 
+@lru_cache(maxsize=4096)
+def _find_first_listed(node: Text, choices: tuple[str, ...]) -> str | None:
+    """Return the first of the choices that is in the field's closed list, or None."""
+    return next((choice for choice in choices if choice in (node.codes or ())), None)
+
+
+@lru_cache(maxsize=4096)
 def _find_text_field(model: Object) -> str:
     """Return a class's field for free text, as `Context.write_note` names it; "" if it has none."""
     for name in _TEXT_FIELDS:

@@ -11,7 +11,13 @@ from validators.model import Array, Node, Object
 def mask_unknown_names(paths: Iterable[str], *packs: Pack) -> tuple[str, ...]:
     """Return the dotted paths, each once, with "?" for each name that none of the packs has."""
     known = _collect_names(packs)
-    return tuple(dict.fromkeys(".".join(name if name in known else "?" for name in path.split(".")) for path in paths))
+    masked: dict[str, None] = {}
+    for path in paths:
+        names = path.split(".")
+        if not known.issuperset(names):
+            path = ".".join(name if name in known else "?" for name in names)
+        masked[path] = None
+    return tuple(masked)
 
 
 @lru_cache(maxsize=32)
