@@ -1,6 +1,7 @@
 """`hubex trace`: where is my message?"""
 
 import re
+from itertools import chain
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -106,7 +107,8 @@ def _follow(settings: Config, identifier: str, log: Path | None, json: bool) -> 
     for message in describe_messages(history):
         _show(message, json)
     tell(f"following {printable(identifier)}")
-    for event in filter(Following(identifier, history).accept, events_after(watch, last, tell)):
+    related = filter(Following(identifier, history).accept, events_after(watch, last, tell))
+    for event in chain.from_iterable(each.steps() for each in related):
         stage = stage_of(event)
         if json:
             typer.echo(msgspec.json.encode({"distribution_id": event.distribution_id, **msgspec.to_builtins(stage)}))

@@ -24,7 +24,7 @@ from watch.api import MOST_EVENTS, Events, IndexedEvent, Query
 
 KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000
-"""The most events that are kept. Most messages have two."""
+"""The most events that are kept. Most messages have one."""
 BYTES_MAX: Final = 6 * 1024**3
 """An event takes about 0.6 KB."""
 SLICE_BITS: Final = 14

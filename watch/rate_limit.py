@@ -39,7 +39,7 @@ EVENTS_PER_HOUR: Final = {
     RateClass.ANSWERS: 48_000,
     RateClass.CASES: 48_000,
 }
-"""The rate of a client's bucket, and also its size. Most messages have two events."""
+"""The rate of a client's bucket, and also its size. Most messages have one event."""
 PAIR_SHARE: Final = 0.5
 """One sender's messages to one recipient get this share of the client's rate. So a loop between two parties leaves
 tokens for the client's other recipients, and for the other senders behind a partner hub."""

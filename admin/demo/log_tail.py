@@ -36,4 +36,6 @@ class LogTail:
             return
         whole = data[: data.rfind(b"\n") + 1]
         self._offset += len(whole)
-        self._lines += [line for text in whole.splitlines() if (line := read_line(text)) is not None]
+        for line in map(read_line, whole.splitlines()):
+            if line is not None:
+                self._lines += line.steps()

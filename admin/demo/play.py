@@ -143,7 +143,7 @@ class _Leg:
         ) as (publishing, taking, forwarding, arriving):
             sent: Sent = await self._step(0, publishing, "the broker did not confirm the publish")
             self._tell(0, sent.key, sent.latency_ms)
-            taken: MessageEvent = await self._step(1, taking, "the hub's log has no line `received` for it")
+            taken: MessageEvent = await self._step(1, taking, "the hub's log has no line about it")
             taken_ms = self._since(taken.at.timestamp())
             # It was stored before the confirm and before the dispatcher took it.
             self._tell(1, taken.queue, min(sent.latency_ms, taken_ms), "≤ ")

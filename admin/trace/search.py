@@ -16,7 +16,7 @@ from watch.api import IDS_MAX, OVERDUE, EventsError, Query, WatchClient
 from watch.state import STATE_AFTER, State, statuses
 
 MOST_EVENTS: Final = 5000
-"""The most events that a search by parties returns. Most messages have two."""
+"""The most events that a search by parties returns. Most messages have one."""
 NOT_IN_WATCH: Final = "`hubex watch` has no event of it, and keeps none for more than 24 hours"
 NOT_HEARING: Final = "`hubex watch` runs, but is not up to date"
 _BY_STATE: Final[dict[str, dict[str, Any]]] = {

@@ -123,7 +123,7 @@ def describe(status: Status) -> Message:
         message_id=subject.message_id,
         case_id=subject.case_id,
         about=subject.references,
-        stages=[stage_of(event) for event in status.events],
+        stages=[stage_of(step) for event in status.events for step in event.steps()],
     )
 
 

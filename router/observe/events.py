@@ -16,6 +16,7 @@ from typing import Any, Final, Literal
 import msgspec
 
 from router.core.reference import Reference
+from router.names import dispatch_queue
 
 ECS_VERSION: Final = "8.11.0"
 SERVICE: Final = "hubex"
@@ -85,7 +86,10 @@ class Event(msgspec.Struct, rename=field_name, omit_defaults=True, gc=False):
 
 
 class Action:
-    """The values of `action` in a `MessageEvent`. Each delivery is `RECEIVED`, then has one of the other outcomes."""
+    """The values of `action` in a `MessageEvent`. Each delivery is `RECEIVED`, then has one of the other outcomes.
+
+    A message that is forwarded at its first attempt has only `FORWARDED` (`MessageEvent.steps`).
+    """
 
     RECEIVED: Final = "received"
     FORWARDED: Final = "forwarded"
@@ -128,6 +132,13 @@ UNTOLD_TEXTS: Final = {
 """The texts of the actions whose error report was recorded instead of sent."""
 
 
+_FIELDS_OF_RECEIVED: Final = (
+    *("at", "worker", "host", "vhost", "distribution_id", "message_id", "case_id", "references"),
+    *("sender", "recipient", "kind", "use_case", "client", "body_sha256", "body_bytes"),
+)
+"""The fields that are equal in the `received` and the `forwarded` event of a first attempt."""
+
+
 class MessageEvent(Event):
     """One step of one message. A field at its default is left out of the line.
 
@@ -152,6 +163,7 @@ class MessageEvent(Event):
     queue: str = ""
     """Where a received message came from; for an outcome, where the message or its error report went."""
     body_sha256: str = ""
+    """Of the body as it came. A `forwarded` event has it only if no `received` event was written."""
     body_bytes: int = 0
     attempt: int = 0
     """The number of retries so far."""
@@ -207,6 +219,13 @@ class MessageEvent(Event):
         """The ids by which a search finds this event."""
         answered = (each.about for each in self.more_references)
         return {self.distribution_id, self.message_id, self.case_id, self.references, *answered} - {""}
+
+    def steps(self) -> list["MessageEvent"]:
+        """Return the event, preceded by the `received` event that it stands for, if there is one."""
+        if self.action != Action.FORWARDED or not self.body_sha256:
+            return [self]
+        shared = {name: getattr(self, name) for name in _FIELDS_OF_RECEIVED}
+        return [message_event(Action.RECEIVED, queue=dispatch_queue(self.client), **shared), self]
 
     def per_reference(self) -> list["MessageEvent"]:
         """Return the event once for each message that it answers, as if its envelope had that answer alone."""

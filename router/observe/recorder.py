@@ -5,6 +5,10 @@ ids, the parties and the use case.
 
 Law: the line about a recorded report may be all that is left of a message. So it leaves the worker before the input is
 acknowledged (`write_records`).
+
+A message that is forwarded at its first attempt has one event, `forwarded`. So its `received` event
+is deferred, and is written only if the message ends otherwise or its confirm is late
+(docs/reference/logs.md#events).
 """
 
 import re
@@ -19,7 +23,7 @@ from typing import Final
 from router import names
 from router.cause import Cause
 from router.core.clients import Client
-from router.core.decisions import Convert, Decision, Discard, Forward, Park, Refuse, Relay, Retry, Wait
+from router.core.decisions import Convert, Decision, Discard, Facts, Forward, Park, Refuse, Relay, Retry, Wait
 from router.core.delivery import Delivery, Role, Untold
 from router.core.error_codes import MAX_ID_CHARACTERS, Code, cut
 from router.core.message_ids import redact
@@ -35,6 +39,8 @@ from router.observe.metrics import FLUSH_SECONDS, Cell, Counts
 from router.observe.sandbox import SandboxCopy
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
+DEFERRED_SECONDS: Final = 1.0
+"""How long a `received` event waits for the confirm that makes it needless."""
 _TRACEPARENT: Final = re.compile(rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})")
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
 _OVERDUE, _DEAD_INBOX, _BUG = Role.OVERDUE, Role.DEAD_INBOX, Untold.BUG  # looked up once, as in `delivery`
@@ -61,6 +67,8 @@ class Recorder:
         self._test_clients: set[str] = set()
         self._log, self._send_counts = log, send_counts
         self._write: Callable[[events.Event], None] = log.event
+        self._deferred: dict[Delivery, Facts] = {}
+        """The deliveries whose `received` event is not written yet, with the facts for it."""
         self._untold: set[Cell] = set()
         """The counters of the clients whose records are not written yet."""
         self._untold_at: dict[Cell, float] = {}
@@ -101,15 +109,30 @@ class Recorder:
         if wall - self._at_seconds >= 0.001 or wall < self._at_seconds:
             self._at_seconds = wall
         delivery.decided_at = self._at_seconds
-        facts = delivery.decision.facts
+        decision = delivery.decision
         body = delivery.body
         # In any other queue, the body may be one that the hub has converted, or that another client has sent.
-        if delivery.decision.client_id in self._test_clients and delivery.role is Role.DISPATCH:
-            self._offer_copy(SandboxCopy(self._vhost, delivery.decision.client_id, wall, body))
-        delivery.body_sha256 = digest = sha256(body).hexdigest()
+        if decision.client_id in self._test_clients and delivery.role is Role.DISPATCH:
+            self._offer_copy(SandboxCopy(self._vhost, decision.client_id, wall, body))
+        delivery.body_sha256 = sha256(body).hexdigest()
+        if _is_first_forward(delivery):
+            self._deferred[delivery] = decision.facts
+        else:
+            self._write_received(delivery, decision.facts)
+
+    def write_deferred(self, wall: float) -> None:
+        """Write the `received` events of the messages whose confirm is late or will never come.
+
+        Call it often, with `wall` in seconds since 1970, and with infinity when the worker stops.
+        """
+        for delivery in list(self._deferred):
+            if abs(wall - delivery.decided_at) >= DEFERRED_SECONDS:  # the clock may be set back
+                self._write_received(delivery, self._deferred.pop(delivery))
+
+    def _write_received(self, delivery: Delivery, facts: Facts) -> None:
         self._write(
             MessageEvent(
-                _utc(self._at_seconds),
+                _utc(delivery.decided_at),
                 "info",
                 _RECEIVED_TEXT,
                 "received",
@@ -126,8 +149,8 @@ class Recorder:
                 facts.use_case,
                 delivery.decision.client_id[:MAX_ID_CHARACTERS],
                 delivery.queue,
-                digest,
-                len(body),
+                delivery.body_sha256,
+                len(delivery.body),
                 delivery.attempt,
                 delivery.redelivered,
                 delivery.replayed,
@@ -138,7 +161,10 @@ class Recorder:
         """Record the outcome of a delivery whose outputs are all done."""
         self._delivery.observe(latency_seconds)
         decision: Decision = delivery.decision
+        deferred_facts = self._deferred.pop(delivery, None)
         if not isinstance(decision, (Forward, Relay)):
+            if deferred_facts is not None:
+                self._write_received(delivery, deferred_facts)
             assert not isinstance(decision, (Wait, Convert))  # a waiting message is not settled
             self._settled_otherwise(delivery, decision, int(latency_seconds * 1e9))
             return
@@ -177,7 +203,7 @@ class Recorder:
             facts.use_case,
             decision.client_id,
             decision.queue,
-            "",
+            "" if deferred_facts is None else delivery.body_sha256,
             len(delivery.body),
             0,
             delivery.redelivered,
@@ -382,6 +408,18 @@ class Recorder:
                 facts=facts,
             )
         )
+
+
+def _is_first_forward(delivery: Delivery) -> bool:
+    """Return whether a `forwarded` event can tell all that the `received` event would.
+
+    `MessageEvent.steps` rebuilds that event on these conditions.
+    """
+    decision = delivery.decision
+    if not isinstance(decision, (Forward, Convert)):
+        return False
+    came_before = delivery.attempt or delivery.redelivered or delivery.replayed
+    return not came_before and delivery.queue == decision.client.dispatch_queue
 
 
 @lru_cache(maxsize=256)

@@ -8,6 +8,7 @@ a session for each new vhost.
 import argparse
 import asyncio
 import gc
+import math
 import os
 import signal
 import sys
@@ -114,6 +115,7 @@ class Worker:
         ]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         await cancel_all(*tasks, *others)
+        self._write_deferred_events(math.inf)
         self._flush()
         await events.drain()
         await cancel_all(publishing)
@@ -267,6 +269,7 @@ class Worker:
     async def _flush_often(self, events: EventLink) -> None:
         while True:
             await asyncio.sleep(FLUSH_SECONDS)
+            self._write_deferred_events(time.time())
             self._flush()
             self._check_streams(events)
 
@@ -277,6 +280,10 @@ class Worker:
         if are_silent != self._are_streams_silent:
             self._are_streams_silent = are_silent
             self._report_state()
+
+    def _write_deferred_events(self, wall: float) -> None:
+        for recorder in self._recorders.values():
+            recorder.write_deferred(wall)
 
     def _flush(self) -> None:
         self._send_counts()

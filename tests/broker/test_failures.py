@@ -161,8 +161,8 @@ def test_messages_are_still_routed_when_the_log_disk_is_full(cluster: LocalClust
         a.send(refused)
         a.reported(501, refused["distributionID"])
         hub.quiet(a, b)
-        # 22 messages and 6 fences of each kind of line, and what the workers tell of themselves.
-        wait_until("lost lines are counted", lambda: hub.metric("hubex_log_lines_lost_total") >= 44)
+        # One line for each of 20 forwards, and two for the refusal.
+        wait_until("lost lines are counted", lambda: hub.metric("hubex_log_lines_lost_total") >= 22)
         wait_until("its own too", lambda: hub.metric("hubex_supervisor_log_lines_lost_total") >= 1)
         assert "No space left on device" in hub.output.read_text()
         assert hub.get("/readyz")[0] == 200

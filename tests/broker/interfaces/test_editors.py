@@ -88,9 +88,8 @@ def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any]
     ended(sender.start("publish", key, json.dumps(properties)), encoded(body).decode())
     taken = json.loads(ended(taking))
     identifier = body["distributionID"]
-    assert hub.wait_event("received", distribution_id=identifier)["queue"].startswith("dispatch.")
     forwarded = hub.wait_event("forwarded", distribution_id=identifier)
-    assert forwarded["queue"] == recipient.client.inbox(kind)
+    assert (forwarded["client"], forwarded["queue"]) == (sender.client.id, recipient.client.inbox(kind))
     assert taken["body"] == encoded(body).decode() and not taken["redelivered"]
     # The one that has no room goes no further, nor does a time that no calendar has.
     assert "baggage" not in taken["headers"]

@@ -102,13 +102,19 @@ def test_metrics_and_logs_match_the_message_counts_of_a_load_run(hub: Hub, scale
 
 
 def log_agrees(hub: Hub, run: Run, verdict: Verdict) -> None:
-    """Each message has one line when it came and one when it was settled."""
-    wait_until("every line is written", lambda: len(hub.events("received")) == verdict.published)
+    """Each message has one line with its outcome, and exactly one line with its digest."""
+
+    def count_outcomes() -> int:
+        return len(hub.events("forwarded")) + len(hub.events("refused"))
+
+    wait_until("every line is written", lambda: count_outcomes() == verdict.published)
     lines = [line for line in hub.events() if line["event"] != "notice"]
     assert {line["vhost"] for line in lines} == {hub.vhost}
     seen = {event: [line for line in lines if line["event"] == event] for event in {line["event"] for line in lines}}
+    forwarded_at_once = sum("body_sha256" in line for line in seen["forwarded"])
+    assert forwarded_at_once > 0
     assert {event: len(found) for event, found in seen.items()} == {
-        "received": verdict.published,
+        "received": verdict.published - forwarded_at_once,
         "forwarded": verdict.delivered,
         "refused": verdict.reported,
     }

@@ -216,6 +216,6 @@ def test_the_hub_is_unready_without_a_quorum_and_resumes_without_loss(
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
-    lines = [line for line in map(plain, hub.log_lines()) if line["event"] == "received"]
-    received = Counter(line["distribution_id"] for line in lines)
-    assert max(received.values()) <= 1 + REDELIVERIES_MAX
+    lines = [line for line in map(plain, hub.log_lines()) if "body_sha256" in line]
+    deliveries = Counter(line["distribution_id"] for line in lines)
+    assert max(deliveries.values()) <= 1 + REDELIVERIES_MAX

@@ -45,6 +45,13 @@ def test_trace_does_not_call_an_unacknowledged_message_delivered() -> None:
     assert (confirmed.at - BEGAN).total_seconds() == 0.0025, "the delivery's time and how long it took"
 
 
+def test_trace_tells_the_same_of_one_event_as_of_the_two_events_of_release_2_0() -> None:
+    taken, forwarded = passed("a_1")
+    taken = msgspec.structs.replace(taken, queue=f"dispatch.{SDIS}")
+    alone = msgspec.structs.replace(forwarded, body_sha256=taken.body_sha256)
+    assert only(alone) == only(taken, forwarded)
+
+
 def test_trace_shows_the_fields_that_a_conversion_lost_and_filled() -> None:
     taken, forwarded = passed("a_1")
     forwarded = msgspec.structs.replace(
