@@ -3,7 +3,9 @@
 It finds a fault exactly when `verdict` refuses the value; tests check this.
 """
 
-from typing import Any
+from collections.abc import Callable
+from functools import cache
+from typing import Any, Final
 
 from validators.dates import is_date, is_date_time
 from validators.faults import Findings, field_path, kind_of
@@ -13,18 +15,7 @@ from validators.patterns import matcher
 
 def collect(value: Any, node: Node, path: str, findings: Findings) -> None:
     """Add every fault of `value` below `path`."""
-    match node:
-        case Object():
-            _object(value, node, path, findings)
-        case Array():
-            _array(value, node, path, findings)
-        case Text():
-            _text(value, node, path, findings)
-        case Number():
-            _number(value, node, path, findings)
-        case Boolean():
-            if not isinstance(value, bool):
-                findings.add(path, "type", "boolean", kind_of(value))
+    _COLLECTORS[type(node)](value, node, path, findings)
 
 
 def is_valid_text(text: str, node: Text) -> bool:
@@ -48,13 +39,19 @@ def expected_kind(node: Node) -> str:
     return "boolean"
 
 
+@cache
+def _step_to(name: str) -> str:
+    """Return what a field adds to a path. Pass only the names of a model: they bound the cache."""
+    return field_path("", name)
+
+
 def _object(value: Any, node: Object, path: str, findings: Findings) -> None:
     if not isinstance(value, dict):
         findings.add(path, "type", "object", kind_of(value))
         return
     for name, inner in node.fields.items():
         if name in value:
-            collect(value[name], inner, field_path(path, name), findings)
+            collect(value[name], inner, path + _step_to(name), findings)
         elif name in node.required:
             findings.add(field_path(path, name), "required", expected_kind(inner), "missing")
     if node.closed and not value.keys() <= node.fields.keys():
@@ -103,3 +100,17 @@ def _number(value: Any, node: Number, path: str, findings: Findings) -> None:
         for limit in node.limits:
             if not limit.admits(value):
                 findings.add(path, limit.kind.rule, str(limit.number), "number")
+
+
+def _boolean(value: Any, node: Boolean, path: str, findings: Findings) -> None:
+    if not isinstance(value, bool):
+        findings.add(path, "type", "boolean", kind_of(value))
+
+
+_COLLECTORS: Final[dict[type, Callable[[Any, Any, str, Findings], None]]] = {
+    Object: _object,
+    Array: _array,
+    Text: _text,
+    Number: _number,
+    Boolean: _boolean,
+}

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
+from functools import cached_property
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
@@ -31,7 +32,7 @@ class Ordering(StrEnum):
     STRICT = "strict"  # its followers wait behind it; one message at a time
 
 
-class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
+class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True, dict=True):
     """One client of the hub. `id` is its address and names its inboxes. It is also the default of `logins`, `key` and
     `force` (docs/protocol.md#names)."""
 
@@ -92,7 +93,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
             return self.format
         return Format.JSON if self.is_health else Format.XML
 
-    @property
+    @cached_property
     def is_health(self) -> bool:
         return self.is_of(names.HEALTH_PREFIX)
 
@@ -107,7 +108,7 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
             return (self.key_name,)
         return tuple(names.in_out_key(self.key_name, kind) for kind in names.KINDS)
 
-    @property
+    @cached_property
     def dispatch_queue(self) -> str:
         """The queue in which its messages wait for the hub, in each of its vhosts."""
         return names.dispatch_queue(self.id)

@@ -306,4 +306,8 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> Reading |
 
 def _refused(text: bytes, quick: tuple[Envelope, float] | None, faults: Sequence[Fault], explain: Explain) -> Unread:
     code = Code.UNRECOGNIZED_MESSAGE_FORMAT if faults[0].rule in _NO_JSON else Code.INVALID_MESSAGE
-    return Unread(code, explain(faults), reference_id(text), quick[0] if quick else None)
+    if quick is None:
+        return Unread(code, explain(faults), reference_id(text), None)
+    envelope = quick[0]
+    reference = cut(envelope.distributionID) or scan_reference(text)
+    return Unread(code, explain(faults), reference, envelope)
