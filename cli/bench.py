@@ -253,7 +253,7 @@ def micro(
     instructions: Annotated[
         bool, typer.Option("--instructions", help="Count a message's instructions, with valgrind.")
     ] = False,
-    only: Annotated[str, typer.Option(help="Count only these messages, with commas between, such as json,ack.")] = "",
+    only: Annotated[str, typer.Option(help="Count only these messages, such as json,ack.")] = "",
 ) -> None:
     """Time each part of the data path with pytest-benchmark. It needs no broker.
 

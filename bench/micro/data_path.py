@@ -112,11 +112,11 @@ def _build_rules(home: str) -> Rules:
         packs[name] = _load_pack(pack)
         sides[name] = Side(pack, perimeter.name)
 
-    conversion_rules = load_rules(shipped_packs())
+    mappings = load_rules(shipped_packs())
     others = {}
     for name in _VHOSTS:
         if name != home:
-            convert = Conversion(conversion_rules, sides[home], sides[name], packs[name], packs[home])
+            convert = Conversion(mappings, sides[home], sides[name], packs[name], packs[home])
             others[name] = OtherVhost(name, directories[name], packs[name], convert)
     directory = directories[home]
     return Rules(home, directory, packs[home], _MAX_MESSAGE_BYTES, _INBOX_TTL_MS, OPEN, others)
@@ -134,7 +134,8 @@ def make_batches(scenario: Scenario, batches: int) -> list[bytes]:
         body = template.filled(sender.id, recipient.id, number)
         message = Message(body, template.kind, JSON_TYPE, 2, 0)
         if sender.format is Format.XML:
-            message = Message(_load_pack("v3").xml.write_message(body), template.kind, XML_TYPE, 2, 0)
+            body = _load_pack("v3").xml.write_message(body)
+            message = Message(body, template.kind, XML_TYPE, 2, 0)
         if scenario.outcome == Action.REFUSED:
             message = spoil(message, "unknown_field")
         deliveries.append(_encode_delivery(message, sender, channel=index + 1, tag=earlier + 1))
@@ -155,7 +156,8 @@ def _encode_delivery(message: Message, sender: Client, channel: int, tag: int) -
     method = struct.pack(">HH", 60, 60) + _encode_text("t") + struct.pack(">Q?", tag, False)
     method += _encode_text("hubsante") + _encode_text(f"{sender.id}.out.{message.kind}")
     header = struct.pack(">HHQH", 60, 0, len(message.body), 0x9040)
-    header += _encode_text(message.content_type) + struct.pack(">BQ", message.delivery_mode, _SENT_AT)
+    header += _encode_text(message.content_type)
+    header += struct.pack(">BQ", message.delivery_mode, _SENT_AT)
     frames = (METHOD, method), (HEADER, header), (BODY, message.body)
     return b"".join(_encode_frame(kind, channel, payload) for kind, payload in frames)
 
@@ -170,7 +172,6 @@ class DataPath:
 
     def __init__(self, scenario: Scenario) -> None:
         self._scenario = scenario
-        self._messages = 0
         self._event_batches: list[bytes] = []
         self._stream = EventStream()
         self._stream.opened(lambda _, body: self._event_batches.append(body))
@@ -217,7 +218,6 @@ class DataPath:
             events: list[Event] = []
             self._deliveries.feed(batch, events)
             self._flow.consumed(events)
-            self._messages += len(events)
             self._take_turns()
             while self._confirm_publishes():
                 self._take_turns()
@@ -259,16 +259,11 @@ class DataPath:
             self._flow.answered(output, Outcome.CONFIRMED, now)
         return True
 
-    @property
-    def log_bytes_per_message(self) -> int:
-        return sum(map(len, self._event_batches)) // self._messages
-
     def check_outcomes(self, expected_messages: int) -> None:
         """Raise WrongOutcome unless so many messages have ended as the scenario says."""
         events = decode_events(b"".join(self._event_batches))
-        outcomes = Counter(
-            CONVERTED if event.converted else event.action for event in events if event.action != Action.RECEIVED
-        )
+        ends = [event for event in events if event.action != Action.RECEIVED]
+        outcomes = Counter(CONVERTED if event.converted else event.action for event in ends)
         if outcomes != {self._scenario.outcome: expected_messages}:
             expected = f"{expected_messages} {self._scenario.outcome}"
             raise WrongOutcome(f"expected {expected}, but the log has {dict(outcomes)}")

@@ -163,7 +163,7 @@ class MessageEvent(Event):
     queue: str = ""
     """Where a received message came from; for an outcome, where the message or its error report went."""
     body_sha256: str = ""
-    """Of the body as it came. A `forwarded` event has it only if no `received` event was written."""
+    """Of the body as it came. `forwarded` has it only if no `received` event was written."""
     body_bytes: int = 0
     attempt: int = 0
     """The number of retries so far."""
@@ -221,7 +221,7 @@ class MessageEvent(Event):
         return {self.distribution_id, self.message_id, self.case_id, self.references, *answered} - {""}
 
     def steps(self) -> list["MessageEvent"]:
-        """Return the event, preceded by the `received` event that it stands for, if there is one."""
+        """Return the event, preceded by the `received` event that it stands for, if any."""
         if self.action != Action.FORWARDED or not self.body_sha256:
             return [self]
         shared = {name: getattr(self, name) for name in _FIELDS_OF_RECEIVED}

@@ -28,7 +28,10 @@ def test_the_comparison_has_a_released_count_for_each_scenario() -> None:
     assert [(row[0], row[-2]) for row in rows] == [(name, "1") for name in SCENARIOS]
 
 
-def test_counting_without_valgrind_says_what_to_install(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_counting_without_valgrind_says_what_to_install(
+    monkeypatch: pytest.MonkeyPatch,
+    tmp_path: Path,
+) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(CountError, match="apt install valgrind"):
         count_instructions(["json"])
