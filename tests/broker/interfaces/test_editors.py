@@ -89,7 +89,8 @@ def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any]
     taken = json.loads(ended(taking))
     identifier = body["distributionID"]
     forwarded = hub.wait_event("forwarded", distribution_id=identifier)
-    assert (forwarded["client"], forwarded["queue"]) == (sender.client.id, recipient.client.inbox(kind))
+    assert forwarded["client"] == sender.client.id
+    assert forwarded["queue"] == recipient.client.inbox(kind)
     assert taken["body"] == encoded(body).decode() and not taken["redelivered"]
     # The one that has no room goes no further, nor does a time that no calendar has.
     assert "baggage" not in taken["headers"]

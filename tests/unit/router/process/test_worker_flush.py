@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import time
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -9,11 +10,14 @@ from unittest.mock import Mock
 
 import pytest
 
+from router.core.decide import decide
 from router.observe.events import Notice
+from router.observe.recorder import Recorder
 from router.process.worker import Worker
 from router.settings.config import Config
 from router.settings.sections import LogConfig
 from tests.support.waiting import wait_until
+from tests.unit.router.core.making import NOW, EasyPack, body, delivery, rules
 
 
 def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
@@ -41,3 +45,23 @@ def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
     messages = [json.loads(line)["message"] for line in log.read_text().splitlines()]
     assert "a callback failed" in messages
     assert [message for message in messages if message != "a callback failed"] == ["first", "second"]
+
+
+def test_a_worker_logs_a_message_whose_confirm_does_not_come(tmp_path: Path) -> None:
+    log = tmp_path / "log"
+    worker = Worker(Config(log=LogConfig(target=str(log))), 0)
+    worker._recorders["v"] = Recorder(worker._log, worker._counts, 0, "v")
+    taken = delivery(body())
+    taken.decision = decide(taken, rules(EasyPack()), NOW)
+    worker._recorders["v"].received(taken, time.time())
+
+    def is_logged() -> bool:
+        return log.exists() and '"event.action":"received"' in log.read_text()
+
+    async def live() -> None:
+        flusher = asyncio.create_task(worker._flush_often(Mock(unanswered_seconds=0.0)))
+        await asyncio.to_thread(wait_until, "the message is logged", is_logged)
+        flusher.cancel()
+
+    asyncio.run(live())
+    worker._log.close()
