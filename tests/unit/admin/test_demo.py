@@ -39,6 +39,14 @@ def test_the_demo_log_reader_ignores_lines_written_before_it_started(tmp_path: P
     assert found(log, "a") == "new"
 
 
+def test_the_demo_log_reader_finds_the_reception_in_a_lone_forwarded_line(tmp_path: Path) -> None:
+    path = tmp_path / "log"
+    log = LogTail(path)
+    facts = {"hubex.client": SDIS, "hubex.body_sha256": "0" * 64}
+    path.write_text(json.dumps(json.loads(line("a", "forwarded", "inbox")) | facts) + "\n")
+    assert found(log, "a") == f"dispatch.{SDIS}"
+
+
 def test_the_demo_log_reader_handles_a_missing_file_and_partial_lines(tmp_path: Path) -> None:
     path = tmp_path / "log"
     log = LogTail(path)
