@@ -54,11 +54,11 @@ def read_states(api: Management, content: Content, now: datetime) -> list[State]
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
     links = tuple(link_states(content.shovels, Monitor(api)))
     # For all vhosts: the list of a single one is empty where the statistics are off (measured on 3.10).
-    connections = api.get("connections")
+    connections = api.get_long_list("connections")
     return [
         state
         for vhost in (each.name for each in content.vhosts)
-        for state in states_of(vhost, content.clients, connections, api.get("queues", vhost), now, links)
+        for state in states_of(vhost, content.clients, connections, api.get_long_list("queues", vhost), now, links)
     ]
 
 

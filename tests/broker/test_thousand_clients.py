@@ -61,7 +61,7 @@ def crowd(hub: Hub) -> Iterator[Crowd]:
 
 def restart(hub: Hub, workers: int) -> None:
     """Start the router anew with so many workers, and wait until they share the clients evenly."""
-    if hub.running:
+    if hub.process is not None:
         hub.stop(PATIENCE_SECONDS)
     hub.start(ready=False, within=("env", f"HUBEX_WORKERS__COUNT={workers}"))
     hub.wait_ready(PATIENCE_SECONDS)
@@ -94,7 +94,7 @@ def test_the_idle_broker_takes_less_than_a_fifth_more_cpu_with_eight_workers_tha
 
 
 def test_a_client_that_is_added_under_traffic_is_served_and_no_case_is_lost(hub: Hub, crowd: Crowd) -> None:
-    if not hub.running:
+    if hub.process is None:
         restart(hub, 2)
     crowd.start_sending(per_second=15)
     time.sleep(10)
