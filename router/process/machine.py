@@ -146,6 +146,15 @@ def exclude_from_collections() -> None:
     gc.enable()
 
 
+def collect_closed_connections() -> None:
+    """Free closed connections, with their channels and TLS buffers. They are full of cycles.
+
+    With `YOUNG_OBJECTS`, those of many reconnects would pile up before a collection came by itself
+    (docs/reference/figures.md#memory-over-reconnects).
+    """
+    gc.collect()
+
+
 def collect_everything() -> None:
     """Free a replaced pack: it is full of cycles, and was excluded by `exclude_from_collections`."""
     gc.unfreeze()

@@ -39,7 +39,13 @@ from router.observe.sandbox import SandboxLink
 from router.observe.stream import EventStream
 from router.process.directory_follower import DirectoryFollower
 from router.process.heartbeat import SupervisorLink, crash_marks, refuse, replica_name, supervised_workers
-from router.process.machine import UNSETTLED_MAX_BYTES, collect_everything, exclude_from_collections, memory_faults
+from router.process.machine import (
+    UNSETTLED_MAX_BYTES,
+    collect_closed_connections,
+    collect_everything,
+    exclude_from_collections,
+    memory_faults,
+)
 from router.session.connections import Settings
 from router.session.other_vhosts import OtherVhosts
 from router.session.vhost import VhostSession
@@ -233,8 +239,11 @@ class Worker:
         before, self._why[vhost] = self._why[vhost], why
         if ready and before != "":
             self._recorders[vhost].notice("info", "session_ready", "consuming")
+            collect_closed_connections()
         elif not ready and why != "stopped":
             self._recorders[vhost].notice("warning", "session_down", why)
+            # In a long outage no session becomes ready, and each failed attempt leaves garbage.
+            collect_closed_connections()
         if ready:
             self._joining.discard(vhost)
         self._report_state()

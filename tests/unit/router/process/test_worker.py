@@ -2,6 +2,7 @@
 ones stay and the log says why."""
 
 import asyncio
+import gc
 import json
 import shutil
 from collections.abc import Awaitable, Callable, Iterator
@@ -13,10 +14,14 @@ from unittest.mock import patch
 import pytest
 from msgspec.structs import replace
 
+from router.broker.backoff import Backoff
+from router.broker.connection import cancel_all
 from router.broker.directory_reader import UNREADABLE
 from router.core.clients import Client
 from router.core.version import Version
+from router.process.machine import collect_closed_connections
 from router.process.worker import Worker
+from router.session.connections import Connections
 from router.settings.config import load_config
 from router.settings.pack_folders import pack_folder, shipped_packs
 from router.settings.packs import pack_digest
@@ -107,7 +112,7 @@ class Stage:
 @pytest.fixture(autouse=True)
 def _collections_as_usual(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep a worker from changing the garbage collector of the tests' process."""
-    for name in ("collect_everything", "exclude_from_collections"):
+    for name in ("collect_closed_connections", "collect_everything", "exclude_from_collections"):
         monkeypatch.setattr(f"router.process.worker.{name}", lambda: None)
 
 
@@ -273,3 +278,33 @@ def test_an_internal_error_in_a_directory_update_is_logged_and_the_old_rules_sta
 
     stage.play(play)
     assert stage.notices("directory_refused") == ["internal error: ZeroDivisionError"]
+
+
+def test_a_worker_frees_the_connections_of_failed_attempts_without_waiting_for_a_collection(
+    stage: Stage, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("router.process.worker.collect_closed_connections", collect_closed_connections)
+    pauses: list[float] = []
+
+    def short_pause(_: Backoff) -> float:
+        pauses.append(0.01)
+        return 0.01
+
+    async def count_connections_after_ten_attempts() -> int:
+        await stage.comes(version(A))
+        async with asyncio.timeout(30):
+            while len(pauses) < 10 * len(VHOSTS):  # noqa: ASYNC110
+                await asyncio.sleep(0.01)
+        await cancel_all(*stage.worker._running)
+        return sum(type(each) is Connections for each in gc.get_objects())
+
+    monkeypatch.setattr(Backoff, "seconds", short_pause)
+    # As in a worker, older objects are frozen, and no collection comes by itself so soon.
+    gc.freeze()
+    gc.disable()
+    try:
+        remaining = asyncio.run(count_connections_after_ten_attempts())
+    finally:
+        gc.enable()
+        gc.unfreeze()
+    assert remaining <= 2 * len(VHOSTS)
