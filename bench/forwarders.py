@@ -15,14 +15,19 @@ from bench.hub import BenchHub
 from bench.job import ForwardJob, Route
 from bench.processes import STOP, ChildProcess, LoadError, wait_until
 from bench.procstat import cpu_seconds, peak_rss_bytes, tree
-from bench.results import FASTSTREAM, NULL, ROUTER, SHOVEL
+from bench.results import FASTSTREAM, NULL, ROUTER, SHOVEL, Options
 from deploy.local.hubex_process import HubexProcess
+from deploy.local.ports import free_base_port
 from router.broker.management import NotFound
+from router.core.assignment import EAGER_SECONDS
 from router.names import dispatch_queue
+from router.observe.events import Action, read_line
 from router.process.machine import worker_count
 
 SCRAPE_SECONDS: Final = 5.0
 READY_SECONDS: Final = 30.0
+SETTLE_MAX_SECONDS: Final = 120.0
+ASSIGNMENT_METRICS: Final = ("hubex_queues_owned", "hubex_queue_subscribers", "hubex_hand_overs_total")
 EXCHANGE: Final = "hub.bench"
 MODULES: Final = {
     NULL: "bench.rivals.null",
@@ -67,44 +72,115 @@ class Forwarder(ABC):
         """Return the user and system time of the forwarder's processes and their children."""
         return sum(cpu_seconds(pid) for pid in self.pids())
 
+    def forwarded_by_worker(self) -> tuple[tuple[int, ...], ...]:
+        """Return, for each router, how many messages each worker forwarded. Call it after `stop`.
+
+        Other forwarders than the router return nothing.
+        """
+        return ()
+
 
 class RouterForwarder(Forwarder):
-    """`hubex run`. Its metrics are read every 5 s, as Prometheus would."""
+    """`hubex run`, once or several times. The metrics are read every 5 s, as Prometheus would.
+
+    The workers of `options` are shared out among its routers. A router that would get none is left out.
+    """
 
     routes_by_key = False
 
-    def __init__(self, hub: BenchHub, folder: Path, name: str = ROUTER) -> None:
+    def __init__(self, hub: BenchHub, folder: Path, options: Options, name: str = ROUTER) -> None:
         self._hub, self._folder, self.name = hub, folder, name
-        self._process: HubexProcess | None = None
+        self._prefetch = options.prefetch
+        self._worker_counts = share_out(options.workers or worker_count(hub.config), options.routers)
+        self._processes: list[HubexProcess] = []
         self._scraped_at = 0.0
 
     def __exit__(self, *_: object) -> None:
-        if self._process is not None:
-            self._process.__exit__()
-            self._process = None
+        for process in self._processes:
+            process.__exit__()
+        self._processes.clear()
 
     def start(self) -> None:
-        self._process = HubexProcess(self._hub.config_file, self._folder, self._hub.config.http.port)
-        self._process.wait_ready(READY_SECONDS)
+        for index, workers in enumerate(self._worker_counts):
+            self._processes.append(self._start_router(index, workers))
+        for process in self._processes:
+            process.wait_ready(READY_SECONDS)
         self._scraped_at = time.monotonic()
 
+    def _start_router(self, index: int, workers: int) -> HubexProcess:
+        name = f"router-{index}"
+        port = free_base_port("127.0.0.1")
+        # `forwarded_by_worker` must not count the messages of an earlier round.
+        self.log_file(index).unlink(missing_ok=True)
+        config_file = self._hub.variant(
+            name,
+            http={"port": port},
+            log={"target": str(self.log_file(index))},
+            workers={"count": workers, "prefetch": self._prefetch},
+        )
+        return HubexProcess(config_file, self._folder, port, name=name)
+
+    def log_file(self, index: int) -> Path:
+        """Return the log of the router with this index, from 0."""
+        return self._folder / f"router-{index}.log"
+
+    def wait_until_settled(self) -> None:
+        """Wait until the queues stay with their workers, and the workers list consumers rarely."""
+        deadline = time.monotonic() + SETTLE_MAX_SECONDS
+        assignment = self._assignment_metrics()
+        changed_at = time.monotonic()
+        while time.monotonic() - changed_at < EAGER_SECONDS:
+            if time.monotonic() > deadline:
+                raise LoadError(f"queues still change workers after {SETTLE_MAX_SECONDS:.0f} s")
+            time.sleep(1.0)
+            self.check()
+            latest = self._assignment_metrics()
+            if latest != assignment:
+                assignment = latest
+                changed_at = time.monotonic()
+
+    def _assignment_metrics(self) -> list[tuple[float, ...]]:
+        return [process.gauge(*ASSIGNMENT_METRICS) for process in self._processes]
+
     def stop(self) -> None:
-        assert self._process is not None  # started
-        if code := self._process.stop():
-            raise LoadError(f"hubex run ended with exit code {code}")
+        for process in self._processes:
+            if code := process.stop():
+                raise LoadError(f"hubex run ended with exit code {code}")
 
     def check(self) -> None:
-        assert self._process is not None  # started
-        self._process.check()
+        for process in self._processes:
+            process.check()
         if time.monotonic() - self._scraped_at >= SCRAPE_SECONDS:
             self._scraped_at = time.monotonic()
-            self._process.metrics()
+            for process in self._processes:
+                process.metrics()
 
     def pids(self) -> tuple[int, ...]:
-        return () if self._process is None else (self._process.pid,)
+        return tuple(process.pid for process in self._processes)
 
     def rss_bytes(self) -> tuple[int, ...]:
         return tuple(peak_rss_bytes(worker.pid) for pid in self.pids() for worker in tree(pid)[1:])
+
+    def forwarded_by_worker(self) -> tuple[tuple[int, ...], ...]:
+        return tuple(
+            _count_forwarded(self.log_file(index), workers) for index, workers in enumerate(self._worker_counts)
+        )
+
+
+def share_out(workers: int, routers: int) -> list[int]:
+    """Return the number of workers of each router that gets any. They differ by one at most."""
+    return [len(range(first, workers, routers)) for first in range(min(workers, routers))]
+
+
+def _count_forwarded(log_file: Path, workers: int) -> tuple[int, ...]:
+    """Count each worker's forwards in a router's log. The metrics only have their sum."""
+    counts = [0] * workers
+    with log_file.open("rb") as lines:
+        for line in lines:
+            event = read_line(line)
+            if event is not None and event.action == Action.FORWARDED and event.worker is not None:
+                counts[event.worker] += 1
+    return tuple(counts)
 
 
 class ShovelForwarder(Forwarder):

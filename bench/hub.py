@@ -108,8 +108,11 @@ class BenchHub:
         self.api: Management = management_of(self.config)
 
     def variant(self, name: str, **sections: dict[str, Any]) -> Path:
-        """Write the configuration of another router of this hub, with these sections added; return its path."""
-        return self.cluster.write_config(self.folder / f"{name}.toml", **self._sections, **sections)
+        """Write the configuration of another router of this hub, and return its path.
+
+        `sections` are added, or replace the sections of the same name.
+        """
+        return self.cluster.write_config(self.folder / f"{name}.toml", **self._sections | sections)
 
     def apply(self) -> None:
         """Make queues, bindings and rights, and with TLS each client's certificate. Raises SettingsError,

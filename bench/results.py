@@ -44,6 +44,9 @@ class Options(Struct, frozen=True, kw_only=True):
     rounds: int = 1
     clients: int = 50
     workers: int = 0
+    """The workers of all routers together; 0: one for each core."""
+    routers: int = 1
+    """The number of routers that share the workers. More than one needs `live`."""
     prefetch: int = DEFAULT_PREFETCH
     seed: int = 1
     mix: str = "rc-eda"
@@ -65,6 +68,8 @@ class Options(Struct, frozen=True, kw_only=True):
     """Smaller bodies are padded to this size as JSON; 0: no padding."""
     nodes: int = 1
     """The number of broker nodes."""
+    tls: bool = False
+    """Whether all connections to the broker use mutual TLS."""
 
     @property
     def planned(self) -> int:
@@ -92,6 +97,8 @@ class Round(Struct, frozen=True, kw_only=True):
     """For a load, the time from due to arrival: by the recipient's format, and for reports."""
     ready_seconds: float = 0.0
     """From the forwarder's start until it was ready; 0: it ran before."""
+    forwarded_by_worker: tuple[tuple[int, ...], ...] = ()
+    """For each router, the messages that each of its workers forwarded, run-up included."""
 
     @property
     def rate(self) -> float:
@@ -160,6 +167,16 @@ class Result(ResultFile, frozen=True, kw_only=True):
     def rivals_faults(self) -> tuple[str, ...]:
         """The rivals' losses, duplicates and reorderings, which do not fail the run."""
         return tuple(fault for each in self.rounds if each.forwarder in RIVALS for fault in _faults(each))
+
+
+class ResultSet(ResultFile, frozen=True, kw_only=True):
+    """The results of a command that measures with several options."""
+
+    results: tuple[Result, ...]
+
+    @property
+    def faults(self) -> tuple[str, ...]:
+        return tuple(fault for result in self.results for fault in result.faults)
 
 
 def _faults(each: Round) -> tuple[str, ...]:

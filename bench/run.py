@@ -7,8 +7,11 @@ run together, and what counts is the time of each message. Start-up and a run-up
 import asyncio
 import time
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
+
+from msgspec.structs import replace
 
 from bench.bodies import Bodies, parse_mix
 from bench.forwarders import Forwarder, RivalForwarder, RouterForwarder, ShovelForwarder
@@ -79,15 +82,37 @@ class Bench:
         """Run all rounds and return the result. `finished` is called after each round."""
         return self.measured(command, lambda: self._rounds(finished))
 
+    def run_each(self, variants: Iterable[Options], finished: Finished, command: str) -> tuple[Result, ...]:
+        """Run the rounds of each variant of the options in the same vhost, which is slow to make.
+
+        Variants may differ in their rounds, in the router's workers and prefetch, and in being a
+        load. The queues keep the sizes that the first options need.
+        """
+        results = []
+        with self._vhost():
+            for options in variants:
+                self.options = options
+                self._finished_rounds = 0
+                results.append(self._result(command, lambda: self._rounds(finished)))
+        return tuple(results)
+
     def measured(self, command: str, rounds: Callable[[], Iterable[Round]]) -> Result:
         """Create the vhost, play the rounds, remove the vhost, and return the result."""
-        load_before, started = load_average(), time.strftime("%Y-%m-%dT%H:%M:%S%z")
+        with self._vhost():
+            return self._result(command, rounds)
+
+    @contextmanager
+    def _vhost(self) -> Iterator[None]:
         self.hub.remove()
         try:
             self.hub.apply()
-            found, machine = tuple(rounds()), describe_machine(self.hub.versions())
+            yield
         finally:
             self.hub.remove()
+
+    def _result(self, command: str, rounds: Callable[[], Iterable[Round]]) -> Result:
+        load_before, started = load_average(), time.strftime("%Y-%m-%dT%H:%M:%S%z")
+        found, machine = tuple(rounds()), describe_machine(self.hub.versions())
         count = len(self._bodies.templates)
         return Result(
             command=command,
@@ -113,7 +138,7 @@ class Bench:
 
     def _forwarder(self, name: str) -> Forwarder:
         if name in (ROUTER, UNCONVERTED):
-            return RouterForwarder(self.hub, self.folder, name)
+            return RouterForwarder(self.hub, self.folder, self.options, name)
         routes = [*routes_of(self._pairs, self.options.xml_senders), *map(with_own_key, self._marker_routes)]
         if name in RIVALS:
             return RivalForwarder(name, self.hub, routes, self.folder)
@@ -156,6 +181,7 @@ class Bench:
             workers_rss_bytes=rss,
             verdict=verdict,
             ready_seconds=ready_seconds,
+            forwarded_by_worker=forwarder.forwarded_by_worker(),
         )
 
     # ---- a load ----------------------------------------------------------------------------------
@@ -163,9 +189,11 @@ class Bench:
     def _live_round(self, number: int, forwarder: Forwarder) -> Round:
         self._teller(number, forwarder)("starting", 0.0)
         ready_seconds = _start(forwarder)
+        if isinstance(forwarder, RouterForwarder) and self.options.routers > 1:
+            forwarder.wait_until_settled()
         each = self.load_round(number, forwarder, ready_seconds)
         forwarder.stop()
-        return each
+        return replace(each, forwarded_by_worker=forwarder.forwarded_by_worker())
 
     def load_round(self, number: int, forwarder: Forwarder, ready_seconds: float = 0.0) -> Round:
         """Measure one load on a running forwarder, and leave it running."""

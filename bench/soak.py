@@ -63,14 +63,14 @@ def soak(cluster: LocalCluster, folder: Path, options: Options, seconds: float, 
     samples: list[Sample] = []
 
     def rounds() -> Iterator[Round]:
-        with RouterForwarder(bench.hub, folder) as router:
+        with RouterForwarder(bench.hub, folder, bench.options) as router:
             router.start()
             with Sampler(router.pids()[0], max(0.5, min(10.0, seconds / 100)), samples):
                 for number in range(1, segments + 1):
                     each = bench.load_round(number, router)
                     finished(each)
                     yield each
-                    os.truncate(bench.hub.config.log.target, 0)
+                    os.truncate(router.log_file(0), 0)
                     shutil.rmtree(folder / "load")
             router.stop()
 

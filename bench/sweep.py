@@ -1,4 +1,4 @@
-"""`hubex bench sweep`: the router drains the same backlog at every combination of workers and prefetch."""
+"""`hubex bench sweep`: the same messages through every combination of workers and prefetch."""
 
 from collections.abc import Iterable, Sequence
 from itertools import product
@@ -7,48 +7,45 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from bench.results import ROUTER, Options, Result, ResultFile
+from bench.results import ROUTER, Options, Result, ResultSet
 from bench.run import Bench, Finished, Say
+from bench.tables import markdown_table
 from deploy.local import LocalCluster
 from router.settings.sections import MIB
 
-HEADING: Final = ("workers", "prefetch", "msg/s", "CPU µs/msg", "broker µs/msg", "RSS MiB/worker", "kept")
-
-
-class Sweep(ResultFile, frozen=True, kw_only=True):
-    """One result for each combination."""
-
-    results: tuple[Result, ...]
-
-    @property
-    def faults(self) -> tuple[str, ...]:
-        return tuple(fault for result in self.results for fault in result.faults)
+HEADING: Final = (
+    "workers",
+    "prefetch",
+    "msg/s",
+    "routers' CPU, µs/msg",
+    "broker's CPU, µs/msg",
+    "total CPU, µs/msg",
+    "each worker's share, %",
+    "RSS MiB/worker",
+    "kept",
+)
 
 
 def combinations(options: Options, workers: Sequence[int], prefetch: Sequence[int]) -> list[Options]:
     return [replace(options, workers=count, prefetch=window) for count, window in product(workers, prefetch)]
 
 
-def sweep(cluster: LocalCluster, folder: Path, points: Sequence[Options], say: Say, finished: Finished) -> Sweep:
-    """Measure each point in a vhost of its own."""
-    results: list[Result] = []
+def sweep(cluster: LocalCluster, folder: Path, points: Sequence[Options], say: Say, finished: Finished) -> ResultSet:
+    """Measure each point, one after the other."""
 
     def say_point(text: str, share: float) -> None:
-        point = points[len(results)]
+        point = bench.options
         where = f"{point.workers} workers, prefetch {point.prefetch}"
-        say(f"{where}: {text}", (len(results) + share) / len(points))
+        say(f"{where}: {text}", (points.index(point) + share) / len(points))
 
-    for index, point in enumerate(points):
-        results.append(Bench(cluster, folder / f"point-{index}", point, say_point).run(finished, "sweep"))
-    return Sweep(command="sweep", started=results[0].started, results=tuple(results))
+    bench = Bench(cluster, folder, points[0], say_point)
+    results = bench.run_each(points, finished, "sweep")
+    return ResultSet(command="sweep", started=results[0].started, results=results)
 
 
-def markdown(found: Sweep) -> Iterable[str]:
-    """Yield the lines of a Markdown table of medians and their ranges."""
-    yield f"| {' | '.join(HEADING)} |"
-    yield "|" + "---:|" * len(HEADING)
-    for result in found.results:
-        yield f"| {' | '.join(_cells(result))} |"
+def markdown(found: ResultSet) -> Iterable[str]:
+    """Return the lines of a Markdown table of medians and their ranges."""
+    return markdown_table(HEADING, map(_cells, found.results))
 
 
 def _cells(result: Result) -> tuple[str, ...]:
@@ -56,6 +53,7 @@ def _cells(result: Result) -> tuple[str, ...]:
     rate = result.spread(ROUTER, lambda each: each.rate)
     cpu = result.spread(ROUTER, lambda each: each.cpu_us)
     broker = result.spread(ROUTER, lambda each: each.broker_cpu_us)
+    total = result.spread(ROUTER, lambda each: each.cpu_us + each.broker_cpu_us)
     largest = max((size for each in result.rounds for size in each.workers_rss_bytes), default=0)
     return (
         str(options.workers or "one a core"),
@@ -63,6 +61,15 @@ def _cells(result: Result) -> tuple[str, ...]:
         f"{rate.median:.0f} ({rate.lowest:.0f}–{rate.highest:.0f})",
         f"{cpu.median:.1f} ({cpu.lowest:.1f}–{cpu.highest:.1f})",
         f"{broker.median:.1f}",
+        f"{total.median:.1f}",
+        _shares(result),
         f"{largest / MIB:.0f}",
         "; ".join(result.faults) or "all",
     )
+
+
+def _shares(result: Result) -> str:
+    """Format each worker's percentage of the last round's messages, with `/` between routers."""
+    routers = result.of(ROUTER)[-1].forwarded_by_worker
+    total = sum(map(sum, routers)) or 1
+    return " / ".join(" ".join(f"{100 * count / total:.0f}" for count in workers) for workers in routers)

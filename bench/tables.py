@@ -42,6 +42,14 @@ def table(rows: Sequence[Sequence[str]], heading: Sequence[str] = HEADING) -> st
     return "\n".join(lines)
 
 
+def markdown_table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> Iterable[str]:
+    """Yield the lines of a Markdown table."""
+    yield f"| {' | '.join(heading)} |"
+    yield "|" + "---|" * len(heading)
+    for cells in rows:
+        yield f"| {' | '.join(cells)} |"
+
+
 def _amount(options: Options) -> str:
     amount = f"{options.seconds:g} s" if options.seconds else f"{options.messages} messages"
     if not options.live:
@@ -79,6 +87,7 @@ def summary(result: Result) -> Iterable[str]:
         f"{result.body_bytes_mean:.0f} bytes on average as JSON, {options.invalid_share:.0%} invalid, "
         f"{options.xml_senders:.0%} of the clients write and {options.xml_share:.0%} read XML, "
         f"{options.converted_share:.0%} write to an older version, nodes {options.nodes}, "
+        f"{'with' if options.tls else 'without'} TLS, "
         f"prefetch {options.prefetch}, run-up {options.run_up}, seed {options.seed}"
     )
     for forwarder in (*FORWARDERS, UNCONVERTED):

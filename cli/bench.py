@@ -17,7 +17,10 @@ from bench.chaos.result import TIMELINE_HEADING, Strike, timeline_row
 from bench.chaos.result import summary as chaos_summary
 from bench.chaos.run import CLIENTS, RATE, ChaosOptions, ChaosRun
 from bench.chaos.victims import victims_of
+from bench.compare import PLAIN, REALISTIC, Comparison, as_load
+from bench.compare import markdown as comparison_table
 from bench.processes import LoadError
+from bench.realistic import with_realistic_mix
 from bench.results import (
     DEFAULT_PREFETCH,
     FASTSTREAM,
@@ -27,6 +30,7 @@ from bench.results import (
     SHOVEL_TCP,
     UNCONVERTED,
     Options,
+    ResultSet,
     Round,
     write,
 )
@@ -62,6 +66,7 @@ Rate = Annotated[float, typer.Option(min=0, max=1e6, help="Messages a second; 0:
 Nodes = Annotated[int, typer.Option(help="Nodes of the broker: 1, or 3 behind a balancer.")]
 Messages = Annotated[int, typer.Option(min=100, max=2_000_000, help="Messages measured in each round.")]
 Rounds = Annotated[int, typer.Option(min=1, max=50, help="Rounds, each with every forwarder.")]
+Seconds = Annotated[float, typer.Option(min=1, max=86_400, help="Time of each load at --rate.")]
 Values = Annotated[str, typer.Option(help="Numbers, with commas between.")]
 
 
@@ -139,20 +144,27 @@ def run(
         xml_senders=xml_senders,
         converted_share=converted_share,
         size_bytes=size,
+        nodes=nodes,
     )
-    _measure("run", options, nodes, results)
+    with _broker("run", _shape("run", options)) as (broker, folder, console):
+        found = Bench(broker, folder, options, console).run(console.finished)
+        path = write(found, results)
+        page = write_page(found, path)
+    written = f"written: {path}" + (f" and {page}" if page else "")
+    _end((*round_tables(found), *summary(found), written), 1 if found.faults else 0)
 
 
 def compare(
     messages: Messages = 20_000,
-    rate: Rate = 0.0,
-    seconds: Annotated[float, typer.Option(min=1, max=86_400, help="With --rate: time of each load.")] = 20.0,
-    rounds: Rounds = 5,
+    rate: Annotated[float, typer.Option(min=1, max=1e6, help="Messages a second for latency.")] = 300.0,
+    seconds: Seconds = 10.0,
+    rounds: Rounds = 3,
     forwarders: Annotated[str, typer.Option(help="Some of them only, with commas between.")] = "",
     nodes: Nodes = 1,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Compare the router with the broker's shovel and FastStream, on a backlog or with --rate on a load.
+    """Measure throughput and latency: the router with a realistic mix over TLS, then the router,
+    the broker's shovel and FastStream with plain JSON cases.
 
     Exit code 1 when the router or the shovel broke a promise. FastStream is a development dependency.
     """
@@ -161,26 +173,54 @@ def compare(
         fail(f"bench compare: there is no {', '.join(unknown)}; there are {', '.join(FORWARDERS)}")
     if FASTSTREAM in chosen and find_spec("faststream") is None:
         fail("bench compare: FastStream is not installed: install requirements/dev.lock")
-    options = Options(messages=messages, run_up=messages // 10, rounds=rounds, forwarders=chosen)
-    if rate:
-        options = replace(options, messages=0, run_up=0, live=True, seconds=seconds, rate=rate)
-    _measure("compare", options, nodes, results)
+    plain = Options(messages=messages, run_up=messages // 10, rounds=rounds, forwarders=chosen, nodes=nodes)
+    comparisons = []
+    if ROUTER in chosen:
+        comparisons.append(_compare_on(REALISTIC, with_realistic_mix(plain), rate, seconds))
+    comparisons.append(_compare_on(PLAIN, plain, rate, seconds))
+
+    measured = tuple(result for each in comparisons for result in (each.drains, each.load))
+    found = ResultSet(command="compare", started=measured[0].started, results=measured)
+    with failing(OSError, prefix="bench compare: "):
+        path = write(found, results)
+        pages = [write_page(each.load, path.with_stem(f"{path.stem}-{each.traffic}")) for each in comparisons]
+    details = [line for result in measured for line in (*round_tables(result), *summary(result))]
+    written = ", ".join(str(file) for file in (path, *pages) if file)
+    _end((*details, "", *comparison_table(comparisons), "", f"written: {written}"), 1 if found.faults else 0)
+
+
+def _compare_on(traffic: str, options: Options, rate: float, seconds: float) -> Comparison:
+    """Measure the drains and the load of one kind of traffic, on a broker of their own."""
+    with _broker("compare", _shape("compare", options)) as (broker, folder, console):
+        say(f"{traffic} traffic", err=True)
+        variants = (options, as_load(options, rate, seconds))
+        drains, load = Bench(broker, folder, options, console).run_each(variants, console.finished, "compare")
+    return Comparison(traffic, drains, load)
 
 
 def sweep(
-    workers: Values = "1,2",
+    workers: Annotated[str, typer.Option(help="Workers of all routers together, with commas between.")] = "1,2",
     prefetch: Values = "8,16,32,64,128",
+    routers: Annotated[int, typer.Option(min=1, max=8, help="Routers; several need --rate.")] = 1,
     messages: Messages = 20_000,
+    rate: Annotated[float, typer.Option(min=0, max=1e6, help="Messages a second; 0: drain a backlog.")] = 0.0,
+    seconds: Seconds = 20.0,
     rounds: Rounds = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Measure the drain rate for every combination of workers and prefetch.
+    """Measure the rate, the CPU time and each worker's share of a realistic mix over TLS, for every
+    combination of workers and prefetch.
 
     Exit code 1 when a message was lost, came twice without a mark, or came out of order.
     """
     axes = _numbers("workers", workers, 64), _numbers("prefetch", prefetch, 2000)
-    points = combinations(Options(messages=messages, run_up=messages // 10, rounds=rounds), *axes)
-    with _broker("sweep") as (broker, folder, console):
+    if routers > 1 and not rate:
+        fail("bench sweep: several routers need --rate: a backlog is gone before they have shared the queues")
+    options = with_realistic_mix(Options(messages=messages, run_up=messages // 10, routers=routers))
+    if rate:
+        options = as_load(options, rate, seconds)
+    points = combinations(replace(options, rounds=rounds), *axes)
+    with _broker("sweep", _shape("sweep", options)) as (broker, folder, console):
         found = sweep_points(broker, folder, points, console, console.finished)
         path = write(found, results)
     machine, load_before = found.results[0].machine, found.results[0].load_before
@@ -309,16 +349,11 @@ def _broker(command: str, shape: Shape | None = None) -> Iterator[tuple[LocalClu
         yield cluster, folder, Console(bar)
 
 
-def _measure(command: str, options: Options, nodes: int, results: Path) -> None:
-    if nodes not in (1, NODES):
+def _shape(command: str, options: Options) -> Shape:
+    """Return the shape of the cluster that the options ask for, or end the command."""
+    if options.nodes not in (1, NODES):
         fail(f"bench {command}: --nodes is 1 or {NODES}")
-    with _broker(command, Shape(nodes, lb=nodes > 1)) as (broker, folder, console):
-        options = replace(options, nodes=len(broker.nodes))
-        found = Bench(broker, folder, options, console).run(console.finished, command)
-        path = write(found, results)
-        page = write_page(found, path)
-    written = f"written: {path}" + (f" and {page}" if page else "")
-    _end((*round_tables(found), *summary(found), written), 1 if found.faults else 0)
+    return Shape(options.nodes, lb=options.nodes > 1, tls=options.tls)
 
 
 def _end(lines: Iterable[str], code: int) -> None:

@@ -37,6 +37,8 @@ def test_the_benchmark_drains_the_same_backlog_through_the_router_and_a_shovel(
         assert each.seconds > 0 and each.broker_cpu_seconds > 0
     router = seen[0]
     assert router.cpu_seconds > 0 and len(router.workers_rss_bytes) == 2
+    (forwarded,) = router.forwarded_by_worker
+    assert len(forwarded) == 2 and sum(forwarded) >= MESSAGES
     assert all(20e6 < size < 200e6 for size in router.workers_rss_bytes)
     assert all(each.ready_seconds > 0 for each in seen)
     assert result.machine.broker["rabbitmq"]

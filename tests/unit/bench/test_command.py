@@ -30,6 +30,7 @@ HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
         (["compare", "--forwarders", "null,me"], "hubex: bench compare: there is no me; there are router, shovel"),
         (["sweep", "--prefetch", "64,x"], "hubex: bench sweep: --prefetch is a list of numbers from 1 to 2000"),
         (["sweep", "--workers", "0"], "hubex: bench sweep: --workers is a list of numbers from 1 to 64"),
+        (["sweep", "--routers", "2"], "hubex: bench sweep: several routers need --rate"),
         (["compare", "--nodes", "2"], "hubex: bench compare: --nodes is 1 or 3"),
     ],
 )

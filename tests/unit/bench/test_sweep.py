@@ -3,14 +3,17 @@
 from pathlib import Path
 
 import msgspec
+import pytest
+from msgspec.structs import replace
 
-from bench.results import ROUTER, write
-from bench.sweep import HEADING, Sweep, combinations, markdown
+from bench.forwarders import share_out
+from bench.results import ROUTER, ResultSet, write
+from bench.sweep import HEADING, combinations, markdown
 from tests.support.bench_results import OPTIONS, a_result, a_round
 
 GOOD = a_result(a_round(1, ROUTER, 1.0), a_round(2, ROUTER, 2.0), a_round(3, ROUTER, 0.5))
 BAD = a_result(a_round(1, ROUTER, 1.0, lost=2))
-FOUND = Sweep(command="sweep", started="2026-01-01T00:00:00+0000", results=(GOOD, BAD))
+FOUND = ResultSet(command="sweep", started="2026-01-01T00:00:00+0000", results=(GOOD, BAD))
 
 
 def test_a_parameter_sweep_has_each_combination_once_and_keeps_the_other_options() -> None:
@@ -22,10 +25,21 @@ def test_a_parameter_sweep_has_each_combination_once_and_keeps_the_other_options
 def test_the_parameter_sweep_table_shows_medians_ranges_and_losses() -> None:
     heading, _, good, bad = markdown(FOUND)
     assert heading.count("|") == good.count("|") == len(HEADING) + 1
-    assert "| 2 | 64 | 1000 (500–2000) | 40.0 (40.0–40.0) | 100.0 | 41 | all |" in good
+    assert "| 2 | 64 | 1000 (500–2000) | 40.0 (40.0–40.0) | 100.0 | 140.0 |  | 41 | all |" in good
     assert "router round 1: lost=2" in bad and FOUND.faults == ("router round 1: lost=2",)
 
 
 def test_a_parameter_sweep_is_written_to_one_json_file_and_read_back_unchanged(tmp_path: Path) -> None:
     path = write(FOUND, tmp_path)
-    assert path.name.endswith("-sweep.json") and msgspec.json.decode(path.read_bytes(), type=Sweep) == FOUND
+    assert path.name.endswith("-sweep.json") and msgspec.json.decode(path.read_bytes(), type=ResultSet) == FOUND
+
+
+def test_the_sweep_table_shows_each_workers_share_by_router_even_an_idle_one() -> None:
+    each = replace(a_round(1, ROUTER, 1.0), forwarded_by_worker=((500, 300), (200, 0)))
+    _, _, row = markdown(replace(FOUND, results=(a_result(each),)))
+    assert "| 50 30 / 20 0 |" in row
+
+
+@pytest.mark.parametrize(("workers", "expected"), [(1, [1]), (2, [1, 1]), (3, [2, 1]), (8, [4, 4])])
+def test_workers_are_shared_out_evenly_between_two_routers(workers: int, expected: list[int]) -> None:
+    assert share_out(workers, 2) == expected
