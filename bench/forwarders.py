@@ -27,7 +27,11 @@ from router.process.machine import worker_count
 SCRAPE_SECONDS: Final = 5.0
 READY_SECONDS: Final = 30.0
 SETTLE_MAX_SECONDS: Final = 120.0
-ASSIGNMENT_METRICS: Final = ("hubex_queues_owned", "hubex_queue_subscribers", "hubex_hand_overs_total")
+ASSIGNMENT_METRICS: Final = (
+    "hubex_queues_owned",
+    "hubex_queue_subscribers",
+    "hubex_hand_overs_total",
+)
 EXCHANGE: Final = "hub.bench"
 MODULES: Final = {
     NULL: "bench.rivals.null",
@@ -83,7 +87,7 @@ class Forwarder(ABC):
 class RouterForwarder(Forwarder):
     """`hubex run`, once or several times. The metrics are read every 5 s, as Prometheus would.
 
-    The workers of `options` are shared out among its routers. A router that would get none is left out.
+    The workers of `options` are shared out among its routers. A router without any is left out.
     """
 
     routes_by_key = False
@@ -91,7 +95,8 @@ class RouterForwarder(Forwarder):
     def __init__(self, hub: BenchHub, folder: Path, options: Options, name: str = ROUTER) -> None:
         self._hub, self._folder, self.name = hub, folder, name
         self._prefetch = options.prefetch
-        self._worker_counts = share_out(options.workers or worker_count(hub.config), options.routers)
+        workers = options.workers or worker_count(hub.config)
+        self._worker_counts = share_out(workers, options.routers)
         self._processes: list[HubexProcess] = []
         self._scraped_at = 0.0
 
@@ -162,9 +167,8 @@ class RouterForwarder(Forwarder):
         return tuple(peak_rss_bytes(worker.pid) for pid in self.pids() for worker in tree(pid)[1:])
 
     def forwarded_by_worker(self) -> tuple[tuple[int, ...], ...]:
-        return tuple(
-            _count_forwarded(self.log_file(index), workers) for index, workers in enumerate(self._worker_counts)
-        )
+        routers = enumerate(self._worker_counts)
+        return tuple(_count_forwarded(self.log_file(index), workers) for index, workers in routers)
 
 
 def share_out(workers: int, routers: int) -> list[int]:

@@ -7,7 +7,7 @@ run together, and what counts is the time of each message. Start-up and a run-up
 import asyncio
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -25,6 +25,7 @@ from bench.processes import LoadError
 from bench.procstat import cpu_seconds, describe_machine, load_average, yardstick_us
 from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
 from deploy.local import LocalCluster
+from router.broker.management import ManagementError
 from router.core.clients import Format
 from router.core.quota import CASE_QUOTA_SHARE
 from router.settings.sections import MIB
@@ -82,7 +83,12 @@ class Bench:
         """Run all rounds and return the result. `finished` is called after each round."""
         return self.measured(command, lambda: self._rounds(finished))
 
-    def run_each(self, variants: Iterable[Options], finished: Finished, command: str) -> tuple[Result, ...]:
+    def run_each(
+        self,
+        variants: Iterable[Options],
+        finished: Finished,
+        command: str,
+    ) -> tuple[Result, ...]:
         """Run the rounds of each variant of the options in the same vhost, which is slow to make.
 
         Variants may differ in their rounds, in the router's workers and prefetch, and in being a
@@ -108,7 +114,9 @@ class Bench:
             self.hub.apply()
             yield
         finally:
-            self.hub.remove()
+            # A busy broker may not answer in time. That must not cost the results.
+            with suppress(ManagementError):
+                self.hub.remove()
 
     def _result(self, command: str, rounds: Callable[[], Iterable[Round]]) -> Result:
         load_before, started = load_average(), time.strftime("%Y-%m-%dT%H:%M:%S%z")

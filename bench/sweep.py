@@ -30,7 +30,13 @@ def combinations(options: Options, workers: Sequence[int], prefetch: Sequence[in
     return [replace(options, workers=count, prefetch=window) for count, window in product(workers, prefetch)]
 
 
-def sweep(cluster: LocalCluster, folder: Path, points: Sequence[Options], say: Say, finished: Finished) -> ResultSet:
+def sweep(
+    cluster: LocalCluster,
+    folder: Path,
+    points: Sequence[Options],
+    say: Say,
+    finished: Finished,
+) -> ResultSet:
     """Measure each point, one after the other."""
 
     def say_point(text: str, share: float) -> None:
@@ -72,4 +78,5 @@ def _shares(result: Result) -> str:
     """Format each worker's percentage of the last round's messages, with `/` between routers."""
     routers = result.of(ROUTER)[-1].forwarded_by_worker
     total = sum(map(sum, routers)) or 1
-    return " / ".join(" ".join(f"{100 * count / total:.0f}" for count in workers) for workers in routers)
+    percents = [[f"{100 * count / total:.0f}" for count in workers] for workers in routers]
+    return " / ".join(map(" ".join, percents))

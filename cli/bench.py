@@ -156,7 +156,7 @@ def run(
 
 def compare(
     messages: Messages = 20_000,
-    rate: Annotated[float, typer.Option(min=1, max=1e6, help="Messages a second for latency.")] = 300.0,
+    rate: Annotated[float, typer.Option(min=1, max=1e6, help="Messages/s for latency.")] = 300.0,
     seconds: Seconds = 10.0,
     rounds: Rounds = 3,
     forwarders: Annotated[str, typer.Option(help="Some of them only, with commas between.")] = "",
@@ -173,7 +173,13 @@ def compare(
         fail(f"bench compare: there is no {', '.join(unknown)}; there are {', '.join(FORWARDERS)}")
     if FASTSTREAM in chosen and find_spec("faststream") is None:
         fail("bench compare: FastStream is not installed: install requirements/dev.lock")
-    plain = Options(messages=messages, run_up=messages // 10, rounds=rounds, forwarders=chosen, nodes=nodes)
+    plain = Options(
+        messages=messages,
+        run_up=messages // 10,
+        rounds=rounds,
+        forwarders=chosen,
+        nodes=nodes,
+    )
     comparisons = []
     if ROUTER in chosen:
         comparisons.append(_compare_on(REALISTIC, with_realistic_mix(plain), rate, seconds))
@@ -181,12 +187,13 @@ def compare(
 
     measured = tuple(result for each in comparisons for result in (each.drains, each.load))
     found = ResultSet(command="compare", started=measured[0].started, results=measured)
-    with failing(OSError, prefix="bench compare: "):
-        path = write(found, results)
-        pages = [write_page(each.load, path.with_stem(f"{path.stem}-{each.traffic}")) for each in comparisons]
-    details = [line for result in measured for line in (*round_tables(result), *summary(result))]
-    written = ", ".join(str(file) for file in (path, *pages) if file)
-    _end((*details, "", *comparison_table(comparisons), "", f"written: {written}"), 1 if found.faults else 0)
+    path = write(found, results)
+    lines = [line for result in measured for line in (*round_tables(result), *summary(result))]
+    lines += ["", *comparison_table(comparisons), "", f"written: {path}"]
+    for each in comparisons:
+        page = write_page(each.load, path.with_stem(f"{path.stem}-{each.traffic}"))
+        lines.append(f"written: {page}")
+    _end(lines, 1 if found.faults else 0)
 
 
 def _compare_on(traffic: str, options: Options, rate: float, seconds: float) -> Comparison:
@@ -194,16 +201,17 @@ def _compare_on(traffic: str, options: Options, rate: float, seconds: float) -> 
     with _broker("compare", _shape("compare", options)) as (broker, folder, console):
         say(f"{traffic} traffic", err=True)
         variants = (options, as_load(options, rate, seconds))
-        drains, load = Bench(broker, folder, options, console).run_each(variants, console.finished, "compare")
+        bench = Bench(broker, folder, options, console)
+        drains, load = bench.run_each(variants, console.finished, "compare")
     return Comparison(traffic, drains, load)
 
 
 def sweep(
-    workers: Annotated[str, typer.Option(help="Workers of all routers together, with commas between.")] = "1,2",
+    workers: Annotated[str, typer.Option(help="Workers in all, with commas between.")] = "1,2",
     prefetch: Values = "8,16,32,64,128",
     routers: Annotated[int, typer.Option(min=1, max=8, help="Routers; several need --rate.")] = 1,
     messages: Messages = 20_000,
-    rate: Annotated[float, typer.Option(min=0, max=1e6, help="Messages a second; 0: drain a backlog.")] = 0.0,
+    rate: Annotated[float, typer.Option(min=0, max=1e6, help="Messages/s; 0: a backlog.")] = 0.0,
     seconds: Seconds = 20.0,
     rounds: Rounds = 3,
     results: Results = DEFAULT_RESULTS,
@@ -215,7 +223,7 @@ def sweep(
     """
     axes = _numbers("workers", workers, 64), _numbers("prefetch", prefetch, 2000)
     if routers > 1 and not rate:
-        fail("bench sweep: several routers need --rate: a backlog is gone before they have shared the queues")
+        fail("bench sweep: several routers need --rate: a backlog ends before they share it")
     options = with_realistic_mix(Options(messages=messages, run_up=messages // 10, routers=routers))
     if rate:
         options = as_load(options, rate, seconds)

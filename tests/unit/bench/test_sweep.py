@@ -31,7 +31,8 @@ def test_the_parameter_sweep_table_shows_medians_ranges_and_losses() -> None:
 
 def test_a_parameter_sweep_is_written_to_one_json_file_and_read_back_unchanged(tmp_path: Path) -> None:
     path = write(FOUND, tmp_path)
-    assert path.name.endswith("-sweep.json") and msgspec.json.decode(path.read_bytes(), type=ResultSet) == FOUND
+    assert path.name.endswith("-sweep.json")
+    assert msgspec.json.decode(path.read_bytes(), type=ResultSet) == FOUND
 
 
 def test_the_sweep_table_shows_each_workers_share_by_router_even_an_idle_one() -> None:
@@ -41,5 +42,5 @@ def test_the_sweep_table_shows_each_workers_share_by_router_even_an_idle_one() -
 
 
 @pytest.mark.parametrize(("workers", "expected"), [(1, [1]), (2, [1, 1]), (3, [2, 1]), (8, [4, 4])])
-def test_workers_are_shared_out_evenly_between_two_routers(workers: int, expected: list[int]) -> None:
+def test_two_routers_get_equal_shares_of_the_workers(workers: int, expected: list[int]) -> None:
     assert share_out(workers, 2) == expected

@@ -283,7 +283,8 @@ def test_an_internal_error_in_a_directory_update_is_logged_and_the_old_rules_sta
 def test_a_worker_frees_the_connections_of_failed_attempts_without_waiting_for_a_collection(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("router.process.worker.collect_closed_connections", collect_closed_connections)
+    patched_away = "router.process.worker.collect_closed_connections"
+    monkeypatch.setattr(patched_away, collect_closed_connections)
     pauses: list[float] = []
 
     def short_pause(_: Backoff) -> float:
