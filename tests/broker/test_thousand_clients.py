@@ -137,6 +137,8 @@ def cause_one_fault_for_each_alert(hub: Hub) -> None:
 
 
 def test_each_critical_alert_about_a_client_pages_at_the_shipped_times(hub: Hub, crowd: Crowd, tmp_path: Path) -> None:
+    if hub.process is None:
+        restart(hub, 2)
     assert hub.cluster.certificates is not None
     expiring = Client("fr.health.expiring")
     hub.cluster.certificates.authority.issue(expiring.id, lifetime=timedelta(hours=12))
@@ -146,7 +148,9 @@ def test_each_critical_alert_about_a_client_pages_at_the_shipped_times(hub: Hub,
     all_but_one = rf"^(?!{names.exactly(UNSERVED.dispatch_queue)})(dispatch|hub)\."
     rights = {"configure": "^$", "write": ROUTER_WRITE, "read": all_but_one}
     hub.management.put("permissions", hub.vhost, hub.bench.config.broker.user, body=rights)
-    restart(hub, 2)
+    hub.stop(PATIENCE_SECONDS)
+    hub.start(ready=False)
+    hub.wait_ready(PATIENCE_SECONDS)
 
     expected = [
         ("HubReportsUndeliverable", {"sender": DEAF.id}),
