@@ -12,6 +12,7 @@ import asyncio
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
@@ -22,6 +23,7 @@ from ihm import recent
 from ihm.database import IHM_STEPS, open_database
 from router.conversions.context import MARK, own_id
 from router.core.message_ids import redact
+from router.names import dispatch_queue
 from router.observe.events import Action, MessageEvent
 from watch.api import OVERDUE
 from watch.database import transaction
@@ -330,8 +332,22 @@ class History:
 
     def copy(self, message: Message, client: str) -> Copy | None:
         """Return a message's body as this client sent or read it, else as a robot did for this client."""
-        own = self._copy_in("sent_copy", message, client) or self._copy_in("body", message, client)
+        own = self._sent_copy(message, client) or self._copy_in("body", message, client)
         return own or self._copy_in("robot_copy", message, client)
+
+    def _sent_copy(self, message: Message, client: str) -> Copy | None:
+        """Return the router's copy, unless the hub's events show that the row is about another body.
+
+        A client may use an id again, and only its last body that was copied is stored."""
+        copy = self._copy_in("sent_copy", message, client)
+        if copy is None or (status := self.status(message, client)) is None:
+            return copy
+        steps = (step for event in status.events for step in event.steps())
+        published = (step for step in steps if step.queue == dispatch_queue(client))
+        digests = [step.body_sha256 for step in published if step.action == Action.RECEIVED]
+        if digests and digests[-1] != sha256(copy.body).hexdigest():
+            return None
+        return copy
 
     def _copy_in(self, table: str, message: Message, client: str) -> Copy | None:
         row = self._database.execute(
@@ -344,7 +360,7 @@ class History:
         """Return the bodies that `holder` has of a message and of the other messages that a conversion made with it.
 
         With `by_robot`, return those that a robot exchanged with `holder`. The caller checks who may see them."""
-        if not by_robot and (sent := self._copy_in("sent_copy", message, holder)):
+        if not by_robot and (sent := self._sent_copy(message, holder)):
             return [sent]
         whole = redact(own_id(message.id))
         rows = self._database.execute(

@@ -4,6 +4,7 @@ import sqlite3
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
@@ -275,3 +276,22 @@ def test_the_history_lists_a_message_that_a_conversion_has_split_only_once(histo
         history.case_messages("v", RECIPIENT, "case"),
     ):
         assert [message.id for message in found] == ["a"]
+
+
+@pytest.mark.parametrize(
+    ("recipient", "copied", "shown"),
+    [
+        (RECIPIENT, b"second", Copy("v", b"second")),
+        (RECIPIENT, b"first", None),  # the second body was not copied
+        (STRANGER, b"second", None),  # the row stays that of the first recipient
+    ],
+)
+def test_a_reused_id_shows_a_sent_copy_only_if_the_row_is_about_that_body(
+    history: History, recipient: str, copied: bytes, shown: Copy | None
+) -> None:
+    message = written(f"{SENDER}_1", 1.0)
+    first = line(message.id, "forwarded", body_sha256=sha256(b"first").hexdigest())
+    second = line(message.id, "forwarded", at=2.0, body_sha256=sha256(b"second").hexdigest())
+    history.take([first, replace(second, recipient=recipient)])
+    history.keep_sent_copy(message, copied)
+    assert history.copy(message, SENDER) == shown
