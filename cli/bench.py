@@ -67,7 +67,7 @@ Results = Annotated[Path, typer.Option(help="Folder of the result file.")]
 Rate = Annotated[float, typer.Option(min=0, max=1e6, help="Messages a second; 0: as fast as confirms come.")]
 Nodes = Annotated[int, typer.Option(help="Nodes of the broker: 1, or 3 behind a balancer.")]
 Messages = Annotated[int, typer.Option(min=100, max=2_000_000, help="Messages measured in each round.")]
-Rounds = Annotated[int, typer.Option(min=1, max=50, help="Rounds, each with every forwarder.")]
+Rounds = Annotated[int, typer.Option(min=1, max=50, help="Times that each measurement is made.")]
 Seconds = Annotated[float, typer.Option(min=1, max=86_400, help="Time of each load at --rate.")]
 Values = Annotated[str, typer.Option(help="Numbers, with commas between.")]
 
@@ -305,8 +305,9 @@ def micro(
 ) -> None:
     """Time each part of the data path with pytest-benchmark. It needs no broker.
 
-    Read the column Min, on a machine that does nothing else. The counts of --instructions do not
-    depend on the machine's load.
+    Read the column Min, on a machine that does nothing else.
+
+    The counts of --instructions do not depend on the machine's load.
     """
     if instructions:
         return _print_instructions(only.split(",") if only else list(SCENARIOS))
