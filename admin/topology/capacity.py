@@ -1,7 +1,7 @@
 """How many clients one cluster can carry (docs/how-to/scale.md#limits). Pure.
 
-A change that adds clients gets a warning near a limit, and is refused beyond one that the broker enforces. Any other
-change is always possible, so that a full hub can still block and remove clients.
+A change that adds clients gets a warning near a limit, and is refused beyond one that the broker enforces.
+The directory keeps some space free for other changes, so that a full hub can still block and remove clients.
 """
 
 from collections import Counter
@@ -18,6 +18,8 @@ TESTED_MAX_CLIENTS: Final = 1000
 VHOST_MAX_CLIENTS: Final = 2000
 """A worker may need a channel for each client of a vhost, and RabbitMQ gives a connection 2 047 (`channel_max`)."""
 DIRECTORY_WARNING_RATIO: Final = 0.8
+DIRECTORY_FULL_RATIO: Final = 0.95
+"""No client is added beyond this part of the largest message. Blocks and removals need the rest."""
 GUIDE: Final = "see docs/how-to/scale.md"
 
 
@@ -43,8 +45,10 @@ def capacity_faults(version: Version, before: Version | None, max_message_bytes:
         if clients > max(VHOST_MAX_CLIENTS, clients_before[vhost]):
             yield SettingsFault(f"vhost {vhost}", f"would have {clients} clients", f"{VHOST_MAX_CLIENTS}; {GUIDE}")
     size_bytes = _size_bytes(version)
-    if size_bytes > max_message_bytes and (before is None or size_bytes > _size_bytes(before)):
-        allowed = f"{max_message_bytes}, since it is one message on the broker; {GUIDE}"
+    adds_clients = _clients_by_vhost(version.content).total() > clients_before.total()
+    max_bytes = int(DIRECTORY_FULL_RATIO * max_message_bytes) if adds_clients else max_message_bytes
+    if size_bytes > max_bytes:
+        allowed = f"{max_bytes}, since it is one message on the broker; {GUIDE}"
         yield SettingsFault("the directory", f"would have {size_bytes} bytes", allowed)
 
 

@@ -92,11 +92,8 @@ class BrokerReader:
 
     def check(self) -> None:
         """Ask each question that is due."""
-        clients = sum(count for _, count in self._layout().dispatch_queues)
-        pause_seconds = min(clients * PAUSE_SECONDS_PER_CLIENT, PAUSE_MAX_SECONDS)
         for source in self._sources:
-            is_about_all_queues = source.kind in (PartKind.QUEUES, PartKind.POLICIES)
-            if is_about_all_queues and self._clock() - source.read_at < pause_seconds:
+            if self._clock() - source.read_at < self._pause_seconds(source):
                 continue
             try:
                 source.last, source.read_at = source.read(), self._clock()
@@ -111,8 +108,16 @@ class BrokerReader:
         now, parts = self._clock(), []
         for source in self._sources:
             unknown = Part(source.kind, source.name, Health.DEGRADED, f"not known: {source.error}")
-            parts += source.last if now - source.read_at < STALE_SECONDS else [unknown]
+            is_fresh = now - source.read_at < self._pause_seconds(source) + STALE_SECONDS
+            parts += source.last if is_fresh else [unknown]
         return parts
+
+    def _pause_seconds(self, source: _Source) -> float:
+        """Return how long after its last answer a question is due again."""
+        if source.kind not in (PartKind.QUEUES, PartKind.POLICIES):
+            return 0.0
+        clients = sum(count for _, count in self._layout().dispatch_queues)
+        return min(clients * PAUSE_SECONDS_PER_CLIENT, PAUSE_MAX_SECONDS)
 
     def _questions(self, monitor: Monitor) -> Iterable[_Source]:
         yield _Source(PartKind.REPLICA, "elsewhere", partial(self._read_replicas, monitor))

@@ -124,6 +124,7 @@ def cause_one_fault_for_each_alert(hub: Hub) -> None:
     deaf = hub.party(DEAF.id)
     deaf.send(deaf.message("fr.health.nobody"))
 
+    # In strict order, what waits behind a full inbox is parked after a minute.
     limit(hub, FULL.inbox(names.MESSAGE))
     strict = hub.party(STRICT.id)
     for _ in range(2 * hub.bench.config.workers.prefetch):
@@ -155,7 +156,8 @@ def test_each_critical_alert_about_a_client_pages_at_the_shipped_times(hub: Hub,
     expected = [
         ("HubReportsUndeliverable", {"sender": DEAF.id}),
         ("HubClientOverQuota", {"sender": FLOODER.id}),
-        ("HubUnhealthy", {"kind": "queues"}),
+        ("HubShardWithoutConsumer", {}),
+        ("HubParkedGrows", {}),
         ("HubClientWaiting", {"client": ABSENT.id}),
         ("HubCertificateDay", {"name": expiring.id}),
     ]
@@ -167,8 +169,6 @@ def test_each_critical_alert_about_a_client_pages_at_the_shipped_times(hub: Hub,
         for alert, labels in expected:
             page = receivers.wait("pager", alert, "firing", PAGED_WITHIN_SECONDS, **labels)
             print(f"{alert} after {page['at'] - began:.0f} s: {page['annotations']['summary']}")
-        # The page about the queues names the one that stands still, and inhibits these two.
-        assert {"HubShardStalled", "HubShardWithoutConsumer"} <= receivers.firing()
         pages = [each["labels"] for each in receivers.alerts if each["receiver"] == "pager"]
     print("all that paged:", sorted({each["alertname"] for each in pages}))
     assert not {each.get("client") for each in pages} & {client.id for client in CONNECTED}

@@ -40,7 +40,6 @@ class Receivers:
     def __init__(self) -> None:
         self.mailbox = Mailbox()
         self.alerts: list[Alert] = []
-        self.prometheus_port = 0
         receivers = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -67,12 +66,6 @@ class Receivers:
         self._thread.join()
         self._server.server_close()
         self.mailbox.close()
-
-    def firing(self) -> set[str]:
-        """Return the alerts that fire in Prometheus, including those that Alertmanager inhibits."""
-        with opener().open(f"http://127.0.0.1:{self.prometheus_port}/api/v1/alerts", timeout=10) as answer:
-            alerts = json.load(answer)["data"]["alerts"]
-        return {each["labels"]["alertname"] for each in alerts if each["state"] == "firing"}
 
     def wait_mail(self, to: str, subject: str) -> str:
         """The text of the first mail to somebody with this in its subject, waited for."""
@@ -113,7 +106,6 @@ def monitoring(
     """Both, scraping a hub and a broker on loopback; nothing of them is left afterwards."""
     base = free_base_port("127.0.0.1")
     receivers = Receivers()
-    receivers.prometheus_port = base
     ports = {"hubex": hub_port, "rabbitmq": broker_port, "rabbitmq-queues": broker_port, "prometheus": base}
     ports |= {"alertmanager": base + 1} | ({"hubex-watch": watch_port} if watch_port else {})
     prometheus, alertmanager = _prometheus(ports, broker_host), _alertmanager(receivers)
