@@ -81,8 +81,8 @@ def _licences(installed: Distribution) -> list[str]:
 
 
 def _add_javascript(bom: Bom) -> list[Component]:
-    """Add the packages that ihm/vendor is made of, and return those that it asks for itself."""
-    locked: dict[str, Any] = json.loads((ROOT / "ihm/vendor/package-lock.json").read_text())["packages"]
+    """Add the packages that web/vendor is made of, and return those that it asks for itself."""
+    locked: dict[str, Any] = json.loads((ROOT / "web/vendor/package-lock.json").read_text())["packages"]
     own = locked.pop("")
     entries = {path.rpartition("node_modules/")[2]: entry for path, entry in locked.items() if not entry.get("dev")}
     found: dict[str, Component] = {}

@@ -18,7 +18,7 @@ updates:
 
   # Run `sh make.sh` there on its branch.
   - package-ecosystem: npm
-    directory: /ihm/vendor
+    directory: /web/vendor
     schedule: {interval: monthly}
     cooldown: {default-days: 7}
     groups:

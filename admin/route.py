@@ -11,11 +11,11 @@ from clientlib.messages import MessageIdentity, new_id, new_message, summary
 from clientlib.send import fresh_body, publish_key
 from router import names
 from router.amqp.properties import encode_halves, own, pack_number
-from router.core.clients import Client
-from router.core.decide import decide, refused_sandbox
-from router.core.decisions import Convert, Discard, Forward, Refuse, Relay, Retry, Rules
-from router.core.delivery import Delivery, Role
-from router.core.relay import convert_for_reader
+from router.core.directory.clients import Client
+from router.core.routing.decide import decide, refused_sandbox
+from router.core.routing.decisions import Convert, Discard, Forward, Refuse, Relay, Retry, Rules
+from router.core.routing.delivery import Delivery, Role
+from router.core.routing.relay import convert_for_reader
 from validators.documents import judge
 
 _KINDS = {"RC-REF": "Ack", "RS-ERROR": "Error"}

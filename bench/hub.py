@@ -15,12 +15,12 @@ from bench.results import DEFAULT_PREFETCH
 from deploy.local import LocalCluster, LocalClusterError
 from router.broker.management import Management, ManagementError, NotFound, management_of
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES, own_max_bytes
-from router.core.clients import Client, Format
-from router.core.overdue import Deadline
-from router.core.vhosts import HEALTH, Vhost
+from router.core.directory.clients import Client, Format
+from router.core.directory.vhosts import HEALTH, Vhost
+from router.core.protocol.overdue import Deadline
+from router.directory.file import write_directory
 from router.names import CASES, CASES_COPY, HUB_PREFIXES, PARKED, PROBE
 from router.settings.config import Config, load_config
-from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folders
 from router.settings.sections import TopologyConfig
 

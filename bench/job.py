@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 
 from bench.amqp import Address
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from router.names import INFO, KINDS
 
 

@@ -24,7 +24,7 @@ from bench.journal import RECORD_BYTES, feed, records
 from bench.ledger import Ledger, Verdict
 from bench.processes import BURST, FENCE, STOP, ChildProcess, LoadError, wait_until
 from deploy.local.layout import BRIDGES
-from router.core.clients import Client
+from router.core.directory.clients import Client
 
 CONNECT_SECONDS: Final = 60.0
 FENCE_SECONDS: Final = 120.0

@@ -26,8 +26,8 @@ from bench.procstat import cpu_seconds, describe_machine, load_average, yardstic
 from bench.results import RIVALS, ROUTER, UNCONVERTED, Options, Result, Round
 from deploy.local import LocalCluster
 from router.broker.management import ManagementError
-from router.core.clients import Format
-from router.core.quota import CASE_QUOTA_SHARE
+from router.core.directory.clients import Format
+from router.core.limits.quota import CASE_QUOTA_SHARE
 from router.settings.sections import MIB
 
 DRAIN_SECONDS: Final = 600.0

@@ -11,8 +11,8 @@ from cli.parts.files import PackName, put
 from cli.parts.models import models_of
 from cli.parts.settings import ConfigFile, settings_of
 from clientlib.connect import ClientError, directory_in_force
-from ihm.specs.asyncapi import document
-from router.settings.directory_file import listed_content
+from router.directory.file import listed_content
+from web.sandbox.specs.asyncapi import document
 
 
 def register(app: typer.Typer) -> None:

@@ -29,8 +29,8 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.connect import ClientError, directory_in_force
 from router.broker.management import ManagementError, management_of
-from router.core.clients import Format, Naming
-from router.core.version import Content, NotPossible, Version, completed
+from router.core.directory.clients import Format, Naming
+from router.core.directory.version import Content, NotPossible, Version, completed
 from router.observe.audit import AuditFact
 from router.settings.packs import pack_of
 from router.settings.tls import PkiError

@@ -28,7 +28,7 @@ from router.conversions.refusals import NotConvertible
 from router.conversions.rules import load_rules
 from router.conversions.to_xml import write_xml
 from router.conversions.vehicles import Fleet
-from router.core.relay import hash_case
+from router.core.routing.relay import hash_case
 from router.settings.pack_folders import shipped_packs
 from validators import Fault, Pack, Unwritable, sentence
 from validators.documents import Document, convert_document, judge

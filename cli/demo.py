@@ -12,18 +12,18 @@ from typing import Annotated, NoReturn
 
 import typer
 
-from admin.demo.files import CAST, EDITOR, ROBOTS, VHOSTS
-from admin.demo.hub import DemoHub
-from admin.demo.language import translate
-from admin.demo.log_tail import LogTail
-from admin.demo.mesh import linked_hubs
-from admin.demo.mesh import play as play_mesh
-from admin.demo.play import SAMU, SDIS, StepMissing, play
-from admin.demo.script import Role
-from admin.demo.story import Handled, play_demo_story
 from cli.parts.fail import fail, failing, tell, when_terminated
 from clientlib.connect import ClientError
 from clientlib.messages import sample_case
+from demo.files import CAST, EDITOR, ROBOTS, VHOSTS
+from demo.hub import DemoHub
+from demo.language import translate
+from demo.log_tail import LogTail
+from demo.mesh import linked_hubs
+from demo.mesh import play as play_mesh
+from demo.play import SAMU, SDIS, StepMissing, play
+from demo.script import Role
+from demo.story import Handled, play_demo_story
 from deploy.local import BrokerNotFound, LocalClusterError, checkout, state_root
 from router.broker.management import ManagementError
 from router.settings.config import Config
@@ -97,8 +97,8 @@ def _play(hub: DemoHub) -> list[Handled]:
 
 def _show_on_pages(config: Config, played: list[Handled]) -> None:
     """Give the pages the bodies that the demo's clients have written, and have taken out of their inboxes."""
-    from ihm.contents import message_of  # only a demo that stays up needs them
-    from ihm.history import History
+    from web.sandbox.contents import message_of  # only a demo that stays up needs them
+    from web.sandbox.history import History
 
     with closing(History(config.ihm.file)) as history:
         for each in played:
@@ -131,7 +131,7 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 
 def _invitation(config: Config) -> str:
     """Return a link into the test interface, as the demo's clients and as an operator. It opens on the rescue."""
-    from ihm.access import Access  # only a demo that stays up needs it
+    from web.shared.access import Access  # only a demo that stays up needs it
 
     access = Access(config.ihm.file)
     access.revoke("demo")

@@ -17,8 +17,8 @@ from router.settings.config import Config
 from router.settings.tls import PkiError
 
 if TYPE_CHECKING:
-    from ihm.access import Access
-    from ihm.downloads import Download
+    from web.sandbox.downloads import Download
+    from web.shared.access import Access
 
 
 def register(app: typer.Typer) -> None:
@@ -37,7 +37,7 @@ def run(context: typer.Context, config: ConfigFile = None) -> None:
     context.obj = config
     if context.invoked_subcommand is not None:
         return
-    from ihm.server import serve
+    from web.server import serve
 
     with failing():
         settings = settings_of(config)
@@ -75,8 +75,8 @@ def revoke(
     If several machines serve the operators' pages, run it on each (docs/how-to/open-the-pages.md).
 
     Also lists the keys that this guest downloaded, even after the invitation has expired: they work until revoked."""
-    from ihm.downloads import downloaded_keys
     from router.observe.audit import Audit
+    from web.sandbox.downloads import downloaded_keys
 
     with _access(context, config) as (settings, access):
         _note(settings, "ihm revoke", guest=guest)
@@ -137,8 +137,8 @@ def guests(context: typer.Context, config: ConfigFile = None) -> None:
 
 @contextmanager
 def _access(context: typer.Context, config: Path | None) -> Iterator[tuple[Config, "Access"]]:
-    from ihm.access import Access
-    from ihm.signed_invitations import signing_key
+    from web.shared.access import Access
+    from web.shared.signed_invitations import signing_key
 
     with failing():
         settings = settings_of(config or context.obj)

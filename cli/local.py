@@ -5,10 +5,10 @@ from typing import Annotated
 
 import typer
 
-from admin.demo.files import furnish
 from cli.app import add_group
 from cli.parts.fail import failing
 from cli.parts.terminal import say
+from demo.files import furnish
 from deploy.local import BrokerNotFound, LocalCluster, LocalClusterError, Shape, Status, state_root
 from router.settings.tls import PkiError
 

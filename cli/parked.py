@@ -17,8 +17,8 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.connect import ClientError, directory_in_force
 from clientlib.messages import printable, printable_body
-from router.core.message_ids import redact
-from router.core.version import Version
+from router.core.directory.version import Version
+from router.core.protocol.message_ids import redact
 from router.observe.audit import Audit
 from router.settings.config import Config
 

@@ -24,9 +24,9 @@ from deploy.pki.fetching import FAILED, fetch_lists
 from deploy.pki.list_stores import update_config_map, update_folder
 from deploy.pki.making import Use
 from router.broker.management import ManagementError, management_of
-from router.core.version import NotPossible
+from router.core.directory.version import NotPossible
+from router.directory.file import read_directory
 from router.settings.config import Config
-from router.settings.directory_file import read_directory
 from router.settings.sections import ConfigError
 from router.settings.strict import SettingsError
 from router.settings.tls import PkiError, TlsFiles, read_certificates

@@ -20,7 +20,7 @@ from cli.parts.terminal import say
 from clientlib.messages import printable
 
 if TYPE_CHECKING:
-    from ihm.recette.remote import Remote
+    from web.sandbox.recette.remote import Remote
 
 SIGNS: Final = {
     "conforme": "ok  ",
@@ -62,10 +62,10 @@ def import_(
     """Check a book, and name all that is wrong with it by case and step.
 
     With a hub's configuration, a book without errors is offered to all guests. Exit code 1 if it has errors."""
-    from ihm.recette.book import find_files, read_book
-    from ihm.recette.store import Store
     from router.settings.config import find_config
     from validators import load_pack
+    from web.sandbox.recette.book import find_files, read_book
+    from web.sandbox.recette.store import Store
 
     folder = models_of(pack, config).folder
     with failing():
@@ -104,7 +104,7 @@ def run(
     """Play the book against your software, without a browser, and print a line for each step.
 
     Exit code 0: nothing failed. 1: something failed, or was not done. 2: misuse."""
-    from ihm.recette.remote import HubAway
+    from web.sandbox.recette.remote import HubAway
 
     with _remote(invitation, client, config) as remote:
         if report is not None:
@@ -151,7 +151,7 @@ def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str
 
 
 def _say_step(step: dict[str, Any]) -> None:
-    from ihm.recette.report import lines_of, origin_of
+    from web.sandbox.recette.report import lines_of, origin_of
 
     seconds = f"{step['ended_at'] - step['began_at']:6.1f} s" if step["ended_at"] else ""
     what = f"{step['id']:<4} {step['type']:<7} {step['model']:<15} {seconds}"
@@ -167,7 +167,7 @@ def _has(case: dict[str, Any], text: str) -> bool:
 
 def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
     """Return a book as the hub lists it. Send it first, unless its files are elsewhere and it has been imported."""
-    from ihm.recette.book import OWN_BOOK, find_files
+    from web.sandbox.recette.book import OWN_BOOK, find_files
 
     text = b"" if book is None else book.read_bytes()
     books: list[dict[str, Any]] = remote.ask("")["books"]
@@ -212,7 +212,7 @@ def play(
 
     For demonstrations and tests. It logs in to the broker as `hubex recv` does."""
     from clientlib.connect import ClientError
-    from ihm.recette.play import Editor, Mistake
+    from web.sandbox.recette.play import Editor, Mistake
 
     with _remote(invitation, client, config) as remote, failing(ClientError), suppress(KeyboardInterrupt):
         settings = settings_of(config)
@@ -224,11 +224,11 @@ def play(
 @contextmanager
 def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remote"]:
     """Yield the API. Without an invitation, invite whoever can write the hub's own file, for as long as this lasts."""
-    from ihm.access import Access
-    from ihm.recette.remote import HubAway, Refused, Remote
     from router.observe.audit import Audit
     from router.observe.person import account, command_person
     from router.settings.config import find_config
+    from web.sandbox.recette.remote import HubAway, Refused, Remote
+    from web.shared.access import Access
 
     when_terminated(_interrupt)
     with failing(Refused, HubAway):

@@ -13,7 +13,7 @@ from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import print_table, say
 from clientlib.connect import ClientError, directory_in_force
 from clientlib.messages import printable
-from router.process.rules import rules_of
+from router.directory.rules import rules_of
 from router.settings.packs import Packs
 
 

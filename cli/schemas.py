@@ -14,11 +14,9 @@ from cli.parts.files import PackName
 from cli.parts.models import models_of, named_folder
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from ihm.specs.compare import compare
-from ihm.specs.text import as_json, comparison, details, markdown, tree
 from router.conversions.convert import GENERATIONS
-from router.core.report import report_faults
-from router.core.vhosts import PACK_NAME
+from router.core.directory.vhosts import PACK_NAME
+from router.core.message.report import report_faults
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder, pack_folders, shipped_packs
@@ -27,6 +25,8 @@ from validators.code_maps import CODE_MAPS, CodeMaps, read_csv
 from validators.importing import ENVELOPES, SUFFIX, ImportFaults, file_of, import_models
 from validators.manifest import MANIFEST, Manifest, read_manifest
 from validators.release import XSD_SUFFIX, Options
+from web.sandbox.specs.compare import compare
+from web.sandbox.specs.text import as_json, comparison, details, markdown, tree
 
 _RESOURCES: Final = Path("src/main/resources")
 _JSON_FOLDER: Final = "json-schema"

@@ -9,9 +9,9 @@ from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from ihm.specs.site import Site
-from router.settings.directory_file import listed_content
+from router.directory.file import listed_content
 from validators import PackError
+from web.sandbox.specs.site import Site
 
 
 def register(app: typer.Typer) -> None:

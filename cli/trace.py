@@ -15,7 +15,7 @@ from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
 from clientlib.messages import printable
-from router.core.overdue import Reason
+from router.core.protocol.overdue import Reason
 from router.settings.config import Config
 from watch.api import EventsError, Query, WatchClient
 

@@ -7,7 +7,7 @@ from typing import Final
 from uuid import uuid4
 
 from clientlib.messages import MessageIdentity, Summary, new_id, new_message
-from router.core.message_ids import ERROR_STEP
+from router.core.protocol.message_ids import ERROR_STEP
 from validators import Pack
 
 RECEIVED: Final = "RECU"

@@ -27,11 +27,11 @@ from yarl import URL
 
 from router.amqp.reader import OFFERED_FRAME_BYTES, Blocked, Event, Inbound
 from router.broker.connection import amqp_url, is_cancelled, tls_reason
-from router.broker.directory_reader import version_in_force
 from router.broker.transport import FrameTransport
-from router.core.clients import Client
-from router.core.directory import Directory
-from router.core.version import Version
+from router.core.directory.clients import Client
+from router.core.directory.version import Version
+from router.core.directory.vhost_view import Directory
+from router.directory.reader import version_in_force
 from router.errors import BrokerError
 from router.settings.config import Config
 from router.settings.sections import host_and_port

@@ -22,7 +22,7 @@ from router import names
 from router.amqp.properties import parse
 from router.broker.connection import cancel_all
 from router.broker.transport import raw_properties
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.errors import MalformedProperties
 from router.settings.sections import host_and_port
 

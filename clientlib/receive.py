@@ -20,7 +20,7 @@ from clientlib.messages import printable, printable_body
 from clientlib.reconnect import Retries
 from clientlib.send import publish
 from router import names
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.settings.config import Config
 from router.settings.packs import pack_of
 from validators import Pack

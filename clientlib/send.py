@@ -24,7 +24,7 @@ from clientlib.messages import MessageIdentity, Summary, new_id, readdress, summ
 from clientlib.reconnect import Retries
 from router import names
 from router.broker.connection import cancel_all
-from router.core.clients import Client, Naming
+from router.core.directory.clients import Client, Naming
 from router.settings.config import Config
 
 CONFIRM_TIMEOUT_SECONDS: Final = 30.0

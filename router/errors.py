@@ -1,4 +1,4 @@
-"""Errors by blame. What is wrong with a message is a decision (`router/core/error_codes.py`), never one of these.
+"""Errors by blame. What is wrong with a message is a decision (`router/core/protocol/error_codes.py`), never one of these.
 
 `BrokerError`: the broker, the network or the configuration. The session connects again, after a pause.
 `HubError`: a bug of the hub. The input is parked with the reason `internal_error`, and the log has the class, no value.

@@ -12,7 +12,7 @@ import pytest
 
 from bench.hub import make_clients
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support import needs, selection
 from tests.support.hub import CLIENTS, Hub
 from tests.support.needs import RABBITMQ, need

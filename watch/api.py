@@ -13,7 +13,7 @@ from urllib.request import Request
 import msgspec
 from msgspec import Meta, Struct
 
-from router.core.overdue import Reason
+from router.core.protocol.overdue import Reason
 from router.observe.events import MessageEvent
 from router.settings.http_client import opener
 from router.settings.sections import ConfigError, WatchConfig, host_and_port

@@ -13,8 +13,8 @@ from itertools import accumulate
 from typing import Final
 
 from router import names
-from router.core.delivery import Untold
-from router.core.message_ids import ABOUT_ANOTHER
+from router.core.protocol.message_ids import ABOUT_ANOTHER
+from router.core.routing.delivery import Untold
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientDay, Minute

@@ -17,8 +17,8 @@ from msgspec import convert, msgpack
 from msgspec.structs import asdict, astuple
 
 from clientlib.messages import short_name
-from router.core.listing import Listing
-from router.core.reference import Reference
+from router.core.directory.listing import Listing
+from router.core.protocol.reference import Reference
 from router.observe.events import Action, MessageEvent
 from watch.api import MOST_EVENTS, Events, IndexedEvent, Query
 

@@ -19,8 +19,8 @@ from msgspec.structs import replace
 
 from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal
 from router.amqp.properties import parse
-from router.broker.directory_reader import version_in_force
 from router.broker.transport import raw_properties
+from router.directory.reader import version_in_force
 from router.errors import BrokerError
 from router.names import DIRECTORY, EVENTS, EVENTS_LOCK
 from router.observe.stream import BATCH_MAX_BYTES

@@ -9,12 +9,12 @@ from typing import Any, Final
 from prometheus_client import CollectorRegistry, Histogram, disable_created_metrics
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
-from router.core.overdue import Reason
-from router.core.version import Content
+from router.core.directory.version import Content
+from router.core.protocol.overdue import Reason
 from router.observe.catalogue import METRICS, Home, Metric, MetricType
 from watch.api import ClientDay, Verdict
+from watch.client_status import Judgement
 from watch.listening import Listener
-from watch.verdict import Judgement
 
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """Software acknowledges in seconds, people in minutes."""

@@ -13,7 +13,7 @@ from pamqp.commands import Basic
 
 from clientlib.connect import RPC_TIMEOUT_SECONDS, Login, connected, refusals
 from router import names
-from router.core.overdue import Overdue, Reason
+from router.core.protocol.overdue import Overdue, Reason
 from watch.waiting import Waiting, WaitingTable
 
 TURN_MAX_REQUESTS: Final = 100

@@ -14,9 +14,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.core.clients import Client
-from router.core.message_ids import ABOUT_ANOTHER
-from router.core.quota import TRAFFIC_OF_USE_CASE, Traffic
+from router.core.directory.clients import Client
+from router.core.limits.quota import TRAFFIC_OF_USE_CASE, Traffic
+from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 
 ClientOf = Callable[[str], str]

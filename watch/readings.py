@@ -5,9 +5,9 @@ from typing import Final
 
 from router import names
 from router.broker.monitor import Monitor, QueueFlow
-from router.core.version import Content
+from router.core.directory.version import Content
 from router.status.links import link_states
-from watch.verdict import Place, Seen
+from watch.client_status import Place, Seen
 
 GAP_SECONDS: Final = 30.0
 """Two readings that are further apart tell nothing of the time between them."""

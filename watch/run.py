@@ -19,16 +19,17 @@ from typing import TYPE_CHECKING, Any, Final
 from clientlib.connect import BrokerRefusal, connected, refusals, watch_login
 from router.broker.backoff import Backoff
 from router.broker.connection import cancel_all
-from router.broker.directory_reader import DirectoryLink
 from router.broker.management import ManagementError
 from router.broker.monitor import monitor_of
-from router.core.version import Content, Version
+from router.core.directory.version import Content, Version
+from router.directory.reader import DirectoryLink
 from router.settings.config import Config
 from router.settings.sections import OtlpConfig
 from router.settings.strict import SettingsError, SettingsFault
 from router.settings.tls import file_ends, next_context
 from router.status.http import HttpServer
 from router.status.watches import WatchState
+from watch.client_status import Judgement, Place, Seen, judge
 from watch.database import transaction
 from watch.listening import Entry, Listener, announce
 from watch.metrics import Findings
@@ -37,7 +38,6 @@ from watch.pages import WatchPages, require_token
 from watch.rate_limit import ClientOf, client_finder
 from watch.readings import Readings
 from watch.store import FILE_ERRORS, Unusable, is_damage, open_store
-from watch.verdict import Judgement, Place, Seen, judge
 
 if TYPE_CHECKING:
     from watch.spans import Spans

@@ -13,7 +13,7 @@ from msgspec import Struct
 from msgspec.structs import astuple
 
 from router.conversions.context import own_id
-from router.core.message_ids import ERROR_STEP
+from router.core.protocol.message_ids import ERROR_STEP
 from router.names import REASON_READS_NO_REPORTS
 from router.observe.events import Action, MessageEvent
 

@@ -14,7 +14,7 @@ from msgspec import Struct
 from router.observe.events import MessageEvent, decode_events
 from watch import daily, index, waiting
 from watch.database import connect, transaction
-from watch.hub_time import HubTime, Stamp
+from watch.event_time import HubTime, Stamp
 from watch.listening import MARK, Entry
 from watch.rate_limit import ClientOf, RateLimiter
 

@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from router import names
 from router.conversions.context import own_id
-from router.core.message_ids import ABOUT_ANOTHER
+from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 from watch.rate_limit import RateClass, rate_class_of
 from watch.state import State, ending_after, is_answer

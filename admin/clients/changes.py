@@ -8,9 +8,9 @@ from collections.abc import Collection, Iterable, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from router.core.clients import Client, Format, Naming
-from router.core.routes import served_perimeters
-from router.core.version import Content, NotPossible
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.routes import served_perimeters
+from router.core.directory.version import Content, NotPossible
 
 
 class Wanted(Struct, frozen=True):

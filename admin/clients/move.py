@@ -4,13 +4,13 @@ from msgspec.structs import replace
 
 from admin.topology.apply import Options, Say, change
 from admin.topology.file import first_content, follow
-from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management
-from router.core.clients import Client
-from router.core.routes import served_perimeters
-from router.core.version import Content, NotPossible, Version, completed
-from router.core.vhosts import CROSSINGS
+from router.core.directory.clients import Client
+from router.core.directory.routes import served_perimeters
+from router.core.directory.version import Content, NotPossible, Version, completed
+from router.core.directory.vhosts import CROSSINGS
+from router.directory.writer import Writer
 from router.observe.audit import AuditFact
 from router.settings.config import Config
 

@@ -8,9 +8,9 @@ from clientlib.acknowledge import acknowledgement
 from clientlib.messages import MessageIdentity, new_id, readdress, sample_case, summary
 from clientlib.send import CONFIRM_TIMEOUT_SECONDS, publish_key
 from router import names
-from router.core.clients import Client, Format
-from router.core.directory import Directory
-from router.core.formats import JSON_TYPE, XML_TYPE
+from router.core.directory.clients import Client, Format
+from router.core.directory.vhost_view import Directory
+from router.core.message.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
 from router.settings.sections import host_and_port
 from validators import Pack

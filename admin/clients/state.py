@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from clientlib.messages import printable
 from router.broker.management import Management
 from router.broker.monitor import BY_THE_BROKER, Monitor
-from router.core.clients import Client
-from router.core.version import Content
+from router.core.directory.clients import Client
+from router.core.directory.version import Content
 from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
 

@@ -13,15 +13,15 @@ from admin.national.files import Told
 from admin.national.findings import Findings
 from admin.national.merge import merge
 from admin.national.summary import summary
-from admin.topology.directory_faults import directory_faults
 from admin.topology.faults import needed_bytes
 from admin.topology.summary import SCREEN_LINES
-from router.core.routes import changed_routes
-from router.core.version import Content, NotPossible, completed, name_of
-from router.core.vhosts import Vhost
+from router.core.directory.routes import changed_routes
+from router.core.directory.version import Content, NotPossible, completed, name_of
+from router.core.directory.vhosts import Vhost
+from router.directory.faults import directory_faults
+from router.directory.file import DirectoryFile, read_directory_file, write_directory_file
 from router.observe.audit import Audit
 from router.settings.config import Config
-from router.settings.directory_file import DirectoryFile, read_directory_file, write_directory_file
 from router.settings.files import locked
 from router.settings.pack_folders import pack_folders
 from validators.manifest import MANIFEST, ManifestError, read_manifest

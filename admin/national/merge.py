@@ -15,11 +15,11 @@ from admin.national.files import PARTNERS_KEY, Told, versions_of
 from admin.national.findings import Findings
 from admin.national.published import ACTIVE_VHOST, GENERATION_NAMES, NEXSIS, PERIMETERS, national_perimeter
 from admin.national.vhosts import Vhosts
-from router.core.clients import Client, Format, Naming
-from router.core.listing import Listing
-from router.core.routes import share_a_perimeter
-from router.core.version import Content
-from router.core.vhosts import CROSSINGS, FIRE, HEALTH, Vhost
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.listing import Listing
+from router.core.directory.routes import share_a_perimeter
+from router.core.directory.version import Content
+from router.core.directory.vhosts import CROSSINGS, FIRE, HEALTH, Vhost
 
 _GRANTS: Final = "additional_permissions"
 _DIRECT_CISU: Final = (

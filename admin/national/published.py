@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Final
 
-from router.core.clients import Client, Format, Naming
-from router.core.listing import ListedPerimeter
-from router.core.vhosts import FIRE, HEALTH
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.listing import ListedPerimeter
+from router.core.directory.vhosts import FIRE, HEALTH
 
 PERIMETERS: Final[Mapping[str, str]] = {
     "15-15": HEALTH,

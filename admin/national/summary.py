@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from admin.national.findings import Findings
 from admin.national.merge import nexsis_vhost
 from admin.national.published import GENERATION_NAMES, NEWEST_RELEASE, NEXSIS, SHIPPED_RELEASE
-from router.core.version import Content
+from router.core.directory.version import Content
 
 
 def summary(content: Content, findings: Findings) -> Iterator[str]:

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 from admin.national.files import COMMON, GENERATIONS_KEY, Told
 from admin.national.findings import Findings
 from admin.national.published import PERIMETERS, VHOST_GENERATIONS, national_perimeter
-from router.core.version import Content
-from router.core.vhosts import FIRE, IN_ALL_PERIMETERS, Vhost
+from router.core.directory.version import Content
+from router.core.directory.vhosts import FIRE, IN_ALL_PERIMETERS, Vhost
 
 _VEHICLES: Final = "RC-RI"
 _LACKS_VEHICLES: Final = "The supported messages lack ResourcesInfoCisuWrapper (RC-RI), which NexSIS sends"

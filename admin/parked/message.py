@@ -12,10 +12,10 @@ from msgspec import Struct
 from router import names
 from router.amqp.headers import entry
 from router.amqp.properties import encode_halves
-from router.core.delivery import Delivery, Role
-from router.core.directory import Directory
-from router.core.outcomes import OutputKind
-from router.core.outputs import Output, encode_publisher_headers
+from router.core.directory.vhost_view import Directory
+from router.core.publishing.outcomes import OutputKind
+from router.core.publishing.outputs import Output, encode_publisher_headers
+from router.core.routing.delivery import Delivery, Role
 
 ID_CHARACTERS: Final = 12
 

@@ -13,9 +13,9 @@ from admin.parked.message import Parked, replay_of
 from admin.parked.store import Held, ParkedQueue, opened
 from clientlib.connect import router_login
 from router.broker.half_open_probe import ProbeLink
-from router.core.directory import Directory
-from router.core.outcomes import Outcome
-from router.core.outputs import Output
+from router.core.directory.vhost_view import Directory
+from router.core.publishing.outcomes import Outcome
+from router.core.publishing.outputs import Output
 from router.settings.config import Config
 from router.settings.tls import Tell, next_context, nobody
 

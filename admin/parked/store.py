@@ -29,7 +29,7 @@ from clientlib.connect import (
 from router import names
 from router.broker.management import ManagementError, management_of, monitor_api
 from router.broker.transport import raw_properties
-from router.core.delivery import Delivery
+from router.core.routing.delivery import Delivery
 from router.settings.config import Config
 from router.settings.tls import Tell, nobody
 

@@ -16,26 +16,26 @@ from msgspec.structs import replace
 
 from admin.topology.broker_state import Actual, read_actual, read_depth, read_vhost
 from admin.topology.broker_version import version_faults
-from admin.topology.capacity import capacity_faults, capacity_warnings
+from admin.topology.client_flags import changing_sides, closing, inboxes_on_broker, shut_out, unblocked
 from admin.topology.diff import Plan, has_directory, plan
-from admin.topology.directory_faults import declined_faults, directory_faults, kept_faults
-from admin.topology.marks import changing_sides, closing, inboxes_on_broker, shut_out, unblocked
 from admin.topology.members import repair_members
 from admin.topology.operations import CreateQueue, DeleteQueue, DeleteSharedQueue, Operation
 from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients
 from admin.topology.upgrade import undrained_queues
-from admin.topology.writer import Writer
 from router import names
 from router.broker.management import Management, ManagementError
 from router.broker.monitor import ADMINISTRATOR_ENDS, Monitor
-from router.core.clients import Client
-from router.core.routes import changed_routes
-from router.core.sharing import use_case_faults
-from router.core.version import Content, Former, Version, changes, completed, content_of, is_due, next_version
+from router.core.directory.clients import Client
+from router.core.directory.routes import changed_routes
+from router.core.directory.sharing import use_case_faults
+from router.core.directory.version import Content, Former, Version, changes, completed, content_of, is_due, next_version
+from router.directory.capacity import capacity_faults, capacity_warnings
+from router.directory.faults import declined_faults, directory_faults, kept_faults
+from router.directory.file import DirectoryFile
+from router.directory.writer import Writer
 from router.observe.audit import Audit, AuditError, AuditFact
 from router.observe.person import command_person
 from router.settings.config import Config
-from router.settings.directory_file import DirectoryFile
 from router.settings.packs import Packs, PacksError
 from router.settings.sections import MIB
 from router.settings.strict import SettingsError, SettingsFault

@@ -17,7 +17,7 @@ from admin.topology.rights import NOTHING, is_client_permission, named_in, witho
 from router import names
 from router.broker.management import Management, ManagementError, NotFound
 from router.broker.objects import Rights, TopicRights
-from router.core.version import Content, NotPossible, Version, with_blocked
+from router.core.directory.version import Content, NotPossible, Version, with_blocked
 from router.settings.config import Config
 from router.settings.strict import SettingsError
 

@@ -20,8 +20,8 @@ from router.broker.queues import (
     partner_policies,
     sandbox_policy,
 )
-from router.core.clients import Client
-from router.core.version import Version
+from router.core.directory.clients import Client
+from router.core.directory.version import Version
 from router.settings.config import Config
 
 MONITORING: Final = "monitoring"

@@ -33,7 +33,7 @@ from router import names
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.objects import Binding, Rights, UserLimits
 from router.broker.queues import EVENTS_STREAM, INBOX_PATTERN, POLICY_PREFIX, entrance_policy
-from router.core.version import Version, content_of
+from router.core.directory.version import Version, content_of
 from router.settings.config import Config
 from router.settings.strict import SettingsFault
 

@@ -9,8 +9,8 @@ from admin.topology.desired import MONITORING, DesiredVhost
 from admin.topology.rights import is_client_permission, named_in
 from router import names
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES, own_max_bytes
-from router.core.clients import Client
-from router.core.version import Content
+from router.core.directory.clients import Client
+from router.core.directory.version import Content
 from router.settings.config import Config
 from router.settings.sections import MIB
 from router.settings.strict import SettingsFault

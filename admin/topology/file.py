@@ -10,19 +10,19 @@ from enum import Enum, auto
 from msgspec.structs import replace
 
 from admin.topology.apply import Applied, Edit, Options, change, version_in_force
-from admin.topology.marks import unblocked
-from admin.topology.merge import Merged, listed_twice, merge, merge_new
-from admin.topology.writer import Writer
+from admin.topology.client_flags import unblocked
 from router.broker.management import Management, ManagementError, management_of
-from router.core.version import Content, Version, completed
-from router.settings.config import Config
-from router.settings.directory_file import (
+from router.core.directory.version import Content, Version, completed
+from router.directory.file import (
     DirectoryFile,
     DirectoryFileError,
     listed_content,
     read_directory_file,
     write_directory_file,
 )
+from router.directory.merge import Merged, listed_twice, merge, merge_new
+from router.directory.writer import Writer
+from router.settings.config import Config
 from router.settings.files import locked
 from router.settings.strict import SettingsError, SettingsFault
 

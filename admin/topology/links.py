@@ -12,10 +12,10 @@ from urllib.parse import quote, urlencode
 
 from router import names
 from router.broker.objects import Shovel
-from router.core.clients import Client, Ordering
-from router.core.links import LinkShovels
-from router.core.version import Content
-from router.core.vhosts import PartnerLink
+from router.core.directory.clients import Client, Ordering
+from router.core.directory.links import LinkShovels
+from router.core.directory.version import Content
+from router.core.directory.vhosts import PartnerLink
 from router.settings.sections import host_and_port
 
 PREFETCH: Final = 100

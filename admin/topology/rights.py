@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from router import names
 from router.broker.objects import Rights, TopicRights
-from router.core.clients import Client
+from router.core.directory.clients import Client
 
 NOTHING: Final = "^$"
 CLIENT_WRITE: Final = names.exactly(names.ENTRANCE)

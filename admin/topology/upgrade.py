@@ -17,8 +17,8 @@ from admin.topology.operations import Operation
 from router import names
 from router.broker.objects import Binding
 from router.broker.queues import entrance_policy
-from router.core.release_2_0 import COUNT_DELAY_SECONDS
-from router.core.version import Version
+from router.core.directory.release_2_0 import COUNT_DELAY_SECONDS
+from router.core.directory.version import Version
 
 
 def undrained_queues(before: Version | None, actual: Actual, now: datetime) -> Mapping[str, tuple[str, ...]]:

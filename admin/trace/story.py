@@ -10,9 +10,9 @@ from msgspec import Struct
 from clientlib.messages import printable
 from router import names
 from router.conversions.context import own_id
-from router.core.delivery import Untold
-from router.core.message_ids import ERROR_STEP, redact
-from router.core.overdue import Reason
+from router.core.protocol.message_ids import ERROR_STEP, redact
+from router.core.protocol.overdue import Reason
+from router.core.routing.delivery import Untold
 from router.observe.events import Action, MessageEvent
 from watch.api import Verdict
 from watch.state import State, Status, statuses

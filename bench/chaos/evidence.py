@@ -12,7 +12,7 @@ from typing import Final
 from bench.job import inboxes_of, routes_of
 from bench.journal import NOWHERE, Record, RecordKind, records
 from deploy.local import LocalCluster
-from router.core.clients import Client
+from router.core.directory.clients import Client
 
 JOURNALS: Final = ("*.sent", "*.read")
 COPIES_HEADING: Final = (

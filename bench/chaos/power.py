@@ -17,8 +17,8 @@ from bench.hub import BenchHub
 from bench.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HUBEX, HubexProcess
-from router.core.sharing import Policy, SharingRule
-from router.core.version import Content, Version, content_of
+from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.version import Content, Version, content_of
 
 WATCH: Final = (*HUBEX, "watch", "--config")
 CHECK_SECONDS: Final = 90.0

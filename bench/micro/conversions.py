@@ -5,7 +5,7 @@ from collections.abc import Callable
 from bench.bodies import Bodies
 from router.conversions.convert import Conversion, Side
 from router.conversions.rules import load_rules
-from router.core.envelope import Reading, read_json
+from router.core.message.envelope import Reading, read_json
 from router.settings.pack_folders import shipped_packs
 from validators import load_pack
 

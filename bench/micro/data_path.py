@@ -21,19 +21,19 @@ from router.amqp.reader import BODY, HEADER, METHOD, OFFERED_FRAME_BYTES, Event,
 from router.broker.connection import Link
 from router.conversions.convert import Conversion, Side
 from router.conversions.rules import load_rules
-from router.core.clients import Client, Format
-from router.core.crash_marks import CrashMarks
-from router.core.decisions import OtherVhost, Rules
-from router.core.delivery import Role
-from router.core.directory import Directory
-from router.core.duplicates import DuplicateWindow
-from router.core.ledger import UnconfirmedOutputs
-from router.core.outcomes import CircuitBreaker, Outcome
-from router.core.outputs import Output
-from router.core.quota import Quotas
-from router.core.routes import Routes
-from router.core.sharing import OPEN
-from router.core.vhosts import SHIPPED_PERIMETERS, Vhost
+from router.core.directory.clients import Client, Format
+from router.core.directory.routes import Routes
+from router.core.directory.sharing import OPEN
+from router.core.directory.vhost_view import Directory
+from router.core.directory.vhosts import SHIPPED_PERIMETERS, Vhost
+from router.core.limits.quota import Quotas
+from router.core.publishing.duplicates import DuplicateWindow
+from router.core.publishing.ledger import UnconfirmedOutputs
+from router.core.publishing.outcomes import CircuitBreaker, Outcome
+from router.core.publishing.outputs import Output
+from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.decisions import OtherVhost, Rules
+from router.core.routing.delivery import Role
 from router.observe.events import Action, decode_events
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts

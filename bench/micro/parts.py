@@ -14,15 +14,15 @@ from router.amqp import writer
 from router.amqp.properties import encode_halves, parse
 from router.amqp.reader import BODY, HEADER, METHOD, OFFERED_FRAME_BYTES, Event, Inbound
 from router.conversions.convert import Side
-from router.core import outputs
-from router.core.clients import Client, Format
-from router.core.decide import decide
-from router.core.decisions import Forward, Rules
-from router.core.delivery import Delivery, Role
-from router.core.directory import Directory
-from router.core.envelope import fast_read
-from router.core.outcomes import Outcome, OutputKind
-from router.core.sharing import OPEN
+from router.core.directory.clients import Client, Format
+from router.core.directory.sharing import OPEN
+from router.core.directory.vhost_view import Directory
+from router.core.message.envelope import fast_read
+from router.core.publishing import outputs
+from router.core.publishing.outcomes import Outcome, OutputKind
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Forward, Rules
+from router.core.routing.delivery import Delivery, Role
 from router.observe.logs import EventLog
 from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder

@@ -8,14 +8,14 @@ from typing import Final
 
 from cli.parts.authority import authority_of
 from cli.parts.terminal import say
-from ihm.players import Player, Players
-from ihm.specs.kit import SECRET, kit
-from router.core.clients import clients_of_login
-from router.core.version import Version
-from router.process.rules import rules_of
+from router.core.directory.clients import clients_of_login
+from router.core.directory.version import Version
+from router.directory.rules import rules_of
 from router.settings.config import Config
 from router.settings.packs import Packs
 from router.settings.strict import SettingsError
+from web.sandbox.players import Player, Players
+from web.sandbox.specs.kit import SECRET, kit
 
 _PRIVATE: Final = 0o600
 _PUBLIC: Final = 0o644

@@ -15,9 +15,9 @@ from sphinx.application import Sphinx
 
 from cli.app import COMMANDS, assemble
 from docs.tables import shared_fields, values
-from ihm.specs.documents import list_error_codes, with_french_error_codes
 from router.observe.catalogue import METRICS
 from router.settings.config import config_reference
+from web.sandbox.specs.documents import list_error_codes, with_french_error_codes
 
 ROOT = Path(__file__).parents[2]
 PLACE = re.compile(r"^\*The site's build fills this in: `(\w+)`\.\*$", re.MULTILINE)

@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator, Mapping
 
-from ihm.specs.fields import Field, Models
 from router.conversions.convert import TO_FIRE
 from router.conversions.crossing import BY_ROOT, CROSSING, HEADER
 from router.conversions.ids import KINDS
 from router.conversions.rules import walk
 from router.conversions.whitelist import Shape
 from tests.unit.router.conversions.making import SCHEMAS, rules
+from web.sandbox.specs.fields import Field, Models
 
 MODELS = Models(SCHEMAS / "v3")
 SHAPES: Mapping[str, Shape | None] = {

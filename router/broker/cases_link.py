@@ -1,4 +1,4 @@
-"""Read the records about vehicles from the stream `hub.cases` of one vhost (`router.core.fleets`).
+"""Read the records about vehicles from the stream `hub.cases` of one vhost (`router.core.routing.fleets`).
 
 A power cut can take the last records from the stream. So each connection also reads their synced copy, and writes what
 the stream lacks into it again (docs/delivery.md#power-cuts).
@@ -18,7 +18,7 @@ from pamqp.common import FieldTable
 from yarl import URL
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors, cancel_all
-from router.core.fleets import Fleets
+from router.core.routing.fleets import Fleets
 from router.errors import BrokerError
 from router.names import CASES, CASES_COPY
 

@@ -14,8 +14,8 @@ from router.amqp import writer
 from router.amqp.properties import publish_number
 from router.amqp.reader import Confirm, Content, Event
 from router.broker.connection import Link, ignore
-from router.core.outcomes import CircuitBreaker, Outcome
-from router.core.outputs import Output
+from router.core.publishing.outcomes import CircuitBreaker, Outcome
+from router.core.publishing.outputs import Output
 from router.errors import BrokerError, MalformedProperties
 
 

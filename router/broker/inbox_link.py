@@ -13,7 +13,7 @@ from aiormq.abc import AbstractChannel
 from yarl import URL
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, ignore
-from router.core.quota import Depth
+from router.core.limits.quota import Depth
 from router.errors import BrokerError
 
 

@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from router import names
 from router.broker.objects import Exchange, Policy, Queue
-from router.core.clients import Client
-from router.core.quota import QueueLimits
+from router.core.directory.clients import Client
+from router.core.limits.quota import QueueLimits
 from router.settings.config import Config
 from router.settings.sections import MIB
 

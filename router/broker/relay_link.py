@@ -17,9 +17,9 @@ from router.amqp.properties import publish_number
 from router.amqp.reader import Blocked, Confirm, Content, Event
 from router.broker.connection import Link, PersistentLink, cancel_all
 from router.broker.half_open_probe import ProbeLink
-from router.core.ledger import UnconfirmedOutputs
-from router.core.outcomes import CircuitBreaker, Outcome
-from router.core.outputs import Output
+from router.core.publishing.ledger import UnconfirmedOutputs
+from router.core.publishing.outcomes import CircuitBreaker, Outcome
+from router.core.publishing.outputs import Output
 from router.errors import FrameError, MalformedProperties
 
 Answered = Callable[[list[tuple[Output, Outcome]]], None]

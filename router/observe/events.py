@@ -15,7 +15,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from router.core.reference import Reference
+from router.core.protocol.reference import Reference
 from router.names import dispatch_queue
 
 ECS_VERSION: Final = "8.11.0"

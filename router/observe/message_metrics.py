@@ -7,11 +7,11 @@ import time
 from collections.abc import Iterable
 from typing import Final
 
-from router.core.clients import Client
-from router.core.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
-from router.core.delivery import Delivery
-from router.core.error_codes import Code
-from router.core.message_ids import ABOUT_ANOTHER
+from router.core.directory.clients import Client
+from router.core.protocol.error_codes import Code
+from router.core.protocol.message_ids import ABOUT_ANOTHER
+from router.core.routing.decisions import Decision, Discard, Forward, Park, Refuse, Relay, Retry
+from router.core.routing.delivery import Delivery
 from router.names import ACK, ENTRANCE, MESSAGE, REASON_PARKED_EXPIRED
 from router.observe.metrics import OTHER, Cell, Counts
 

@@ -22,14 +22,14 @@ from typing import Final
 
 from router import names
 from router.cause import Cause
-from router.core.clients import Client
-from router.core.decisions import Convert, Decision, Discard, Facts, Forward, Park, Refuse, Relay, Retry, Wait
-from router.core.delivery import Delivery, Role, Untold
-from router.core.error_codes import MAX_ID_CHARACTERS, Code, cut
-from router.core.message_ids import redact
-from router.core.outcomes import Outcome, OutputKind
-from router.core.overdue import Reason
-from router.core.parking import report_due
+from router.core.directory.clients import Client
+from router.core.protocol.error_codes import MAX_ID_CHARACTERS, Code, cut
+from router.core.protocol.message_ids import redact
+from router.core.protocol.overdue import Reason
+from router.core.publishing.outcomes import Outcome, OutputKind
+from router.core.routing.decisions import Convert, Decision, Discard, Facts, Forward, Park, Refuse, Relay, Retry, Wait
+from router.core.routing.delivery import Delivery, Role, Untold
+from router.core.routing.parking import report_due
 from router.observe import events
 from router.observe.crash_output import traceback_of
 from router.observe.events import ACTIONS, MESSAGES, Action, MessageEvent

@@ -19,7 +19,7 @@ from contextlib import suppress
 
 import msgspec
 
-from router.core.crash_marks import MARKS_BYTES, CrashMarks
+from router.core.routing.crash_markers import MARKS_BYTES, CrashMarks
 from router.observe.metrics import Change
 from router.status.health import Layout
 

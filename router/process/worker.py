@@ -21,15 +21,16 @@ import uvloop
 from yarl import URL
 
 from router.broker.connection import cancel_all, own_url
-from router.broker.directory_reader import DirectoryLink
 from router.broker.monitor import monitor_of
 from router.broker.queue_consumers import READ_TIMEOUT_SECONDS, READ_TIMEOUT_SECONDS_PER_CLIENT
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment
-from router.core.clients import DirectoryError
-from router.core.decisions import Rules
-from router.core.overdue import has_deadlines
-from router.core.version import content_of
+from router.core.directory.clients import DirectoryError
+from router.core.directory.version import content_of
+from router.core.protocol.overdue import has_deadlines
+from router.core.routing.decisions import Rules
+from router.directory.follower import DirectoryFollower
+from router.directory.reader import DirectoryLink
 from router.observe.crash_output import hide_values, report_unawaited, traceback_of
 from router.observe.event_publisher import EventLink
 from router.observe.events import Fact, Level, Notice
@@ -38,7 +39,6 @@ from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
 from router.observe.sandbox import SandboxLink
 from router.observe.stream import EventStream
-from router.process.directory_follower import DirectoryFollower
 from router.process.heartbeat import SupervisorLink, crash_marks, refuse, replica_name, supervised_workers
 from router.process.machine import (
     UNSETTLED_MAX_BYTES,

@@ -12,7 +12,7 @@ from pamqp.common import FieldTable
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors
 from router.core.assignment import consumer_tag
-from router.core.outcomes import Failure
+from router.core.publishing.outcomes import Failure
 from router.errors import BrokerError
 from router.names import KEPT_MAX_MS, PROBE
 from router.session.flow import Flow

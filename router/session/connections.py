@@ -16,8 +16,8 @@ from yarl import URL
 from router.amqp.reader import Event
 from router.broker.connection import Link, ignore
 from router.broker.half_open_probe import ProbeLink
-from router.core.outcomes import Failure, Outcome
-from router.core.outputs import Output
+from router.core.publishing.outcomes import Failure, Outcome
+from router.core.publishing.outputs import Output
 from router.errors import FrameError, MalformedProperties
 from router.names import PROBE
 from router.session.channels import Channels

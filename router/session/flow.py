@@ -12,16 +12,16 @@ from typing import Final
 
 from router.amqp.properties import publish_number
 from router.amqp.reader import Blocked, Closed, Confirm, Content, Event
-from router.core.decisions import Rules
-from router.core.delivery import Delivery
-from router.core.outcomes import Outcome
-from router.core.outputs import Output
+from router.core.publishing.outcomes import Outcome
+from router.core.publishing.outputs import Output
+from router.core.routing.decisions import Rules
+from router.core.routing.delivery import Delivery
 from router.names import INBOX_EXCHANGE
 from router.session.outbox import Alarm, ReadInputs, Rest
 from router.session.pipeline import Pipeline
 from router.session.shared import Shared, State
 
-_OPEN, _CONFIRMED = State.OPEN, Outcome.CONFIRMED  # looked up once, as in `router.core.delivery`
+_OPEN, _CONFIRMED = State.OPEN, Outcome.CONFIRMED  # looked up once, as in `router.core.routing.delivery`
 
 SLICE_DELIVERIES: Final = 16
 """The most deliveries that one pipeline decides before the next one's turn: a few milliseconds."""

@@ -12,9 +12,9 @@ from typing import Final
 from msgspec.structs import replace
 
 from router import names
-from router.core.backpressure import Backpressure
-from router.core.decisions import Rules
-from router.core.quota import CROWDED_SHARE, WARNING_RATIO, Depth, InboxAccount, Quotas
+from router.core.limits.backpressure import Backpressure
+from router.core.limits.quota import CROWDED_SHARE, WARNING_RATIO, Depth, InboxAccount, Quotas
+from router.core.routing.decisions import Rules
 from router.session.shared import Observer
 
 ANSWER_SECONDS: Final = 1.0

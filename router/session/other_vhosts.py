@@ -15,9 +15,9 @@ from router.broker.cases_link import CasesLink
 from router.broker.connection import RPC_TIMEOUT_SECONDS, cancel_all
 from router.broker.inbox_link import InboxLink
 from router.broker.relay_link import Answered, RelayLink
-from router.core.fleets import Fleets
-from router.core.outputs import Output
-from router.core.quota import Depth
+from router.core.limits.quota import Depth
+from router.core.publishing.outputs import Output
+from router.core.routing.fleets import Fleets
 
 
 class OtherVhosts:

@@ -10,11 +10,11 @@ from msgspec import Struct
 
 from router.amqp import writer
 from router.broker.connection import Link
-from router.core.backpressure import Backpressure
-from router.core.ledger import Inputs
-from router.core.outcomes import Failure
-from router.core.outputs import Output
-from router.core.quota import InboxAccount
+from router.core.limits.backpressure import Backpressure
+from router.core.limits.quota import InboxAccount
+from router.core.publishing.ledger import Inputs
+from router.core.publishing.outcomes import Failure
+from router.core.publishing.outputs import Output
 
 
 class Probe(Struct, frozen=True):

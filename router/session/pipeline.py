@@ -11,19 +11,20 @@ from typing import Final
 from aiormq.abc import AbstractChannel
 
 from router import names
-from router.core import outputs, parking
-from router.core.backpressure import Backpressure
-from router.core.crash_marks import seed_of
-from router.core.decide import decide, over_quota, unroutable
-from router.core.decisions import Convert, Decision, Discard, Forward, Park, Relay, Retry, Wait
-from router.core.delivery import UNDECIDED, Delivery, Place, Role, Unreported, Untold, Way
-from router.core.duplicates import DuplicateWindow
-from router.core.ledger import Inputs, UnconfirmedOutputs
-from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
-from router.core.outputs import Output
-from router.core.poison import Suspects, Triage
-from router.core.quota import TRAFFIC_OF_USE_CASE, Admission, InboxAccount, Traffic
-from router.core.waiting import Waiting
+from router.core.limits.backpressure import Backpressure
+from router.core.limits.quota import TRAFFIC_OF_USE_CASE, Admission, InboxAccount, Traffic
+from router.core.publishing import outputs
+from router.core.publishing.duplicates import DuplicateWindow
+from router.core.publishing.ledger import Inputs, UnconfirmedOutputs
+from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
+from router.core.publishing.outputs import Output
+from router.core.publishing.waiting import Waiting
+from router.core.routing import parking
+from router.core.routing.crash_markers import seed_of
+from router.core.routing.decide import decide, over_quota, unroutable
+from router.core.routing.decisions import Convert, Decision, Discard, Forward, Park, Relay, Retry, Wait
+from router.core.routing.delivery import UNDECIDED, Delivery, Place, Role, Unreported, Untold, Way
+from router.core.routing.poison import Suspects, Triage
 from router.session.outbox import Broken, CatchUp, Measure, Probe, Resubscribe
 from router.session.relaying import Relayer
 from router.session.shared import Shared, Source, State

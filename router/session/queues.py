@@ -8,12 +8,12 @@ from typing import Final
 
 from router.broker.statistics import Statistics
 from router.core.assignment import NOBODY, Assignment, Move, QueueConsumers
-from router.core.decisions import Rules
-from router.core.duplicates import DuplicateWindow
-from router.core.outcomes import Failure
-from router.core.poison import DEAD_LETTERS_LATER_SECONDS
-from router.core.release_2_0 import COUNT_DELAY_SECONDS
-from router.core.waiting import HELD_MAX_SECONDS
+from router.core.directory.release_2_0 import COUNT_DELAY_SECONDS
+from router.core.publishing.duplicates import DuplicateWindow
+from router.core.publishing.outcomes import Failure
+from router.core.publishing.waiting import HELD_MAX_SECONDS
+from router.core.routing.decisions import Rules
+from router.core.routing.poison import DEAD_LETTERS_LATER_SECONDS
 from router.names import DEAD_QUEUES, UNKNOWN_QUEUE
 from router.session.channels import Channels
 from router.session.flow import Flow

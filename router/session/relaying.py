@@ -4,11 +4,11 @@ Law: the outputs of one input form a chain. The converted messages go first, the
 report about what was left out. The pipeline settles the input when the last link is confirmed.
 """
 
-from router.core import outputs
-from router.core.decisions import Convert, Refuse
-from router.core.delivery import Delivery
-from router.core.outputs import Output
-from router.core.relay import build_fleet_key, convert_for_reader
+from router.core.publishing import outputs
+from router.core.publishing.outputs import Output
+from router.core.routing.decisions import Convert, Refuse
+from router.core.routing.delivery import Delivery
+from router.core.routing.relay import build_fleet_key, convert_for_reader
 from router.session.shared import Shared
 
 

@@ -8,7 +8,7 @@ from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 from router.broker.connection import cancel_all
-from router.core.outcomes import SCOPES, Failure, Scope
+from router.core.publishing.outcomes import SCOPES, Failure, Scope
 from router.errors import BrokerError
 
 T = TypeVar("T")

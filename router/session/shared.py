@@ -6,14 +6,14 @@ from typing import NamedTuple, Protocol
 
 from router import names
 from router.amqp.reader import OFFERED_FRAME_BYTES
-from router.core.crash_marks import CrashMarks
-from router.core.decisions import Rules
-from router.core.delivery import Delivery, Role
-from router.core.fleets import Fleets
-from router.core.ledger import Sizes
-from router.core.outcomes import CircuitBreaker, Outcome, OutputKind
-from router.core.outputs import Output
-from router.core.quota import Quotas
+from router.core.limits.quota import Quotas
+from router.core.publishing.ledger import Sizes
+from router.core.publishing.outcomes import CircuitBreaker, Outcome, OutputKind
+from router.core.publishing.outputs import Output
+from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.decisions import Rules
+from router.core.routing.delivery import Delivery, Role
+from router.core.routing.fleets import Fleets
 from router.session.outbox import Outbox
 
 

@@ -16,11 +16,11 @@ from yarl import URL
 from router.broker.backoff import Backoff
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment
-from router.core.crash_marks import CrashMarks
-from router.core.decisions import Rules
-from router.core.outcomes import CircuitBreaker, Failure, Outcome
-from router.core.outputs import Output
-from router.core.quota import Quotas
+from router.core.limits.quota import Quotas
+from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome
+from router.core.publishing.outputs import Output
+from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.decisions import Rules
 from router.errors import BrokerError
 from router.session.connections import Connections, Settings
 from router.session.flow import Flow

@@ -3,8 +3,8 @@
 from hashlib import sha256
 from pathlib import Path
 
-from router.core.directory import Directory
-from router.core.report import report_faults
+from router.core.directory.vhost_view import Directory
+from router.core.message.report import report_faults
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError

@@ -9,7 +9,7 @@ from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 
-from router.core.clients import IdRules
+from router.core.directory.clients import IdRules
 from router.names import DEFAULT_HUB_ID, HUB_VHOST, RESERVED_HEADERS
 from router.settings.strict import SettingsError, SettingsFault
 

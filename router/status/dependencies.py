@@ -12,10 +12,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from router.directory.file import read_directory_file
 from router.observe.shipping import ElasticsearchError, newest_shipped
 from router.observe.sink import STDOUT_TARGET
 from router.settings.config import Config, load_config
-from router.settings.directory_file import read_directory_file
 from router.settings.pack_folders import pack_folder
 from router.settings.sections import host_and_port
 from router.settings.strict import SettingsError

@@ -10,8 +10,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from router.core.links import LinkShovels
-from router.core.vhosts import Vhost
+from router.core.directory.links import LinkShovels
+from router.core.directory.vhosts import Vhost
 from router.names import CASES, DIRECTORY, EVENTS
 
 STALE_SECONDS: Final = 5.0

@@ -6,8 +6,8 @@ from typing import Final
 from msgspec import Struct
 
 from router.broker.monitor import Monitor
-from router.core.links import LinkShovels
-from router.core.vhosts import PartnerLink
+from router.core.directory.links import LinkShovels
+from router.core.directory.vhosts import PartnerLink
 
 MOVING: Final = ("running", "flow")
 """A shovel in `flow` is only slowed down."""

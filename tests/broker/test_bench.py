@@ -8,7 +8,7 @@ from bench.latency import REPORT
 from bench.results import NULL, RIVALS, ROUTER, SHOVEL, Options, Round
 from bench.run import Bench
 from deploy.local import LocalCluster
-from router.settings.directory_file import read_directory_file
+from router.directory.file import read_directory_file
 from router.settings.pack_folders import pack_folders
 from tests.support.scale import Scale
 

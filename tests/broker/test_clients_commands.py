@@ -10,8 +10,8 @@ import pytest
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
 from router.broker.management import Management, Unreachable
-from router.core.clients import Client, Format
-from router.settings.directory_file import read_directory, read_directory_file
+from router.core.directory.clients import Client, Format
+from router.directory.file import read_directory, read_directory_file
 from tests.support.site import Site
 
 PREFIX = "fr.health.cmd."

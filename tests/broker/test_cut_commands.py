@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from admin.topology.writer import Writer
 from deploy.local import LocalCluster
-from router.core.clients import Client, Naming
+from router.core.directory.clients import Client, Naming
+from router.directory.file import read_directory
+from router.directory.writer import Writer
 from router.names import DISPATCH_PREFIX, all_inboxes
 from router.settings.config import load_config
-from router.settings.directory_file import read_directory
 from tests.support.amqp import Amqp, Closed, Lost
 from tests.support.cutting import CUT, VERSION_WRITTEN, Cutter, Ended
 from tests.support.hub import MIB, Hub, removed_afterwards, wait_until

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.hub import A2, FENCE, A, B, Hub, S, removed_afterwards, wait_until
 from tests.support.messages import inner
 from tests.support.party import Party

@@ -9,13 +9,13 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
 from router.broker.management import ManagementError
-from router.core.version import ChangeKind
+from router.core.directory.version import ChangeKind
+from router.directory.file import read_directory, read_directory_file
+from router.directory.writer import Writer
 from router.observe.person import Person, Source
-from router.settings.directory_file import read_directory, read_directory_file
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
 from tests.support.site import Site
@@ -154,7 +154,7 @@ def test_a_command_waiting_for_the_directory_lock_says_so_and_eventually_times_o
         assert waiting.is_alive()
     waiting.join()
     assert said == [["waiting for another command that changes the directory", "nothing to change"]]
-    monkeypatch.setattr("admin.topology.writer.LOCK_SECONDS", 0.5)
+    monkeypatch.setattr("router.directory.writer.LOCK_SECONDS", 0.5)
     with Writer(site.config, print) as writer:
         writer.lock()
         assert "another command has been changing it for" in site.refused("topology", "apply")
@@ -285,7 +285,7 @@ def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
         site.api.put(
             "queues", site.own_vhost, names.DIRECTORY, body={"durable": True, "arguments": stream["arguments"]}
         )
-        monkeypatch.setattr("router.broker.directory_reader.ANSWER_SECONDS", 1.0)
+        monkeypatch.setattr("router.directory.reader.ANSWER_SECONDS", 1.0)
     assert any(line.startswith("the directory was lost") for line in site.done("topology", "apply"))
     assert {change.name: change.did for change in site.version().changes}[A] is ChangeKind.ADDED
     assert site.version().content.clients[0].blocked and not site.rights("a")

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from admin.topology import apply
 from deploy.local import LocalCluster
 from router import names
-from router.core.clients import Client
-from router.settings.directory_file import read_directory, write_directory
+from router.core.directory.clients import Client
+from router.directory.file import read_directory, write_directory
 from tests.support.amqp import Amqp, Properties
 from tests.support.site import Site
 from tests.support.waiting import wait_until

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from bench.procstat import tree
 from router.broker.queues import DEFAULT_DISPATCH_MAX_BYTES
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.hub import A2, PARTNER, TWIN, A, Hub
 from tests.support.load import Load
 from tests.support.waiting import wait_until

@@ -12,7 +12,7 @@ import pytest
 
 from bench.procstat import tree
 from deploy.local import LocalCluster
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.hub import A2, CLIENTS, A, Hub, S, removed_afterwards, wait_until
 from tests.support.load import Load
 from tests.support.messages import encoded

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.hub import Hub
 from tests.support.waiting import PATIENCE_SECONDS
 

@@ -12,7 +12,7 @@ import pytest
 
 from admin.trace import story
 from deploy.local import LocalCluster
-from router.core.crash_marks import POISON_CRASHES
+from router.core.routing.crash_markers import POISON_CRASHES
 from tests.support.hub import MIB, Hub
 from tests.support.model.ledger import OWN_QUOTA_ONLY, READER_NEVER_REFUSED, Violation
 from tests.support.model.machine import NOBODY, Step, explore
@@ -176,7 +176,7 @@ def play_silences(world: World) -> None:
     world.end()
 
 
-@pytest.mark.covers("watch", "admin/trace", "router/core/overdue.py", "tests/support/model")
+@pytest.mark.covers("watch", "admin/trace", "router/core/protocol/overdue.py", "tests/support/model")
 def test_notices_and_traces_about_unresponsive_clients_agree_with_the_model(make_world: MakeWorld) -> None:
     play_silences(world := make_world())
     said = "judged not_acknowledging", "judged not_reading", "judged not_connected", "loss reported"

@@ -12,8 +12,8 @@ import pytest
 import yaml
 
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format, Naming
-from router.settings.directory_file import read_directory
+from router.core.directory.clients import Client, Format, Naming
+from router.directory.file import read_directory
 from router.settings.pack_folders import shipped_packs
 from tests.support.amqp import Closed
 from tests.support.conversions import HEADER, SAMPLES

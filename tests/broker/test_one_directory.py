@@ -18,11 +18,11 @@ from msgspec.structs import replace
 from admin.topology.apply import version_in_force
 from deploy.local import LocalCluster
 from router import names
-from router.core.clients import Client, Format
-from router.core.sharing import Policy, SharingRule
-from router.core.version import Version
-from router.core.vhosts import PartnerLink, Vhost
-from router.settings.directory_file import read_directory_file, write_directory_file
+from router.core.directory.clients import Client, Format
+from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.version import Version
+from router.core.directory.vhosts import PartnerLink, Vhost
+from router.directory.file import read_directory_file, write_directory_file
 from router.settings.pack_folders import shipped_packs
 from tests.support.amqp import Closed
 from tests.support.conversions import SAMPLES, holding

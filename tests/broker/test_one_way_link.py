@@ -10,11 +10,9 @@ from typing import NamedTuple
 import pytest
 
 from deploy.local import LocalCluster
-from ihm.public.health import Reading, national_health
-from ihm.public.serving import ask_broker
 from router.broker.monitor import Monitor
-from router.core.clients import Client, Format, Naming
-from router.core.version import Content
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.version import Content
 from router.status.health import report
 from router.status.links import link_states
 from tests.support.amqp import Amqp, Properties
@@ -23,8 +21,10 @@ from tests.support.messages import encoded, message
 from tests.support.needs import RABBITMQ_4
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
+from watch.client_status import Seen
 from watch.readings import read_places
-from watch.verdict import Seen
+from web.public.health import Reading, national_health
+from web.public.serving import ask_broker
 
 pytestmark = pytest.mark.needs(RABBITMQ_4)
 

@@ -15,8 +15,8 @@ from router.broker.cases_link import CasesLink
 from router.broker.connection import amqp_url, cancel_all
 from router.conversions.context import own_id
 from router.conversions.vehicles import Fleet
-from router.core.clients import Client, Format
-from router.core.fleets import Fleets
+from router.core.directory.clients import Client, Format
+from router.core.routing.fleets import Fleets
 from tests.support.amqp import Properties
 from tests.support.conversions import HEADER, SAMPLES, copy_with_maps, holding
 from tests.support.growing import rc_ri

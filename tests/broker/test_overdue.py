@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from clientlib.messages import use_case_of
-from router.core.clients import Client, Format
-from router.core.message_ids import redact
-from router.core.overdue import Deadline, Reason
+from router.core.directory.clients import Client, Format
+from router.core.protocol.message_ids import redact
+from router.core.protocol.overdue import Deadline, Reason
 from tests.support.hub import FENCE, Hub
 from tests.support.messages import in_seconds
 from tests.support.party import error_of

@@ -8,7 +8,7 @@ import orjson
 import pytest
 from lxml import etree
 
-from router.core.envelope import is_error_report
+from router.core.message.envelope import is_error_report
 from tests.support.hub import A2, A, B, Hub
 from tests.support.messages import in_seconds, new_id
 from tests.support.party import KINDS, error_of

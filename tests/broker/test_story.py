@@ -7,11 +7,11 @@ from itertools import product
 from pathlib import Path
 from typing import Any
 
-from admin.demo.play import joined
-from admin.demo.script import PATIENT_NAME, Role
-from admin.demo.story import Actor, play_story
+from demo.play import joined
+from demo.script import PATIENT_NAME, Role
+from demo.story import Actor, play_story
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.hub import MIB, Hub
 from tests.support.messages import inner

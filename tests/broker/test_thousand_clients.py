@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from admin.topology.desired import ROUTER_WRITE
 from deploy.local import Shape, state_root, temporary_cluster
 from router import names
-from router.core.clients import Client, Ordering
+from router.core.directory.clients import Client, Ordering
 from tests.broker.loss.test_strict import limit
 from tests.support.crowd import Crowd
 from tests.support.hub import Hub
@@ -29,7 +29,7 @@ from tests.support.waiting import wait_until
 from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
-pytestmark = [needs_monitoring, pytest.mark.needs(RABBITMQ_4), pytest.mark.covers("admin/topology/capacity.py")]
+pytestmark = [needs_monitoring, pytest.mark.needs(RABBITMQ_4), pytest.mark.covers("router/directory/capacity.py")]
 
 _PLAIN: Final = [Client(f"fr.health.samu{number:04}", phone="02 33 00 00 00") for number in range(1000)]
 CONNECTED: Final = _PLAIN[:990]

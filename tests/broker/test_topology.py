@@ -22,12 +22,12 @@ from pamqp.commands import Basic
 from admin.topology import broker_version
 from admin.topology.apply import Applied, Edit, Options, TopologyRefused, change, make_plan
 from admin.topology.broker_state import read_depth
-from admin.topology.writer import Writer
 from deploy.local import LocalCluster
 from router import names
 from router.broker.management import NotFound
-from router.core.clients import Client, Naming
-from router.core.version import Content
+from router.core.directory.clients import Client, Naming
+from router.core.directory.version import Content
+from router.directory.writer import Writer
 from tests.support.hub import Hub
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 

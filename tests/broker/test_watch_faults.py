@@ -12,8 +12,8 @@ from typing import NamedTuple
 import pytest
 
 from deploy.local import LocalCluster, state_root, temporary_cluster
-from router.core.clients import Client
-from router.core.overdue import Deadline, Reason
+from router.core.directory.clients import Client
+from router.core.protocol.overdue import Deadline, Reason
 from tests.support.clock import Clock
 from tests.support.conversions import SAMPLES, holding
 from tests.support.hub import Hub

@@ -13,14 +13,14 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from ihm import access as access_module
-from ihm.access import VALID_SECONDS, Access
-from ihm.parties import Parties
 from router.settings.config import load_config
 from tests.support.hub import A, B, S, wait_until
 from tests.support.ihm import Site
 from tests.support.messages import encoded
 from tests.support.pages import GUEST_SECONDS, Guest
+from web.shared import access as access_module
+from web.shared.access import VALID_SECONDS, Access
+from web.shared.parties import Parties
 
 DAY_SECONDS = 86_400
 

@@ -12,18 +12,18 @@ import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
 from deploy.local import LocalCluster
-from ihm.history import id_of_digest
-from router.core.clients import Client, Format
-from router.core.listing import Listing
-from router.core.overdue import Deadline
-from router.settings.directory_file import read_directory, write_directory
+from router.core.directory.clients import Client, Format
+from router.core.directory.listing import Listing
+from router.core.protocol.overdue import Deadline
+from router.directory.file import read_directory, write_directory
 from tests.support.browser import look, window
 from tests.support.hub import FENCE, S, wait_until
 from tests.support.ihm import Site, enter, running_site, say
 from tests.support.messages import inner
 from tests.support.pages import Guest
+from web.sandbox.history import id_of_digest
 
-pytestmark = pytest.mark.covers("ihm", "watch/index.py")
+pytestmark = pytest.mark.covers("web", "watch/index.py")
 
 OWN, PEER, ABSENT, LISTED = (f"fr.health.samu{code}" for code in ("140", "010", "100", "76A"))
 HEALTH, FIRE = "cases", "cases-fire"

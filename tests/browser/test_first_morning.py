@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from playwright.sync_api import Browser, expect
 
 from deploy.local import LocalCluster
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.browser import look, window
 from tests.support.hub import FENCE
 from tests.support.ihm import HEALTH_ROBOT, ROBOTS, Site, accept, running_site
@@ -33,7 +33,9 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
         yield made
 
 
-@pytest.mark.covers("examples", "ihm/specs/kit.py", "ihm/robot", "ihm/mailboxes.py", "ihm/sheet.py")
+@pytest.mark.covers(
+    "examples", "web/sandbox/specs/kit.py", "web/sandbox/robot", "web/sandbox/mailboxes.py", "web/sandbox/sheet.py"
+)
 @pytest.mark.parametrize("install", EDITORS)
 def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_message(
     site: Site, browser: Browser, install: Install, tmp_path: Path

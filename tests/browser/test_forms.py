@@ -9,15 +9,15 @@ import orjson
 import pytest
 from playwright.sync_api import Browser
 
-from ihm import stories
 from router.settings.pack_folders import shipped_packs
 from tests.support.browser import window
 from tests.support.hub import A, B
 from tests.support.ihm import Site
 from validators import load_pack
 from validators.documents import judge
+from web.sandbox import stories
 
-pytestmark = pytest.mark.covers("ihm/pages", "schemas")
+pytestmark = pytest.mark.covers("web/pages", "schemas")
 
 ROOT: Final = Path(__file__).parents[2]
 REFERENCE: Final = ROOT.parent / "shared" / "reference" / "samples" / "examples"

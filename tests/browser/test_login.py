@@ -22,16 +22,16 @@ from msgspec.structs import replace
 from playwright.sync_api import Browser, Page, expect
 
 from deploy.local.access import settings_toml
-from ihm import login
-from ihm.access import Access
-from ihm.provider import Provider
-from ihm.server import application
 from router.settings.config import Config, load_config
 from tests.support.browser import look, window
 from tests.support.listening import free_port
 from tests.support.provider import CLIENT_SECRET, running_provider
 from tests.support.secret_files import secret_file
 from tests.support.waiting import wait_until
+from web.server import application
+from web.shared import login
+from web.shared.access import Access
+from web.shared.provider import Provider
 
 KEY: Final = RSAKey.generate_key(2048, {"kid": "one"})
 HEADER: Final = {"alg": "RS256", "kid": "one"}

@@ -3,7 +3,7 @@
 from playwright.sync_api import Browser, expect
 
 from admin.trace import story
-from router.core.overdue import Reason
+from router.core.protocol.overdue import Reason
 from tests.support.browser import window
 from tests.support.hub import A, S
 from tests.support.ihm import Site, enter, send_story

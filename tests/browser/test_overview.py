@@ -13,8 +13,8 @@ from playwright.sync_api import Browser, Page, expect
 
 from deploy.local import LocalCluster
 from router import names
-from router.core.clients import Client, Format
-from router.core.overdue import Deadline, Overdue, Reason
+from router.core.directory.clients import Client, Format
+from router.core.protocol.overdue import Deadline, Overdue, Reason
 from tests.support.amqp import Properties
 from tests.support.browser import SIZES, look, window
 from tests.support.hub import A, B, Hub, S, removed_afterwards, wait_until
@@ -231,7 +231,7 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(produ
         expect(tab.locator("#senders")).to_contain_text("SAMU 61 is over its quota to SAMU 72, which does not read")
 
 
-@pytest.mark.covers("ihm", "router/status")
+@pytest.mark.covers("web", "router/status")
 def test_the_overview_page_shows_a_broker_outage_as_one_row(production: Site, browser: Browser) -> None:
     hub, invitation = production.hub, production.invite(S, operator=True)
     hub.disconnect()

@@ -17,15 +17,15 @@ from junitparser import JUnitXml
 from playwright.sync_api import Browser, Page, expect
 
 from deploy.local import LocalCluster
-from ihm import stories
-from ihm.recette.book import own_book
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.browser import ARTEFACTS, look, window
 from tests.support.hub import FENCE, started
 from tests.support.ihm import FIRE_ROBOT, HEALTH_ROBOT, Site, enter, follow, running_site
 from tests.support.needs import PDF_READER, need
 from tests.support.pages import Guest
 from tests.support.recette import PACK, write_public_book
+from web.sandbox import stories
+from web.sandbox.recette.book import own_book
 
 HEALTH, FIRE, SMUR = "recette", "recette-fire", "recette-smur"
 OWN, IN_JSON, IN_XML, BY_HAND, BY_PAGE = (f"fr.health.samu{number}0" for number in (91, 92, 93, 94, 95))
@@ -129,7 +129,7 @@ def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(sit
         )
 
 
-@pytest.mark.covers("ihm/recette", "examples/messages/book", "ihm/robot", "cli/recette.py")
+@pytest.mark.covers("web/sandbox/recette", "examples/messages/book", "web/sandbox/robot", "cli/recette.py")
 @pytest.mark.parametrize("step", [f"0{number}" for number in range(1, 9)])
 def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
     site: Site, tmp_path: Path, step: str
@@ -152,7 +152,7 @@ def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
     assert code == 1 and all(path in said for path in made_wrong)
 
 
-@pytest.mark.covers("ihm/recette", "examples/messages/book", "ihm/robot", "cli/recette.py")
+@pytest.mark.covers("web/sandbox/recette", "examples/messages/book", "web/sandbox/robot", "cli/recette.py")
 def test_an_acceptance_run_survives_a_restart_of_router_web_ui_and_broker(site: Site, tmp_path: Path) -> None:
     book, hub = write_public_book(tmp_path), site.hub
     with (

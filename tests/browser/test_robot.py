@@ -14,7 +14,6 @@ from playwright.sync_api import Browser, expect
 
 from clientlib.messages import use_case_of
 from deploy.local import LocalCluster
-from ihm import stories
 from router.settings.config import load_config
 from tests.support.browser import look, window
 from tests.support.hub import A, B, S
@@ -23,6 +22,7 @@ from tests.support.pages import Guest
 from tests.support.party import Party
 from tests.support.waiting import wait_until
 from validators.documents import judge
+from web.sandbox import stories
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,7 @@ import pytest
 from playwright.sync_api import Browser, Locator, Page, expect
 
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.browser import look, window
 from tests.support.hub import A2, FENCE, A, S
 from tests.support.ihm import Site, enter, running_site
@@ -17,7 +17,7 @@ from tests.support.messages import inner, message
 from tests.unit.validators.support import pack
 from validators.documents import judge
 
-pytestmark = pytest.mark.covers("ihm/pages", "ihm/preview.py", "ihm/specs")
+pytestmark = pytest.mark.covers("web/pages", "web/sandbox/preview.py", "web/sandbox/specs")
 
 
 @pytest.fixture(scope="module")

@@ -15,7 +15,7 @@ from deploy.local import LocalCluster
 from deploy.local.credentials import CLUSTER_SCRIPT
 from deploy.local.node import Node
 from router.broker import monitor
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.names import dispatch_queue
 from router.settings.sections import Config
 from router.settings.tls import read_certificates

@@ -9,7 +9,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router import names
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.hub import Hub, wait_until
 from tests.support.listening import free_port
 from tests.support.messages import encoded

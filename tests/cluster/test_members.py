@@ -8,7 +8,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router import names
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.hub import Hub, wait_until
 from tests.support.needs import RABBITMQ_4
 

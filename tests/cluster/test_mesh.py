@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from router.core.vhosts import PartnerLink
+from router.core.directory.vhosts import PartnerLink
 from tests.support.hub import Hub
 from tests.support.mesh import FIRE, HEALTH, PARTNER_MAX_BYTES, SAMU, SDIS, VHOST, Mesh, linked_hubs
 from tests.support.messages import encoded

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from router.names import EVENTS, EVENTS_LOCK
 from tests.support.amqp import Closed, Lost
 from tests.support.clock import Clock
@@ -27,7 +27,7 @@ from tests.support.watch import Watch, health_of
 
 pytestmark = [
     pytest.mark.needs(RABBITMQ),
-    pytest.mark.covers("watch", "router/core/overdue.py", "router/observe"),
+    pytest.mark.covers("watch", "router/core/protocol/overdue.py", "router/observe"),
 ]
 
 HEALTH, FIRE = "overdue-15-15", "overdue-15-18"

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.settings.files import write_atomically
 from tests.support.hub import CHECKOUT, HUBEX, A, Hub
 from tests.support.monitoring import Alert, Receivers, monitoring

@@ -2,7 +2,7 @@
 
 from admin.topology.broker_state import Actual, ActualExchange, ActualQueue, ActualVhost
 from admin.topology.desired import DesiredVhost, desired_vhosts
-from router.core.version import Version
+from router.core.directory.version import Version
 from router.settings.config import Config
 
 GIB = 1 << 30

@@ -6,7 +6,7 @@ Each says what must become of it. They come dense, with as many pieces as fit, o
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from router.core.clients import Format
+from router.core.directory.clients import Format
 from validators import Pack
 
 TAKEN = 0

@@ -17,7 +17,7 @@ from aiormq.abc import AbstractChannel, AbstractConnection, DeliveredMessage
 from pamqp.commands import Basic
 
 from router import names
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.hub import Hub
 from tests.support.messages import encoded, message
 

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from router.core.decide import decide
-from router.core.decisions import Decision, Forward, Refuse
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Forward, Refuse
 from tests.unit.router.core.making import (
     NOW,
     SAMU,

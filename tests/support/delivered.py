@@ -4,10 +4,10 @@ from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
-from router.core.clients import Client, Format, Naming
-from router.core.decide import decide
-from router.core.decisions import Forward
-from router.core.error_codes import Code
+from router.core.directory.clients import Client, Format, Naming
+from router.core.protocol.error_codes import Code
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Forward
 from tests.unit.router.core.making import NOW, delivery, rules
 from tests.unit.validators.forms import accepted
 from tests.unit.validators.support import pack

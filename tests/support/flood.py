@@ -12,7 +12,7 @@ from pathlib import Path
 from threading import Event
 from typing import Final, NamedTuple
 
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.names import ACK, ENTRANCE, HEADER_NOT_FINAL, MESSAGE
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.hub import Hub

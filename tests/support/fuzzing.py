@@ -10,13 +10,13 @@ from router.amqp import writer
 from router.amqp.headers import MAX_HEADER_BYTES
 from router.amqp.properties import parse
 from router.amqp.reader import Content, Event, Inbound
-from router.core import outputs
-from router.core.decide import decide
-from router.core.decisions import Decision, Forward, Park, Refuse, Wait
-from router.core.delivery import Delivery
-from router.core.envelope import fast_read
-from router.core.outputs import Output
-from router.core.parking import park
+from router.core.message.envelope import fast_read
+from router.core.publishing import outputs
+from router.core.publishing.outputs import Output
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Forward, Park, Refuse, Wait
+from router.core.routing.delivery import Delivery
+from router.core.routing.parking import park
 from tests.support.hostile import Hostile
 from tests.support.repeated import judged_by
 from tests.unit.router.core.making import pack, report_for, rules

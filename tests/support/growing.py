@@ -8,14 +8,14 @@ from typing import Any, NamedTuple
 import orjson
 
 from router.conversions.vehicles import Fleet
-from router.core.clients import Client, Format
-from router.core.decide import decide
-from router.core.decisions import Convert, Decision, Rules
-from router.core.id_lengths import CONTENT_ID_MAX_CHARACTERS, ENVELOPE_ID_MAX_CHARACTERS
-from router.core.relay import convert_for_reader
-from router.core.version import Content, completed, next_version
-from router.core.vhosts import Vhost
-from router.process.rules import rules_of
+from router.core.directory.clients import Client, Format
+from router.core.directory.version import Content, completed, next_version
+from router.core.directory.vhosts import Vhost
+from router.core.message.id_lengths import CONTENT_ID_MAX_CHARACTERS, ENVELOPE_ID_MAX_CHARACTERS
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Convert, Decision, Rules
+from router.core.routing.relay import convert_for_reader
+from router.directory.rules import rules_of
 from router.settings.config import Config
 from tests.unit.router.conversions.making import SENT, pack, whole
 from tests.unit.router.core.making import NOW, delivery

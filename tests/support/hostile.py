@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import orjson
 
 from router import names
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.messages import Body, encoded, message
 from tests.support.repeated import doubled, places
 from tests.unit.validators.generate import mutated

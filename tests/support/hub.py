@@ -30,12 +30,12 @@ from router.broker.monitor import Monitor
 from router.broker.queue_consumers import group_by_queue
 from router.broker.queues import own_max_bytes
 from router.core.assignment import QueueConsumers
-from router.core.clients import Client, Format, Naming
-from router.core.overdue import Deadline
-from router.core.vhosts import HEALTH, PartnerLink, Vhost
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.vhosts import HEALTH, PartnerLink, Vhost
+from router.core.protocol.overdue import Deadline
+from router.directory.file import write_directory
 from router.names import client_of_dispatch_queue
 from router.settings.config import load_config
-from router.settings.directory_file import write_directory
 from router.settings.pack_folders import pack_folder
 from router.settings.sections import TopologyConfig
 from tests.support import log_lines

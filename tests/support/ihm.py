@@ -10,7 +10,7 @@ from playwright.sync_api import BrowserContext, Page, expect
 
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HUBEX, HubexProcess
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.hub import FENCE, A, B, Hub, S
 

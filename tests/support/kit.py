@@ -7,10 +7,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from ihm.specs.clients import OLDEST
 from tests.support.hub import Hub
 from tests.support.needs import in_node, installed
 from tests.support.waiting import wait_until
+from web.sandbox.specs.clients import OLDEST
 
 SECONDS: Final = 120
 

@@ -7,7 +7,7 @@ from collections import Counter
 
 from bench.procstat import tree
 from deploy.local.hubex_process import HubexProcess
-from router.core.outcomes import Failure
+from router.core.publishing.outcomes import Failure
 from tests.support.hub import Hub
 from tests.support.pages import page
 from tests.support.waiting import PATIENCE_SECONDS, wait_until

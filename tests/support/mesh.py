@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 from bench.hub import NO_DEADLINES
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
-from router.core.clients import Client, Format, Ordering
-from router.core.overdue import Deadline
+from router.core.directory.clients import Client, Format, Ordering
+from router.core.protocol.overdue import Deadline
 from tests.support.hub import FENCE, Hub
 
 SDIS, SAMU = "fr.fire.nexsis.sdis-50", "fr.health.hub.samu050"

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from router.core.clients import Client, Format, Naming
+from router.core.directory.clients import Client, Format, Naming
 from tests.support.amqp import PATIENCE_SECONDS, Amqp, Arrived, Properties
 from tests.support.messages import Body, encoded, message
 from tests.support.tls import Secret

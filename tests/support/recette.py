@@ -10,15 +10,15 @@ from typing import Any, Final
 import orjson
 
 from clientlib.messages import MessageIdentity, new_message, summary
-from ihm import stories
-from ihm.recette import run as rules
-from ihm.recette import view
-from ihm.recette.book import Case, Edition, Step
-from ihm.recette.confirmation import confirmation_of
-from ihm.recette.run import Attempt, Run
-from ihm.recette.view import models_in
 from router.settings.pack_folders import shipped_packs
 from validators import Lang, load_pack
+from web.sandbox import stories
+from web.sandbox.recette import run as rules
+from web.sandbox.recette import view
+from web.sandbox.recette.book import Case, Edition, Step
+from web.sandbox.recette.confirmation import confirmation_of
+from web.sandbox.recette.run import Attempt, Run
+from web.sandbox.recette.view import models_in
 
 EDITOR, ROBOT = "fr.health.samu940", "fr.health.robot"
 PACK: Final = load_pack(shipped_packs() / "v3")

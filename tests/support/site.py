@@ -7,11 +7,11 @@ import pytest
 from admin.topology.apply import version_in_force
 from deploy.local import LocalCluster
 from router.broker.management import Management, management_of
-from router.core.clients import Client
-from router.core.version import Version
-from router.core.vhosts import HEALTH, Vhost
+from router.core.directory.clients import Client
+from router.core.directory.version import Version
+from router.core.directory.vhosts import HEALTH, Vhost
+from router.directory.file import write_directory
 from router.settings.config import Config, load_config
-from router.settings.directory_file import write_directory
 from tests.support.shell import Shell
 from tests.support.waiting import PATIENCE_SECONDS
 

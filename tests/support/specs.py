@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from cli.specs import build
-from router.core.vhosts import HEALTH, Vhost
+from router.core.directory.vhosts import HEALTH, Vhost
+from router.directory.file import write_directory
 from router.settings.config import Config, load_config
-from router.settings.directory_file import write_directory
 from tests.unit.validators.support import PACKS
 
 FOLDER = "some/folder"

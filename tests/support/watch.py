@@ -5,7 +5,7 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
-from router.core.overdue import Reason
+from router.core.protocol.overdue import Reason
 from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, HUBEX, Hub, wait_until
 from tests.support.listening import free_port

@@ -4,8 +4,8 @@ from functools import cache
 
 from lxml import etree
 
-from ihm.specs.xsd import XLINK, files
 from validators import Pack
+from web.sandbox.specs.xsd import XLINK, files
 
 
 def is_valid(pack: Pack, body: bytes) -> bool:

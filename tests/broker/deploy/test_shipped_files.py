@@ -9,7 +9,7 @@ import pytest
 from deploy.local import LocalCluster, broker_files, state_root, temporary_cluster
 from deploy.local.node import Node
 from router.broker.monitor import Monitor
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.status.nodes import Nodes
 from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4, need

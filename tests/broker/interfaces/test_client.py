@@ -14,12 +14,12 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from admin.topology.writer import Writer
 from clientlib import send as sending
 from clientlib.messages import sample_case, summary
 from clientlib.receive import receive
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format, Naming
+from router.core.directory.clients import Client, Format, Naming
+from router.directory.writer import Writer
 from router.settings.config import load_config
 from tests.support.alarm import alarm
 from tests.support.amqp import Properties

@@ -11,14 +11,14 @@ from pathlib import Path
 
 import pytest
 
-from admin.demo import play as playing
-from admin.demo.files import CAST, EDITOR
-from admin.demo.log_tail import LogTail
-from admin.demo.play import SAMU, SDIS, StepMissing, play
 from clientlib.messages import sample_case
+from demo import play as playing
+from demo.files import CAST, EDITOR
+from demo.log_tail import LogTail
+from demo.play import SAMU, SDIS, StepMissing, play
 from deploy.local import LocalCluster, processes
 from deploy.local.broker_command import find_broker
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, FENCE, HUBEX, Hub, removed_afterwards, started
 from tests.support.needs import RABBITMQ
@@ -98,7 +98,7 @@ def test_a_single_demo_run_works_beside_another_hub_and_leaves_no_process_behind
     assert cluster.status() == before
 
 
-@pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
+@pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
 def test_the_mesh_demo_exchanges_messages_between_two_hubs_and_leaves_no_process_behind(tmp_path: Path) -> None:
     done = demo(tmp_path, "--mesh", "--once")
     assert (done.returncode, done.stderr) == (0, ""), done
@@ -113,7 +113,7 @@ def test_the_mesh_demo_exchanges_messages_between_two_hubs_and_leaves_no_process
     assert not [found for name in ("demo-fire", "demo-health") for found in left_of(tmp_path, name)]
 
 
-@pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
+@pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
 def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
     config = root.resolve() / "demo" / "hubex.toml"
     with started("demo", "--root", str(root)) as running:
@@ -155,7 +155,7 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-@pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
+@pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
 def test_a_signal_stops_all_processes_of_the_demo(root: Path, number: signal.Signals) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "Ctrl-C")
@@ -165,7 +165,7 @@ def test_a_signal_stops_all_processes_of_the_demo(root: Path, number: signal.Sig
     assert left_of(root) == []
 
 
-@pytest.mark.covers("admin/demo", "cli/demo.py", "deploy/local")
+@pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
 def test_a_signal_during_demo_startup_stops_all_its_processes(root: Path) -> None:
     with started("demo", "--root", str(root)) as running:
         until(running, "The private broker starts")

@@ -15,12 +15,12 @@ from urllib.parse import quote
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, removed_afterwards
 from tests.support.messages import encoded, message
 from tests.support.needs import in_node
 
-pytestmark = pytest.mark.covers("router/amqp", "router/core/outputs.py", "tests/support/editors")
+pytestmark = pytest.mark.covers("router/amqp", "router/core/publishing/outputs.py", "tests/support/editors")
 
 PROGRAMS: Final = CHECKOUT / "tests" / "support" / "editors"
 CLIENTS: Final = (Client(S, format=Format.JSON), Client(A), Client(FENCE))

@@ -19,8 +19,8 @@ from cryptography import x509
 from clientlib.send import with_recipient
 from deploy.local import LocalCluster
 from deploy.local.ports import free_base_port
-from router.core.clients import Client
-from router.core.overdue import Deadline
+from router.core.directory.clients import Client
+from router.core.protocol.overdue import Deadline
 from router.settings.config import load_config
 from tests.support.alarm import alarm
 from tests.support.amqp import Properties

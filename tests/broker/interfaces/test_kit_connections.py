@@ -16,15 +16,17 @@ from deploy.local import LocalCluster
 from deploy.local.broker_command import find_broker
 from deploy.pki.authority import Authority
 from deploy.pki.stores import key_store, split, trust_store
-from ihm.specs.kit import COMMANDS
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, removed_afterwards
 from tests.support.kit import SECONDS, java, node, python, running, written
 from tests.support.messages import inner, message
 from tests.support.needs import installed, need_mounts
 from tests.support.relay import Relay
+from web.sandbox.specs.kit import COMMANDS
 
-pytestmark = pytest.mark.covers("examples", "ihm/specs/kit.py", "ihm/specs/clients.py", "docs/fr/premier-jour.md")
+pytestmark = pytest.mark.covers(
+    "examples", "web/sandbox/specs/kit.py", "web/sandbox/specs/clients.py", "docs/fr/premier-jour.md"
+)
 
 HEALTH_VHOST, FIRE_VHOST = "kit-15-15", "kit-15-18"
 FIRE: Final = "fr.fire.kit"

@@ -17,8 +17,8 @@ from clientlib.connect import BrokerRefusal, ClientError, directory_in_force
 from deploy.local import LocalCluster
 from router import names
 from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY
-from router.core.clients import Client, Format
-from router.core.message_ids import redact
+from router.core.directory.clients import Client, Format
+from router.core.protocol.message_ids import redact
 from router.settings.config import Config, load_config
 from tests.support.amqp import Properties
 from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, budget_for, removed_afterwards, wait_until

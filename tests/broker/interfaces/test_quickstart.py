@@ -6,12 +6,12 @@ from collections.abc import Iterator
 
 import pytest
 
-from admin.demo.files import SAMPLE_SAMU
-from admin.demo.play import SDIS
+from demo.files import SAMPLE_SAMU
+from demo.play import SDIS
 from deploy.local import LocalCluster
 from router.broker.management import NotFound, management_of
+from router.directory.file import listed_content
 from router.settings.config import load_config
-from router.settings.directory_file import listed_content
 from tests.support.hub import CHECKOUT, HUBEX
 
 NEW = "fr.health.hub.samu440"

@@ -1,4 +1,4 @@
-"""What breaks while the broker lives, each by its row in router/core/outcomes.py: a consumer cancelled, a channel
+"""What breaks while the broker lives, each by its row in router/core/publishing/outcomes.py: a consumer cancelled, a channel
 closed, a heartbeat missed. (A blocked connection and a silent confirm are in test_silence.)"""
 
 import os
@@ -14,7 +14,7 @@ from bench.chaos.router import RouterUnderTest
 from bench.processes import wait_until
 from deploy.local import LocalCluster
 from deploy.local.hubex_process import HubexProcess
-from router.core.outcomes import Failure
+from router.core.publishing.outcomes import Failure
 from router.names import DEAD_SHARD
 from tests.support.hub import Hub
 from tests.support.loss import broken

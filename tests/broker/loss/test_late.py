@@ -7,8 +7,8 @@ import time
 from collections.abc import Callable
 
 from deploy.local.hubex_process import HubexProcess
-from router.core.clients import Client
-from router.core.duplicates import LATE_SECONDS
+from router.core.directory.clients import Client
+from router.core.publishing.duplicates import LATE_SECONDS
 from tests.support.hub import A2, A, Hub
 from tests.support.loss import wait_even_shares
 from tests.support.messages import Body

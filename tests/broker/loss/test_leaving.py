@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 from admin.topology.file import apply
 from bench.procstat import tree
+from router.directory.file import write_directory
 from router.settings.config import load_config
-from router.settings.directory_file import write_directory
 from tests.support.hub import Hub
 from tests.support.scale import Scale
 

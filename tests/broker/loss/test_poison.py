@@ -9,9 +9,9 @@ import pytest
 from router import names
 from router.broker.management import Management
 from router.broker.queues import DEAD_LETTER_DELIVERY_LIMIT
-from router.core.clients import Client
-from router.core.crash_marks import POISON_CRASHES
-from router.core.poison import POISON_COUNT
+from router.core.directory.clients import Client
+from router.core.routing.crash_markers import POISON_CRASHES
+from router.core.routing.poison import POISON_COUNT
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import A, B, Hub
 from tests.support.messages import Body, encoded, inner, message
@@ -79,7 +79,7 @@ def test_only_the_poison_messages_among_heavy_traffic_are_parked(
     assert told == {(names.REASON_POISON, poison["distributionID"]) for poison in poisons}, headers
 
 
-@pytest.mark.covers("router/session", "router/core/crash_marks.py", "router/core/poison.py")
+@pytest.mark.covers("router/session", "router/core/routing/crash_markers.py", "router/core/routing/poison.py")
 @pytest.mark.parametrize("killers", ("inputs", "dead letters"))
 def test_dead_letters_are_reported_after_a_long_run_of_crashes(make_hub: Callable[..., Hub], killers: str) -> None:
     """Each start of the only worker finds harmless dead letters, and poison before them or in another queue."""

@@ -4,8 +4,8 @@ import json
 from pathlib import Path
 
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
-from router.core.overdue import Deadline, Reason
+from router.core.directory.clients import Client, Format
+from router.core.protocol.overdue import Deadline, Reason
 from tests.support.conversions import SAMPLES, holding
 from tests.support.hub import MIB, Hub, removed_afterwards
 from tests.support.messages import Body, inner

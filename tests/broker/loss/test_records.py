@@ -3,7 +3,7 @@
 import json
 from collections.abc import Callable
 
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.hub import A, Hub, wait_until
 from tests.support.policies import Policies
 

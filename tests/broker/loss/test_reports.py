@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.amqp import Amqp
 from tests.support.hub import MIB, Hub, wait_until
 from tests.support.tls import secret_of

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 from admin.topology.file import apply
 from bench.hub import make_clients
 from bench.journal import RecordKind, records
-from router.settings.directory_file import write_directory
+from router.directory.file import write_directory
 from tests.support.hub import Hub
 from tests.support.log_lines import plain
 from tests.support.waiting import wait_until

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS
-from router.core.outcomes import Failure
+from router.core.publishing.outcomes import Failure
 from router.session.connections import PROBE_SECONDS
 from tests.support.hub import Hub
 from tests.support.log_lines import plain

@@ -11,7 +11,7 @@ from bench.load import LoadRun
 from deploy.local.hubex_process import HubexProcess
 from router import names
 from router.core.assignment import NOBODY
-from router.core.clients import Client, Format, Ordering
+from router.core.directory.clients import Client, Format, Ordering
 from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
 from tests.support.log_lines import plain
 from tests.support.loss import kill9, workers_of
@@ -83,7 +83,7 @@ def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(make_hub: Ca
         assert verdict.in_order
     assert verdicts[0].delivered == verdicts[0].confirmed
     # A worker that finds a queue without an owner takes one message at a time from it, and then holds none
-    # (router/core/waiting.py): they are parked, and their sender is told.
+    # (router/core/publishing/waiting.py): they are parked, and their sender is told.
     assert verdicts[1].delivered + verdicts[1].reported == verdicts[1].confirmed
 
 

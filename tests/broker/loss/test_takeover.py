@@ -24,7 +24,7 @@ import yaml
 
 from bench.ledger import Ledger
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
-from router.settings.directory_file import read_directory
+from router.directory.file import read_directory
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.conversions import SAMPLES
 from tests.support.hub import MIB, Hub, removed_afterwards

@@ -13,7 +13,7 @@ from admin.topology.file import apply
 from bench.ledger import Verdict
 from router import names
 from router.broker.objects import Binding, Queue
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import FENCE, A, Hub
 from tests.support.messages import encoded

@@ -17,7 +17,7 @@ from bench.procstat import tree
 from deploy.local import LocalCluster
 from router.broker.management import Unauthorized, monitor_api
 from router.broker.monitor import monitor_of
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from router.names import DIRECTORY, UNREADABLE, dispatch_queue
 from router.settings.config import load_config
 from router.status.broker_reader import BrokerReader

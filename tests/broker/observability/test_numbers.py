@@ -9,7 +9,7 @@ import pytest
 
 from bench.ledger import REFUSED, Ledger, Verdict
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.hub import TWIN, A, Hub, S, wait_until
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of, is_marked

@@ -8,8 +8,8 @@ from typing import Final
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client
-from router.core.overdue import Reason
+from router.core.directory.clients import Client
+from router.core.protocol.overdue import Reason
 from tests.support.hub import Hub, removed_afterwards
 from tests.support.monitoring import monitoring
 from tests.support.party import Party

@@ -10,7 +10,7 @@ import pytest
 
 from bench.procstat import tree
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.amqp import Properties
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.messages import encoded

@@ -11,10 +11,10 @@ from urllib.request import Request
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client, Naming
-from router.core.listing import Listing
-from router.core.vhosts import FIRE
-from router.settings.directory_file import write_directory
+from router.core.directory.clients import Client, Naming
+from router.core.directory.listing import Listing
+from router.core.directory.vhosts import FIRE
+from router.directory.file import write_directory
 from router.settings.http_client import opener
 from tests.support.hub import Hub
 from tests.support.ihm import Site

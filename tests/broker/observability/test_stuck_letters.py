@@ -7,7 +7,7 @@ import pytest
 from deploy.local import LocalCluster
 from router import names
 from router.broker.monitor import monitor_of
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.process.periodic_checks import StuckDeadLetters
 from router.settings.config import load_config
 from router.status.health import Layout

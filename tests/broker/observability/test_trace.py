@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from deploy.local import LocalCluster
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.hub import FENCE, A, Hub, S, wait_until
 from tests.support.log_lines import read
 from tests.support.messages import inner

@@ -9,8 +9,8 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.broker.objects import SEGMENT_BYTES
-from router.core.clients import Client, Format
-from router.core.overdue import Deadline, Reason
+from router.core.directory.clients import Client, Format
+from router.core.protocol.overdue import Deadline, Reason
 from router.names import EVENTS
 from router.settings.config import load_config
 from tests.support.amqp import Amqp, Properties

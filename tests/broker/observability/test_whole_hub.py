@@ -12,7 +12,7 @@ import pytest
 from deploy.local import LocalCluster
 from deploy.local.access import settings_toml
 from deploy.local.hubex_process import HubexProcess
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from router.settings.config import load_config
 from tests.support.amqp import Properties
 from tests.support.hub import FENCE, A, Hub, S, wait_until

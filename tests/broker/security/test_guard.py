@@ -8,7 +8,7 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.broker.monitor import Monitor
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.names import ENTRANCE, INBOX_EXCHANGE, dispatch_queue, in_out_key
 from router.status.nodes import ACCEPTS_AMQP10, APPROVED_TAG, FOREIGN, NO_GUARD
 from tests.support.amqp import Closed, Lost, Properties

@@ -14,7 +14,7 @@ from admin.topology.file import Others, apply
 from deploy.local import LocalCluster
 from router import names
 from router.broker.management import ManagementError
-from router.core.clients import Client, Naming
+from router.core.directory.clients import Client, Naming
 from router.settings.config import load_config
 from router.settings.tls import common_names
 from tests.support.amqp import ACCESS_REFUSED, Amqp, Closed, Lost, Properties

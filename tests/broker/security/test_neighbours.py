@@ -15,8 +15,8 @@ from typing import NamedTuple
 
 import pytest
 
-from router.core.clients import Client
-from router.core.delivery import Untold
+from router.core.directory.clients import Client
+from router.core.routing.delivery import Untold
 from router.names import ACK, INFO, MESSAGE
 from router.observe.events import Action, read_line
 from router.settings.sections import TopologyConfig
@@ -44,7 +44,7 @@ from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch
 from tests.unit.router.core.making import pack
 from validators.reading import MAX_VALUES
-from watch.verdict import UNREAD_SECONDS
+from watch.client_status import UNREAD_SECONDS
 
 MISTYPED = "fr.health.nobody"
 SERVED_SECONDS = 5.0
@@ -190,7 +190,9 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
     return fates
 
 
-@pytest.mark.covers("deploy/rabbitmq/hubex", "router/core/quota.py", "router/core/backpressure.py", "watch")
+@pytest.mark.covers(
+    "deploy/rabbitmq/hubex", "router/core/limits/quota.py", "router/core/limits/backpressure.py", "watch"
+)
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
 def test_other_clients_are_served_while_one_client_floods(
     make_hub: Callable[..., Hub], pytestconfig: pytest.Config, kind: Flood

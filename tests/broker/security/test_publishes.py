@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.names import DEAD_SHARD, dispatch_queue
 from tests.support.amqp import Closed
 from tests.support.hub import MIB, Hub, wait_until

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from router.core.clients import Client
-from router.core.id_lengths import ENVELOPE_ID_MAX_CHARACTERS
+from router.core.directory.clients import Client
+from router.core.message.id_lengths import ENVELOPE_ID_MAX_CHARACTERS
 from tests.support.hub import MIB, Hub, budget_for
 from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of

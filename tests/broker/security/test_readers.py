@@ -9,8 +9,8 @@ import pytest
 
 from deploy.local import LocalCluster
 from router.broker.queues import DELIVERY_LIMIT
-from router.core.clients import Client
-from router.core.overdue import Deadline
+from router.core.directory.clients import Client
+from router.core.protocol.overdue import Deadline
 from router.names import DEAD_INBOX, INBOX_EXCHANGE, KINDS
 from router.settings.sections import GIB, MIB
 from tests.support.amqp import Amqp, Arrived, Closed, Lost, Properties

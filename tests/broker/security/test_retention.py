@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.hub import Hub
 from tests.support.messages import inner
 from tests.support.needs import RABBITMQ_4

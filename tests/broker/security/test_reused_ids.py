@@ -6,7 +6,7 @@ from collections.abc import Callable
 import psutil
 import pytest
 
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.hub import Hub
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 from tests.support.watch import Watch

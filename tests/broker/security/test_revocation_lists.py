@@ -19,7 +19,7 @@ from deploy.pki.fetching import FAILED, fetch_lists
 from deploy.pki.list_stores import update_folder
 from deploy.pki.making import Signer, issuer_hash, key_pem, pem
 from router.broker.monitor import Node
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.settings.files import write_atomically
 from router.status.dependencies import METHOD_FRAME, PROTOCOL_HEADER
 from router.status.revocation import (

@@ -24,7 +24,7 @@ from admin.topology.blocking import block
 from deploy.local import LocalCluster
 from deploy.pki.authority import Authority
 from router import names
-from router.core.clients import Client, Naming
+from router.core.directory.clients import Client, Naming
 from router.settings.config import load_config
 from tests.support.amqp import ACCESS_REFUSED, Amqp, Closed, Lost, NoTls, Properties
 from tests.support.hub import Hub, wait_until

@@ -16,7 +16,7 @@ from bench.chaos.victims import victims_of
 from bench.hub import make_clients
 from bench.journal import RecordKind, records
 from deploy.local import LocalCluster, Shape, state_root, temporary_cluster
-from router.settings.directory_file import write_directory
+from router.directory.file import write_directory
 from router.status.nodes import UNREACHED
 from tests.support.hub import Hub
 from tests.support.log_lines import plain

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 import pytest
 
 from bench.ledger import Verdict
-from router.core.clients import Ordering
+from router.core.directory.clients import Ordering
 from tests.support.hub import Hub, budget_for
 from tests.support.load import BATCH, Load
 from tests.support.mesh import FIRE, SAMU, SDIS, Mesh, linked_hubs

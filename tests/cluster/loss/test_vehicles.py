@@ -17,7 +17,7 @@ import pytest
 from bench.procstat import tree
 from deploy.local import LocalCluster
 from router import names
-from router.core.clients import Client, Format
+from router.core.directory.clients import Client, Format
 from tests.support.amqp import Closed, Lost
 from tests.support.conversions import HEADER, SAMPLES, holding
 from tests.support.hub import MIB, SHARED_INPUT_QUEUES, Hub

@@ -2,9 +2,9 @@
 
 import sys
 
-from router.core.decide import decide
-from router.core.decisions import Decision, Rules
-from router.core.delivery import Delivery
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Rules
+from router.core.routing.delivery import Delivery
 from router.process.worker import main
 from router.session import pipeline
 

@@ -3,8 +3,8 @@
 import sys
 from typing import Any
 
-from router.core import decide
-from router.core.decisions import Rules
+from router.core.routing import decide
+from router.core.routing.decisions import Rules
 from tests.support.sabotage.poisoned import main
 
 

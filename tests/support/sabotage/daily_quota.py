@@ -2,7 +2,7 @@
 
 import sys
 
-from router.core.quota import Depth, InboxAccount, Totals
+from router.core.limits.quota import Depth, InboxAccount, Totals
 from tests.support.sabotage.poisoned import main
 
 

@@ -5,7 +5,7 @@ import os
 import signal
 import sys
 
-from router.core.delivery import Delivery
+from router.core.routing.delivery import Delivery
 from router.observe.recorder import Recorder
 from router.process.worker import main
 

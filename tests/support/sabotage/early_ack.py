@@ -4,8 +4,8 @@ import asyncio
 import sys
 
 from router.broker.connection import Link
-from router.core.delivery import Place
-from router.core.outputs import Output
+from router.core.publishing.outputs import Output
+from router.core.routing.delivery import Place
 from router.process.worker import main
 from router.session.outbox import Outbox
 from router.session.pipeline import Pipeline

@@ -2,7 +2,7 @@
 
 import sys
 
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.sabotage.poisoned import main
 
 Client.is_health = property(lambda client: client.id.startswith("fr.health."))  # type: ignore[assignment, method-assign]

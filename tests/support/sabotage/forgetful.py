@@ -2,7 +2,7 @@
 
 import sys
 
-from router.core.crash_marks import CrashMarks
+from router.core.routing.crash_markers import CrashMarks
 from tests.support.sabotage.poisoned import main
 
 CrashMarks.mark = lambda self, seed, body: 0  # type: ignore[method-assign]

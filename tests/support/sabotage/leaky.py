@@ -7,9 +7,9 @@ import time
 from typing import Any
 
 from router.amqp.reader import Content
-from router.core.decide import decide
-from router.core.decisions import Decision, Rules
-from router.core.delivery import Delivery
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Rules
+from router.core.routing.delivery import Delivery
 from router.process.worker import main
 from router.session import pipeline
 from router.session.flow import Flow

@@ -5,9 +5,9 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from router.core.clients import Client
-from router.core.routes import Routes
-from router.core.vhosts import Vhost
+from router.core.directory.clients import Client
+from router.core.directory.routes import Routes
+from router.core.directory.vhosts import Vhost
 from tests.support.sabotage.poisoned import main
 
 _init = Routes.__init__

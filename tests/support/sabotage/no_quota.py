@@ -2,7 +2,7 @@
 
 import sys
 
-from router.core.quota import Admission, InboxAccount
+from router.core.limits.quota import Admission, InboxAccount
 from tests.support.sabotage.poisoned import main
 
 InboxAccount.admit = lambda *_: Admission.PASS  # type: ignore[method-assign]

@@ -2,8 +2,8 @@
 
 import sys
 
-from router.core.directory import Directory
-from router.core.routes import Route
+from router.core.directory.routes import Route
+from router.core.directory.vhost_view import Directory
 from tests.support.sabotage.poisoned import main
 
 Directory.report_route = lambda self, client: Route.to(client, self.vhost)  # type: ignore[method-assign]

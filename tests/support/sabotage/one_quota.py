@@ -2,8 +2,8 @@
 
 import sys
 
-from router.core import quota
-from router.core.quota import Admission, Depth, InboxAccount, Totals, Traffic
+from router.core.limits import quota
+from router.core.limits.quota import Admission, Depth, InboxAccount, Totals, Traffic
 from tests.support.sabotage.poisoned import main
 
 SHARED_QUOTA_MESSAGES = 12

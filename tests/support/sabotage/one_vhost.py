@@ -2,7 +2,7 @@
 
 import sys
 
-from router.core.routes import Route, Routes
+from router.core.directory.routes import Route, Routes
 from tests.support.sabotage.poisoned import main
 
 

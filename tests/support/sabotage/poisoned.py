@@ -7,10 +7,10 @@ import os
 import signal
 import sys
 
-from router.core.decide import decide
-from router.core.decisions import Decision, Rules
-from router.core.delivery import Delivery, Role
-from router.core.poison import is_poison
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Rules
+from router.core.routing.delivery import Delivery, Role
+from router.core.routing.poison import is_poison
 from router.process.worker import main as main
 from router.session import pipeline
 from tests.support.sabotage import POISON

@@ -2,7 +2,7 @@
 
 import sys
 
-from router.core import overdue
+from router.core.protocol import overdue
 from tests.support.sabotage.poisoned import main
 
 overdue._WHY[overdue.Reason.NOT_ACKNOWLEDGING] = (

@@ -2,7 +2,7 @@
 
 import sys
 
-from router.core import outputs
+from router.core.publishing import outputs
 from router.process.worker import main
 
 outputs._POSSIBLE_DUPLICATE = b""  # type: ignore[misc]

@@ -3,8 +3,8 @@
 import sys
 
 from router import names
-from router.core.decisions import Refuse
-from router.core.delivery import Delivery, Untold
+from router.core.routing.decisions import Refuse
+from router.core.routing.delivery import Delivery, Untold
 from router.session.pipeline import Pipeline
 from tests.support.sabotage.poisoned import main
 

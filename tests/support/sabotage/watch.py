@@ -4,8 +4,9 @@ import sys
 from unittest import mock
 
 from cli.app import main
-from router.core.overdue import Reason
-from watch import verdict, waiting
+from router.core.protocol.overdue import Reason
+from watch import client_status as verdict
+from watch import waiting
 
 _find_cause = verdict._Inbox._cause
 

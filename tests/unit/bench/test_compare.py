@@ -12,7 +12,7 @@ from bench.hub import make_clients, with_older_recipients
 from bench.job import ring, routes_of
 from bench.latency import DIGITS, HIGHEST_US, LOWEST_US, Latency, summarize
 from bench.results import ROUTER, SHOVEL, Options
-from router.core.clients import Format
+from router.core.directory.clients import Format
 from tests.support.bench_results import a_result, a_round
 
 GUIDE = Path(__file__).parents[3] / "docs/how-to/contributors/measure.md"

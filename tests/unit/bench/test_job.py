@@ -6,8 +6,8 @@ from bench.amqp import Address
 from bench.bodies import HEADLINE
 from bench.hub import MARKER_INBOX, make_clients
 from bench.job import ReadJob, SendJob, Target, inboxes_of, mailboxes_of, ring, routes_of
-from router.core.clients import Client, Format, Naming, faults_of
-from router.core.directory import Directory
+from router.core.directory.clients import Client, Format, Naming, faults_of
+from router.core.directory.vhost_view import Directory
 
 A, B = Client("fr.health.a"), Client("fr.health.b", naming=Naming.FLAT)
 TARGET = Target(Address("127.0.0.1", 1, "v/h"), "clients' secret", "router", "router's secret")

@@ -6,8 +6,8 @@ from bench.bodies import INVALID, MIXES, Bodies, spoil
 from bench.forwarders import PACK
 from bench.reading import MARKED, read
 from router.amqp.headers import entry
-from router.core.error_codes import Code
-from router.core.report import report_body
+from router.core.message.report import report_body
+from router.core.protocol.error_codes import Code
 from router.names import (
     HEADER_CLIENT,
     HEADER_FIRST_SEEN,
@@ -71,7 +71,7 @@ def test_the_bench_cannot_attribute_an_error_report_without_a_usable_reference()
 
 
 def test_the_bench_matches_error_reports_to_each_kind_of_invalid_message() -> None:
-    from router.core.envelope import reference_id
+    from router.core.message.envelope import reference_id
 
     for way in INVALID:
         for number in range(30):

@@ -12,8 +12,8 @@ from bench.job import ReadJob, Target, inboxes_of, mailboxes_of, ring
 from bench.journal import NOWHERE, Record, RecordKind, records
 from bench.recipients import FENCE_BODY, Recipients
 from router.amqp.headers import entry
-from router.core.error_codes import Code
-from router.core.report import report_body
+from router.core.message.report import report_body
+from router.core.protocol.error_codes import Code
 from router.names import HEADER_FIRST_SEEN, HEADER_POSSIBLE_DUPLICATE, HEADER_PUBLISH
 
 FIRST = 1000

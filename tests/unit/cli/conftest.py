@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from router.core.clients import Client
-from router.core.vhosts import HEALTH, Vhost
-from router.settings.directory_file import write_directory
+from router.core.directory.clients import Client
+from router.core.directory.vhosts import HEALTH, Vhost
+from router.directory.file import write_directory
 from tests.support.shell import NOWHERE, Shell
 
 

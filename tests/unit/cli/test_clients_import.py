@@ -10,11 +10,11 @@ import pytest
 import yaml
 from msgspec.structs import replace
 
-from router.core.clients import Client, Format, Naming
-from router.core.listing import Listing
-from router.core.version import Content, Version, completed
-from router.core.vhosts import FIRE, HEALTH, Vhost
-from router.settings.directory_file import DirectoryFile, read_directory_file, write_directory, write_directory_file
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.listing import Listing
+from router.core.directory.version import Content, Version, completed
+from router.core.directory.vhosts import FIRE, HEALTH, Vhost
+from router.directory.file import DirectoryFile, read_directory_file, write_directory, write_directory_file
 from router.settings.pack_folders import shipped_packs
 from tests.support.national import ACTIVE, GPS, NEXSIS, RC, SMUR, V1, V2, V3, entry
 from tests.support.shell import Shell

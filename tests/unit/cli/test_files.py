@@ -12,10 +12,10 @@ from typing import Any
 import pytest
 
 from cli import app as command_line
-from ihm import stories
 from tests.unit.router.conversions.making import use_case_in
 from tests.unit.validators.support import OWN, REFERENCE, own_bodies, own_message, pack, wrapped
 from validators.documents import judge
+from web.sandbox import stories
 
 Shell = Callable[..., tuple[int, str, str]]
 SAMPLES = REFERENCE / "samples"

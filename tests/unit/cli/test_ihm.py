@@ -3,9 +3,9 @@
 import pytest
 
 from deploy.pki.authority import Authority
-from ihm.downloads import note_download
 from router.observe.audit import Audit
 from tests.support.shell import Shell
+from web.sandbox.downloads import note_download
 
 A, B = "fr.health.a", "fr.fire.b"
 

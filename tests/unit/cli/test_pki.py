@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from admin.demo.files import furnish
 from cli import app as command_line
+from demo.files import furnish
 from deploy.local import LocalCluster
 from deploy.local.layout import Layout
 from deploy.local.ports import LOWEST

@@ -4,10 +4,10 @@ import orjson
 import pytest
 
 from clientlib.messages import sample_case
-from router.core.clients import Client
-from router.core.sharing import Policy, SharingRule
-from router.core.version import Content, Version
-from router.core.vhosts import FIRE, HEALTH, Vhost
+from router.core.directory.clients import Client
+from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.version import Content, Version
+from router.core.directory.vhosts import FIRE, HEALTH, Vhost
 from router.settings.config import Config
 from tests.support.shell import Shell
 from tests.unit.admin.topology.support import AT

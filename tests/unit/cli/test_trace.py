@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from router.core.overdue import Reason
+from router.core.protocol.overdue import Reason
 from tests.support.shell import Shell
 from watch.api import Summary, Verdict, WatchClient
 

@@ -22,8 +22,8 @@ from clientlib.connect import (
     connected,
     refusals,
 )
-from router.core.clients import Client
-from router.core.version import Version
+from router.core.directory.clients import Client
+from router.core.directory.version import Version
 from router.settings.config import Config, load_config
 from tests.unit.admin.topology.support import version
 

@@ -8,7 +8,7 @@ from clientlib.connect import BrokerRefusal
 from clientlib.inboxes import Inboxes, Received
 from clientlib.messages import printable, printable_body, sample_case, summary
 from clientlib.receive import format_received
-from router.core.clients import Client
+from router.core.directory.clients import Client
 
 NOW = datetime(2026, 2, 3, 4, 5, 6, tzinfo=UTC)
 

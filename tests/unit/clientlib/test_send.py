@@ -13,8 +13,8 @@ from clientlib.connect import BrokerRefusal, ClientError
 from clientlib.messages import Summary, sample_case, summary
 from clientlib.send import Sent, fresh_body, kind_of, publish_key, send, with_recipient
 from router.broker import backoff
-from router.core.clients import Client, Naming
-from router.core.version import Version
+from router.core.directory.clients import Client, Naming
+from router.core.directory.version import Version
 from router.settings.config import Config, load_config
 from tests.unit.admin.topology.support import version
 

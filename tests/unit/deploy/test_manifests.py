@@ -11,9 +11,9 @@ from urllib.parse import urlsplit
 import kubernetes_validate
 import pytest
 
+from router.directory.file import read_directory_file
 from router.process.machine import UNSETTLED_MAX_BYTES, needed_bytes
 from router.settings.config import Config, load_config
-from router.settings.directory_file import read_directory_file
 from tests.support.deployment import DEPLOY, RUNBOOKS, Cluster, Object, built
 from tests.support.needs import KUSTOMIZE, need
 from tests.support.network_policies import may_reach

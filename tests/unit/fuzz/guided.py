@@ -17,7 +17,7 @@ with atheris.instrument_imports(include=["router", "validators"]):
     from router import names
     from router.amqp.headers import MAX_HEADER_BYTES
     from router.amqp.reader import Event, Inbound
-    from router.core.delivery import Delivery, Role
+    from router.core.routing.delivery import Delivery, Role
     from router.errors import FrameError
     from tests.support.fuzzing import CHANNEL, FRAME_BYTES, RULES, delivered, holds, judged
     from tests.support.hostile import hostile

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 import schemas
-from router.core import outputs
-from router.core.clients import Client
-from router.core.decide import decide
-from router.core.decisions import Decision, Forward, Refuse
+from router.core.directory.clients import Client
+from router.core.publishing import outputs
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Forward, Refuse
 from router.process.machine import YOUNG_OBJECTS
 from tests.support.bombs import TAKEN, Bomb, Room, bombs
 from tests.support.waiting import STALL_CPU_SECONDS, no_stall

@@ -10,7 +10,7 @@ from random import Random
 import pytest
 
 from router import names
-from router.core.delivery import Delivery, Role
+from router.core.routing.delivery import Delivery, Role
 from tests.support.fuzzing import (
     delivered,
     holds,

@@ -61,7 +61,10 @@ def test_the_dockerfile_copies_only_existing_paths_and_runs_as_an_unprivileged_u
     lines = (ROOT / "Dockerfile").read_text().splitlines()
     ignored = (ROOT / ".dockerignore").read_text().splitlines()
     copied = {line[1:] for line in ignored if line.startswith("!")}
-    assert ignored[0] == "*" and {"router", "validators", "schemas", "bench", "deploy", "ihm", "examples"} <= copied
+    assert (
+        ignored[0] == "*"
+        and {"router", "validators", "schemas", "bench", "deploy", "web", "demo", "examples"} <= copied
+    )
     assert {"docs/protocol.md", "docs/fr"} <= copied
     assert [name for name in copied if not (ROOT / name).exists()] == []
     assert [line for line in lines if line.startswith("USER ")] == ["USER 10001"]

@@ -14,7 +14,8 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parents[3]
 PACKAGES = (
     "cli",
-    "ihm",
+    "web",
+    "demo",
     "bench",
     "admin",
     "watch",
@@ -101,6 +102,6 @@ def test_hubex_test_from_an_installed_wheel_says_that_the_tests_are_not_included
 
 
 def test_the_installed_wheel_includes_the_protocol_and_the_french_pages(installed: Path) -> None:
-    show = "from ihm.specs import documents as d; print(d.__file__, d.read_protocol('en'), d.french_pages())"
+    show = "from web.sandbox.specs import documents as d; print(d.__file__, d.read_protocol('en'), d.french_pages())"
     shown = subprocess.check_output([sys.executable, "-c", show], cwd=installed, text=True)
     assert shown.startswith(str(installed)) and "## Publishing" in shown and "## Publier" in shown

@@ -8,16 +8,16 @@ import orjson
 import pytest
 from jsonschema import Draft7Validator, FormatChecker
 
-from ihm.specs.compare import compare
-from ihm.specs.examples import example
-from ihm.specs.fields import Models
-from ihm.specs.text import tree
 from tests.support import xsd as derived
 from tests.unit.validators.published_form import add_model, published, run_import, written, xsd, xsds
 from tests.unit.validators.support import PACK_FOLDER, content_bytes, dumped, envelope_of, header
 from validators import Pack, load_pack, sentence
 from validators.documents import judge
 from validators.schema import SchemaReader
+from web.sandbox.specs.compare import compare
+from web.sandbox.specs.examples import example
+from web.sandbox.specs.fields import Models
+from web.sandbox.specs.text import tree
 
 NAMESPACE = "urn:site:beds"
 FIELDS: dict[str, Any] = {

@@ -5,9 +5,9 @@ from typing import Any
 
 import msgspec
 
-from router.core.clients import Client, Naming
-from router.core.version import Content
-from router.core.vhosts import Vhost
+from router.core.directory.clients import Client, Naming
+from router.core.directory.version import Content
+from router.core.directory.vhosts import Vhost
 from router.observe.events import MessageEvent, message_event
 from watch.listening import Entry
 from watch.store import Store, Taken

@@ -1,6 +1,6 @@
 """A room that has answered is not called silent (docs/delivery.md#overdue)."""
 
-from router.core.reference import Reference
+from router.core.protocol.reference import Reference
 from router.names import REASON_REPORT_FAILED
 from tests.unit.watch.making import answer, event, take, waiting_ids
 from watch.state import State, statuses

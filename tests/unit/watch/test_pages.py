@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import msgspec
 import pytest
 
-from router.core.overdue import Reason
+from router.core.protocol.overdue import Reason
 from router.observe.catalogue import METRICS, Home
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
@@ -17,12 +17,12 @@ from tests.support.pages import WATCH_TOKEN, page, served
 from tests.support.secret_files import secret_file
 from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, entry, event
 from watch.api import EventsError, Query, WatchClient
+from watch.client_status import Seen, judge
 from watch.listening import Listener
 from watch.metrics import BLIND_SECONDS, OF_A_DAY, Findings
 from watch.pages import OPEN_PATHS, WatchPages, require_token
 from watch.run import Watch
 from watch.store import Store
-from watch.verdict import Seen, judge
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 
 import pytest
 
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.observe.events import MessageEvent
 from tests.unit.watch.making import HUB, NOW, SAMU, SDIS, answer, event, take, waiting_ids
 from watch.index import EVENTS_MAX

@@ -8,15 +8,15 @@ from unittest.mock import AsyncMock
 import pytest
 from aiormq.exceptions import ChannelLockedResource
 
-from router.core.overdue import Reason
+from router.core.protocol.overdue import Reason
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.unit.watch.making import CONTENT, HUB, SAMU, answer, entry, event, take
 from watch import listening, run
+from watch.client_status import RECOVERED_SECONDS, Seen
 from watch.listening import Entry, Listener
 from watch.run import Watch
 from watch.store import Store
-from watch.verdict import RECOVERED_SECONDS, Seen
 
 SEEN = {("v", client.id): Seen(is_connected=True, has_consumer=True, messages=0) for client in (SAMU, HUB)}
 

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ihm.history import History
 from router.observe.events import ACTIONS, MessageEvent, message_event
 from tests.unit.admin.trace.making import SAMU, SDIS, at, common, passed
 from watch.state import State, statuses
+from web.sandbox.history import History
 
 OTHER = "fr.health.samu770"
 

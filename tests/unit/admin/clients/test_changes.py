@@ -4,9 +4,9 @@ import pytest
 from msgspec.structs import replace
 
 from admin.clients.changes import Wanted, with_client, without_clients
-from router.core.clients import Client, Format, Naming
-from router.core.version import Content, NotPossible, completed
-from router.core.vhosts import FIRE, HEALTH, Vhost
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.version import Content, NotPossible, completed
+from router.core.directory.vhosts import FIRE, HEALTH, Vhost
 
 A = Client("fr.health.a", editor="X", test=True, groups=("g",), vhosts=("v",))
 B = Client("fr.fire.b", vhosts=("v", "w"), receives=("v",))

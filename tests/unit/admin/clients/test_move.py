@@ -3,9 +3,9 @@
 import pytest
 
 from admin.clients.move import with_receiving_vhost
-from router.core.clients import Client
-from router.core.version import Content, NotPossible
-from router.core.vhosts import FIRE, HEALTH, Vhost
+from router.core.directory.clients import Client
+from router.core.directory.version import Content, NotPossible
+from router.core.directory.vhosts import FIRE, HEALTH, Vhost
 
 PERIMETERS = {"old": HEALTH, "new": HEALTH, "fire": FIRE, "gps": "15-GPS", "closed": HEALTH}
 VHOSTS = tuple(Vhost(name, "v3", perimeter) for name, perimeter in PERIMETERS.items())

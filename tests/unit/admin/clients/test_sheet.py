@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 from admin.clients.sheet import sample_for, sheet
-from router.core.clients import Client, Format, Naming
-from router.core.decide import decide
-from router.core.decisions import Forward
-from router.core.directory import Directory
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.vhost_view import Directory
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Forward
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folder
 from router.settings.sections import BrokerConfig, DirectoryConfig

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from admin.clients.state import HEADING, State, states_of
-from router.core.clients import Client, Naming
+from router.core.directory.clients import Client, Naming
 from tests.support.connections import NOW, OVER_TLS
 
 A, B = Client("fr.health.a"), Client("fr.health.b", naming=Naming.FLAT, vhosts=("v",))

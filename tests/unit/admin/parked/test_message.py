@@ -8,10 +8,10 @@ from pamqp.header import ContentHeader
 from admin.parked.message import as_delivery, describe, parked_id, replay_of
 from router import names
 from router.amqp.properties import pack_number
-from router.core.clients import Client, Naming
-from router.core.delivery import Delivery
-from router.core.directory import Directory
-from router.core.outputs import Output
+from router.core.directory.clients import Client, Naming
+from router.core.directory.vhost_view import Directory
+from router.core.publishing.outputs import Output
+from router.core.routing.delivery import Delivery
 
 DIRECTORY = Directory([Client("fr.health.a"), Client("fr.health.b", naming=Naming.FLAT)], "v")
 HUB = {

@@ -6,9 +6,9 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from router.core.clients import Client, Naming
-from router.core.version import Content, Version, next_version
-from router.core.vhosts import HEALTH, PartnerLink, Vhost
+from router.core.directory.clients import Client, Naming
+from router.core.directory.version import Content, Version, next_version
+from router.core.directory.vhosts import HEALTH, PartnerLink, Vhost
 from router.settings.config import Config, load_config
 
 VHOST: Final = "v"

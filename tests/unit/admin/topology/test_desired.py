@@ -8,7 +8,7 @@ from admin.topology.desired import DesiredVhost, desired_vhost, desired_vhosts
 from router import names
 from router.broker.foreign_policies import find_strongest
 from router.broker.objects import Binding, Policy, Queue
-from router.core.clients import Client, Naming, faults_of
+from router.core.directory.clients import Client, Naming, faults_of
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, B, config_in, version
 
 ODD = Client("Fr_ÉTÉ.x+y", naming=Naming.FLAT)

@@ -30,8 +30,8 @@ from admin.topology.rights import login_rights
 from router import names
 from router.broker.objects import Binding, Policy, Queue, Rights, UserLimits
 from router.broker.queues import directory_copy_policy, sandbox_policy
-from router.core.clients import Client, Naming
-from router.core.version import Version
+from router.core.directory.clients import Client, Naming
+from router.core.directory.version import Version
 from router.settings.config import Config
 from tests.support.applied import GIB, applied
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, B, config_in, version

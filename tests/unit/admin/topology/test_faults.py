@@ -7,7 +7,7 @@ from admin.topology.desired import desired_vhosts
 from admin.topology.faults import budget_faults, needed_bytes
 from router import names
 from router.broker.foreign_policies import find_strongest
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.settings.config import Config
 from tests.unit.admin.topology.support import config_in, content, version
 

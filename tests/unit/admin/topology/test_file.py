@@ -9,12 +9,12 @@ from msgspec.structs import replace
 
 from admin.topology.apply import Applied
 from admin.topology.file import Others, Outdated, edit_of, first_content, follow, read_file
-from router.core.clients import Client
-from router.core.sharing import Policy, SharingRule
-from router.core.version import Version
-from router.core.vhosts import Perimeter
+from router.core.directory.clients import Client
+from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.version import Version
+from router.core.directory.vhosts import Perimeter
+from router.directory.file import DirectoryFile, DirectoryFileError, read_directory_file, write_directory_file
 from router.settings.config import Config
-from router.settings.directory_file import DirectoryFile, DirectoryFileError, read_directory_file, write_directory_file
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, config_in, content, version
 
 A, B, C, NEW = (Client(f"fr.health.{name}", vhosts=(VHOST,)) for name in ("a", "b", "c", "new"))

@@ -10,9 +10,9 @@ from admin.topology.diff import plan
 from admin.topology.operations import DeleteShovel, PutShovel, SetRights
 from router.broker.objects import Shovel
 from router.broker.queues import NO_DELIVERY_LIMIT, PRIORITY
-from router.core.clients import Client, Naming, Ordering
-from router.core.version import Version
-from router.core.vhosts import PartnerLink
+from router.core.directory.clients import Client, Naming, Ordering
+from router.core.directory.version import Version
+from router.core.directory.vhosts import PartnerLink
 from router.settings.config import Config
 from tests.support.applied import applied
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, version

@@ -5,17 +5,17 @@ import re
 import pytest
 from msgspec.structs import replace
 
+from admin.topology.client_flags import closing
 from admin.topology.desired import desired_vhost
 from admin.topology.diff import Plan, plan
 from admin.topology.lockout import narrow
-from admin.topology.marks import closing
 from admin.topology.operations import CreateUser, DeleteUser, LockOut, Narrow, SetRights, SetTopicRights, SetUserLimits
 from admin.topology.rights import login_rights, login_topic_rights, named_in, permitted, without_client
 from router import names
 from router.broker.management import ManagementError
 from router.broker.objects import UserLimits
-from router.core.clients import Client, Naming
-from router.core.version import Version
+from router.core.directory.clients import Client, Naming
+from router.core.directory.version import Version
 from tests.support.applied import applied
 from tests.unit.admin.topology.fake_management import FakeManagement, failing_at
 from tests.unit.admin.topology.support import VHOST, config_in, version

@@ -14,9 +14,9 @@ from admin.topology.upgrade import undrained_queues
 from router import names
 from router.broker.objects import Binding
 from router.broker.queues import entrance_policy
-from router.core.clients import Client
-from router.core.release_2_0 import COUNT_DELAY_SECONDS
-from router.core.version import Version
+from router.core.directory.clients import Client
+from router.core.directory.release_2_0 import COUNT_DELAY_SECONDS
+from router.core.directory.version import Version
 from tests.support.applied import applied
 from tests.unit.admin.topology.support import AT, VHOST, A, B, config_in, version
 

@@ -16,9 +16,9 @@ from admin.trace.story import (
     message_text,
     verdict_text,
 )
-from router.core.delivery import Untold
-from router.core.message_ids import redact as as_told
-from router.core.overdue import Reason
+from router.core.protocol.message_ids import redact as as_told
+from router.core.protocol.overdue import Reason
+from router.core.routing.delivery import Untold
 from router.observe.events import MessageEvent, message_event
 from tests.unit.admin.trace.making import BEGAN, SAMU, SDIS, Remembered, acknowledged, at, common, passed
 from watch.api import Verdict
@@ -310,7 +310,7 @@ def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknow
 
 
 def test_each_reason_for_an_undelivered_report_has_an_english_and_a_french_text() -> None:
-    french = (Path(__file__).parents[4] / "ihm" / "pages" / "hub.js").read_text()
+    french = (Path(__file__).parents[4] / "web" / "pages" / "hub.js").read_text()
     assert [why for why in Untold if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []
 
 

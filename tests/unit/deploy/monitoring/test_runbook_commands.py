@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from router.core.error_codes import Code
+from router.core.protocol.error_codes import Code
 from router.observe import events
 from router.observe.logs import EventLog
 from tests.unit.deploy.monitoring.deployed import DEPLOY

@@ -5,7 +5,7 @@ from typing import Any, Final
 
 import pytest
 
-from router.core.overdue import Reason
+from router.core.protocol.overdue import Reason
 from tests.unit.deploy.monitoring.cases import BEHIND, CONSUMERS, HUB, PARKED, QUOTA, READY, SENT, SHARD, VHOST, verdict
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, needs_monitoring, tool
 from tests.unit.deploy.monitoring.stories import Series, run

@@ -12,9 +12,9 @@ from router.amqp.properties import encode_halves, own
 from router.amqp.reader import Confirm, Content, Event
 from router.broker import half_open_probe as module
 from router.broker.half_open_probe import ProbeLink
-from router.core.delivery import Delivery
-from router.core.outcomes import Outcome, OutputKind
-from router.core.outputs import Output
+from router.core.publishing.outcomes import Outcome, OutputKind
+from router.core.publishing.outputs import Output
+from router.core.routing.delivery import Delivery
 from router.errors import BrokerError
 from tests.unit.router.core.making import delivery
 from tests.unit.router.session.stage import Channel, Publish, publishes

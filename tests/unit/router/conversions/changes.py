@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from ihm.specs.fields import Field, Models
 from router.conversions.context import Way
 from router.conversions.convert import PIVOT, TO_FIRE, TO_HEALTH, Conversion, Side
 from router.conversions.crossing import BY_ROOT
@@ -21,6 +20,7 @@ from tests.unit.router.conversions.making import SCHEMAS, pack, rules
 from tests.unit.router.conversions.probing import Probe, list_fields, locate, make_distinct, make_least, probe
 from validators import Pack
 from validators.model import Node, Text
+from web.sandbox.specs.fields import Field, Models
 
 LISTED_MAX = 6
 """A cell with more codes than this names their families."""

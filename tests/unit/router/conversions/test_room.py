@@ -6,10 +6,10 @@ import pytest
 from msgspec.structs import replace
 
 from router.conversions.refusals import refusal
-from router.core.decide import decide
-from router.core.decisions import Convert, Decision, Forward, Refuse, Relay
-from router.core.error_codes import cause
-from router.core.relay import convert_for_reader
+from router.core.protocol.error_codes import cause
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Convert, Decision, Forward, Refuse, Relay
+from router.core.routing.relay import convert_for_reader
 from router.settings.sections import MIB
 from tests.support import growing
 from tests.support.growing import COSTLY, FIRE, FIRE_XML, TOO_LARGE, V2_XML, V3, V3_XML, decided, rc_ri, send

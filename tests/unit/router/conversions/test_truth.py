@@ -5,11 +5,11 @@ from typing import Any
 import orjson
 import pytest
 
-from ihm.specs.error_codes import ERROR_CODES
 from router.conversions.convert import FIRE_PERIMETER, Converted, Side
 from router.conversions.crossing import NO_CAUSE, STATUS_NAMES
 from router.conversions.refusals import NotConvertible
 from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, conversion, pack, use_case_in, whole
+from web.sandbox.specs.error_codes import ERROR_CODES
 
 V1, V2, V3, FIRE = Side("v1"), Side("v2"), Side("v3"), Side("v3", FIRE_PERIMETER)
 CASE, VEHICLE, REQUEST = f"{SAMU_A}.D1", f"{SAMU_A}.resource.V1", f"{SDIS}.request.R1"

@@ -16,15 +16,15 @@ import schemas
 from router import names
 from router.amqp.properties import parse
 from router.conversions.convert import Side
-from router.core.clients import Client, Format, Naming
-from router.core.decisions import Decision, OtherVhost, Rules
-from router.core.delivery import Delivery, Role
-from router.core.directory import Directory
-from router.core.outputs import Output, build_report
-from router.core.parking import report_due
-from router.core.sharing import OPEN
-from router.core.version import Content, next_version
-from router.core.vhosts import Vhost
+from router.core.directory.clients import Client, Format, Naming
+from router.core.directory.sharing import OPEN
+from router.core.directory.version import Content, next_version
+from router.core.directory.vhost_view import Directory
+from router.core.directory.vhosts import Vhost
+from router.core.publishing.outputs import Output, build_report
+from router.core.routing.decisions import Decision, OtherVhost, Rules
+from router.core.routing.delivery import Delivery, Role
+from router.core.routing.parking import report_due
 from tests.unit.router.conversions.making import conversion
 from validators import Fault, Pack, load_pack
 from validators.xml import XmlForm

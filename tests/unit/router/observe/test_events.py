@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from router.core.error_codes import MAX_ID_CHARACTERS, cut
+from router.core.protocol.error_codes import MAX_ID_CHARACTERS, cut
 from router.observe.events import ACTIONS, Event, MessageEvent, Notice, message_event, read_line
 from router.observe.logs import EventLog
 

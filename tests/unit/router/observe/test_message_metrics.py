@@ -7,9 +7,9 @@ import pytest
 from prometheus_client import generate_latest
 
 from router import names
-from router.core.clients import Client
-from router.core.decisions import Decision, Discard, Facts, Forward, Park, Refuse, Retry
-from router.core.error_codes import Code
+from router.core.directory.clients import Client
+from router.core.protocol.error_codes import Code
+from router.core.routing.decisions import Decision, Discard, Facts, Forward, Park, Refuse, Retry
 from router.observe import message_metrics as tallies_module
 from router.observe.message_metrics import MessageMetrics, outcome_of
 from router.observe.metrics import Counts

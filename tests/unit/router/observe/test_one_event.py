@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from router import names
-from router.core.decide import decide
-from router.core.delivery import Delivery
+from router.core.routing.decide import decide
+from router.core.routing.delivery import Delivery
 from router.observe.events import MessageEvent, decode_events
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts

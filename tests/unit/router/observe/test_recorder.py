@@ -7,9 +7,9 @@ import pytest
 from prometheus_client import generate_latest
 
 from router.conversions.convert import Side
-from router.core.decide import decide
-from router.core.decisions import Convert
-from router.core.relay import convert_for_reader
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Convert
+from router.core.routing.relay import convert_for_reader
 from router.observe.events import MessageEvent, decode_event
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts

@@ -10,13 +10,13 @@ import pytest
 from msgspec.structs import replace
 
 from router.cause import Cause
-from router.core.clients import Format
-from router.core.decide import decide
-from router.core.decisions import Decision, Discard, Facts, Park, Refuse, Relay, Retry
-from router.core.delivery import Role, Unreported, Untold
-from router.core.envelope import Unread, read_xml
-from router.core.error_codes import Code, cause, cause_of
-from router.core.parking import park_refused_report
+from router.core.directory.clients import Format
+from router.core.message.envelope import Unread, read_xml
+from router.core.protocol.error_codes import Code, cause, cause_of
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Discard, Facts, Park, Refuse, Relay, Retry
+from router.core.routing.delivery import Role, Unreported, Untold
+from router.core.routing.parking import park_refused_report
 from router.names import REASON_UNKNOWN_KEY
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts

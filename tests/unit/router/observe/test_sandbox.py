@@ -4,7 +4,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from router.core.decide import decide
+from router.core.routing.decide import decide
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder

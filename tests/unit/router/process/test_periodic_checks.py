@@ -7,7 +7,7 @@ import pytest
 
 from router.broker.management import Management, Unreachable
 from router.broker.monitor import Monitor
-from router.core.vhosts import Vhost
+from router.core.directory.vhosts import Vhost
 from router.observe.events import Notice
 from router.process.periodic_checks import PeriodicChecks, StuckDeadLetters
 from router.status.health import Layout

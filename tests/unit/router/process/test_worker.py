@@ -16,9 +16,9 @@ from msgspec.structs import replace
 
 from router.broker.backoff import Backoff
 from router.broker.connection import cancel_all
-from router.broker.directory_reader import UNREADABLE
-from router.core.clients import Client
-from router.core.version import Version
+from router.core.directory.clients import Client
+from router.core.directory.version import Version
+from router.directory.reader import UNREADABLE
 from router.process.machine import collect_closed_connections
 from router.process.worker import Worker
 from router.session.connections import Connections
@@ -271,7 +271,7 @@ def test_an_internal_error_in_a_directory_update_is_logged_and_the_old_rules_sta
 ) -> None:
     async def play() -> None:
         await stage.comes(version(A))
-        monkeypatch.setattr("router.process.directory_follower.rules_of", lambda *_: 1 / 0)
+        monkeypatch.setattr("router.directory.follower.rules_of", lambda *_: 1 / 0)
         await stage.comes(version(A, B))
         assert stage.clients()["one"] == [A.id]
         assert stage.told[3] == ("version 1 cannot be used: internal error: ZeroDivisionError",)

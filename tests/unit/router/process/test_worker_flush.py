@@ -10,7 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from router.core.decide import decide
+from router.core.routing.decide import decide
 from router.observe.events import Notice
 from router.observe.recorder import Recorder
 from router.process.worker import Worker

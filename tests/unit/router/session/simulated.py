@@ -7,7 +7,7 @@ from itertools import count
 from types import SimpleNamespace
 from typing import Any
 
-from router.core.quota import Depth
+from router.core.limits.quota import Depth
 from router.session import connections, measuring
 
 Task = Coroutine[Any, Any, Any]

@@ -11,14 +11,14 @@ from pamqp.header import ContentHeader
 
 from router import names
 from router.amqp.reader import Blocked, Confirm, Content
-from router.core.clients import Client
-from router.core.crash_marks import CrashMarks
-from router.core.decisions import Rules
-from router.core.delivery import Delivery, Role, Unreported
-from router.core.duplicates import DuplicateWindow
-from router.core.outcomes import CircuitBreaker, Failure, Outcome, OutputKind
-from router.core.outputs import Output
-from router.core.quota import Quotas
+from router.core.directory.clients import Client
+from router.core.limits.quota import Quotas
+from router.core.publishing.duplicates import DuplicateWindow
+from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome, OutputKind
+from router.core.publishing.outputs import Output
+from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.decisions import Rules
+from router.core.routing.delivery import Delivery, Role, Unreported
 from router.session.connections import Connections
 from router.session.flow import Flow
 from router.session.measuring import Measuring

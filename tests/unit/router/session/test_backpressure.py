@@ -3,9 +3,9 @@
 import pytest
 
 from router import names
-from router.core.backpressure import AHEAD_BYTES, AHEAD_MESSAGES, FLOOR_BYTES, FLOOR_MESSAGES, Backpressure
-from router.core.delivery import Role
-from router.core.quota import BATCH_MAX_BYTES, BATCH_MESSAGES, Admission, InboxAccount, QueueLimits, Traffic
+from router.core.limits.backpressure import AHEAD_BYTES, AHEAD_MESSAGES, FLOOR_BYTES, FLOOR_MESSAGES, Backpressure
+from router.core.limits.quota import BATCH_MAX_BYTES, BATCH_MESSAGES, Admission, InboxAccount, QueueLimits, Traffic
+from router.core.routing.delivery import Role
 from tests.unit.router.core.making import SAMU, SDIS, body
 from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, message
 

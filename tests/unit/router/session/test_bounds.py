@@ -3,7 +3,7 @@
 import pytest
 
 from router.amqp.reader import Blocked
-from router.core.decisions import Forward
+from router.core.routing.decisions import Forward
 from router.session.flow import SLICE_DELIVERIES
 from tests.unit.router.core.making import SAMU2, SDIS, when
 from tests.unit.router.session.stage import Stage, identifiers, message

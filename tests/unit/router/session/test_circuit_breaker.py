@@ -2,9 +2,9 @@
 
 import pytest
 
-from router.core.clients import Client
-from router.core.delivery import Untold
-from router.core.outcomes import Failure, Outcome, OutputKind
+from router.core.directory.clients import Client
+from router.core.publishing.outcomes import Failure, Outcome, OutputKind
+from router.core.routing.delivery import Untold
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from yarl import URL
 
-from router.broker.directory_reader import DirectoryLink
+from router.directory.reader import DirectoryLink
 
 
 def test_the_directory_reader_stops_on_cancel_even_if_a_closing_connection_swallows_it(

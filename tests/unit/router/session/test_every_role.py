@@ -15,13 +15,13 @@ from msgspec.structs import replace
 
 from router import names
 from router.amqp.reader import Confirm, Content
-from router.core.clients import Ordering
-from router.core.decisions import Convert
-from router.core.delivery import Delivery, Place, Role, Untold
-from router.core.outcomes import Outcome, OutputKind
-from router.core.outputs import Output
-from router.core.overdue import Overdue, Reason
-from router.core.quota import QueueLimits
+from router.core.directory.clients import Ordering
+from router.core.limits.quota import QueueLimits
+from router.core.protocol.overdue import Overdue, Reason
+from router.core.publishing.outcomes import Outcome, OutputKind
+from router.core.publishing.outputs import Output
+from router.core.routing.decisions import Convert
+from router.core.routing.delivery import Delivery, Place, Role, Untold
 from router.session.pipeline import Pipeline
 from tests.unit.router.core.making import FIRE, SAMU, SAMU2, published_by
 from tests.unit.router.session.stage import KEY, Stage

@@ -7,12 +7,12 @@ from msgspec.structs import replace
 
 from router import names
 from router.amqp.reader import Confirm
-from router.core import outputs
-from router.core.delivery import Role, Untold
-from router.core.error_codes import cause
-from router.core.ledger import UnconfirmedOutputs
-from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
-from router.core.outputs import Output
+from router.core.protocol.error_codes import cause
+from router.core.publishing import outputs
+from router.core.publishing.ledger import UnconfirmedOutputs
+from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
+from router.core.publishing.outputs import Output
+from router.core.routing.delivery import Role, Untold
 from tests.unit.router.core.making import SAMU, SDIS, XML, EasyPack, body, error, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 from validators import Fault

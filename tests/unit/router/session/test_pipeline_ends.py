@@ -4,8 +4,8 @@ import pytest
 from msgspec.structs import replace
 
 from router.amqp.reader import Blocked, Closed, Confirm
-from router.core.duplicates import DuplicateWindow
-from router.core.outcomes import Outcome
+from router.core.publishing.duplicates import DuplicateWindow
+from router.core.publishing.outcomes import Outcome
 from tests.unit.router.core.making import NOW, SAMU, SAMU2, SDIS, body, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 

@@ -5,9 +5,9 @@ from unittest.mock import Mock
 import pytest
 
 from router import names
-from router.core import dead_letters
-from router.core.crash_marks import MARKS_BYTES, CrashMarks, seed_of
-from router.core.delivery import Role
+from router.core.routing import dead_letters
+from router.core.routing.crash_markers import MARKS_BYTES, CrashMarks, seed_of
+from router.core.routing.delivery import Role
 from router.session.pipeline import Pipeline
 from router.session.shared import State
 from tests.unit.router.core.making import SAMU, SDIS, body, error, published_by

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from router import names
 from router.core.assignment import AWAY_SECONDS, CALM_INTERVAL_SECONDS, Assignment, QueueConsumers
-from router.core.clients import Client
-from router.core.decisions import Rules
-from router.core.directory import Directory
-from router.core.release_2_0 import COUNT_DELAY_SECONDS
+from router.core.directory.clients import Client
+from router.core.directory.release_2_0 import COUNT_DELAY_SECONDS
+from router.core.directory.vhost_view import Directory
+from router.core.routing.decisions import Rules
 from router.session import queues
 from router.session.pipeline import Pipeline
 from router.session.shared import State, sources_of

@@ -6,11 +6,11 @@ import pytest
 from msgspec.structs import replace
 
 from router import names
-from router.core.clients import Client, Ordering
-from router.core.delivery import Role, Untold
-from router.core.outcomes import Outcome
-from router.core.quota import Depth, QueueLimits
-from router.core.waiting import AGAIN_SECONDS
+from router.core.directory.clients import Client, Ordering
+from router.core.limits.quota import Depth, QueueLimits
+from router.core.publishing.outcomes import Outcome
+from router.core.publishing.waiting import AGAIN_SECONDS
+from router.core.routing.delivery import Role, Untold
 from router.session.measuring import ANSWER_SECONDS, REFRESH_SECONDS
 from tests.unit.router.core.making import (
     FIRE,

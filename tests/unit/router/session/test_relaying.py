@@ -10,14 +10,14 @@ from msgspec.structs import replace
 from router import names
 from router.amqp.properties import parse
 from router.conversions.convert import Side
-from router.core.clients import Client, Ordering
-from router.core.decisions import Relay
-from router.core.delivery import Role
-from router.core.directory import Directory
-from router.core.outcomes import TABLE, Failure, Outcome, OutputKind, Step
-from router.core.outputs import Output
-from router.core.sharing import Policy, Sharing, SharingRule
-from router.core.waiting import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS
+from router.core.directory.clients import Client, Ordering
+from router.core.directory.sharing import Policy, Sharing, SharingRule
+from router.core.directory.vhost_view import Directory
+from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
+from router.core.publishing.outputs import Output
+from router.core.publishing.waiting import AGAIN_SECONDS, AWAY_SECONDS, HELD_MAX_SECONDS
+from router.core.routing.decisions import Relay
+from router.core.routing.delivery import Role
 from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import use_case_in, whole
 from tests.unit.router.core.making import FIRE, FLAT, SAMU, SAMU2

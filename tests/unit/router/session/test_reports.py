@@ -8,11 +8,11 @@ import pytest
 from msgspec.structs import replace
 
 from router import names
-from router.core.clients import Ordering
-from router.core.delivery import Role, Untold
-from router.core.outcomes import Outcome
-from router.core.overdue import Overdue, Reason
-from router.core.waiting import AGAIN_SECONDS, NOTICE_MAX_SECONDS
+from router.core.directory.clients import Ordering
+from router.core.protocol.overdue import Overdue, Reason
+from router.core.publishing.outcomes import Outcome
+from router.core.publishing.waiting import AGAIN_SECONDS, NOTICE_MAX_SECONDS
+from router.core.routing.delivery import Role, Untold
 from router.session.pipeline import Pipeline
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, error, rules, when
 from tests.unit.router.session.stage import Stage, message

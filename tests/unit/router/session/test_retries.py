@@ -5,8 +5,8 @@ from msgspec.structs import replace
 
 from router import names
 from router.conversions.convert import Side
-from router.core import decide as decide_module
-from router.core.waiting import AGAIN_SECONDS
+from router.core.publishing.waiting import AGAIN_SECONDS
+from router.core.routing import decide as decide_module
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, rules_between
 from tests.unit.router.session.stage import Stage, identifiers, message
 

@@ -15,11 +15,11 @@ from msgspec import structs
 
 from router import names
 from router.amqp.reader import Confirm, Content
-from router.core.clients import Client, Ordering
-from router.core.decisions import Rules
-from router.core.delivery import Delivery, Place, Role, Unreported, Untold
-from router.core.outcomes import Outcome, OutputKind
-from router.core.outputs import Output
+from router.core.directory.clients import Client, Ordering
+from router.core.publishing.outcomes import Outcome, OutputKind
+from router.core.publishing.outputs import Output
+from router.core.routing.decisions import Rules
+from router.core.routing.delivery import Delivery, Place, Role, Unreported, Untold
 from router.session.flow import TURN_SECONDS
 from router.session.pipeline import Pipeline
 from router.session.shared import State

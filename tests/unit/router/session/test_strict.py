@@ -5,10 +5,10 @@ from msgspec import structs
 
 from router import names
 from router.amqp.reader import Confirm
-from router.core.clients import Client, Ordering
-from router.core.decisions import Rules
-from router.core.outcomes import Outcome
-from router.core.waiting import AGAIN_SECONDS, HELD_MAX_SECONDS
+from router.core.directory.clients import Client, Ordering
+from router.core.publishing.outcomes import Outcome
+from router.core.publishing.waiting import AGAIN_SECONDS, HELD_MAX_SECONDS
+from router.core.routing.decisions import Rules
 from tests.unit.router.core.making import FLAT, SAMU, SAMU2, SDIS, EasyPack, body, rules, when
 from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, identifiers, message
 

@@ -3,7 +3,7 @@
 import pytest
 
 from router import names
-from router.core.delivery import Delivery, Role
+from router.core.routing.delivery import Delivery, Role
 from router.session.flow import REST_FROM_SECONDS, SLICE_DELIVERIES
 from tests.unit.router.core.making import SAMU, SDIS, body
 from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, identifiers, message

@@ -6,10 +6,10 @@ import pytest
 from msgspec import structs
 
 from router import names
-from router.core.clients import Client, Naming, Ordering
-from router.core.decisions import Rules
-from router.core.delivery import Role
-from router.core.waiting import AGAIN_SECONDS, HELD_MAX_SECONDS
+from router.core.directory.clients import Client, Naming, Ordering
+from router.core.publishing.waiting import AGAIN_SECONDS, HELD_MAX_SECONDS
+from router.core.routing.decisions import Rules
+from router.core.routing.delivery import Role
 from router.session.flow import TURN_SECONDS
 from tests.unit.router.core.making import CLIENTS, SDIS, EasyPack, body, rules
 from tests.unit.router.session.stage import SHARED_QUEUE, Stage, identifiers, message

@@ -12,11 +12,11 @@ from yarl import URL
 from router import names
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment, QueueConsumers
-from router.core.crash_marks import CrashMarks
-from router.core.delivery import Place, Role
-from router.core.duplicates import DuplicateWindow
-from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Scope
-from router.core.poison import DEAD_LETTERS_LATER_SECONDS
+from router.core.publishing.duplicates import DuplicateWindow
+from router.core.publishing.outcomes import SCOPES, CircuitBreaker, Failure, Scope
+from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.delivery import Place, Role
+from router.core.routing.poison import DEAD_LETTERS_LATER_SECONDS
 from router.errors import BrokerError
 from router.session import vhost
 from router.session.channels import Channels

@@ -7,8 +7,8 @@ from typing import Final, NamedTuple
 
 import pytest
 
-from router.core.backpressure import Backpressure
-from router.core.quota import BATCH_MESSAGES, Admission, InboxAccount, Quotas, Traffic
+from router.core.limits.backpressure import Backpressure
+from router.core.limits.quota import BATCH_MESSAGES, Admission, InboxAccount, Quotas, Traffic
 from router.session.measuring import Measuring
 from tests.unit.router.core.making import DAY_SECONDS, EasyPack, rules
 from tests.unit.router.session.simulated import Broker, Inbox, Tasks
@@ -164,7 +164,7 @@ def test_an_hour_of_honest_traffic_with_an_outage_is_neither_refused_nor_held_ba
     simulate(sender, busiest_inbox, 3600)
 
 
-@pytest.mark.covers("router/core/quota.py", "router/core/backpressure.py", "router/session/measuring.py")
+@pytest.mark.covers("router/core/limits/quota.py", "router/core/limits/backpressure.py", "router/session/measuring.py")
 @SENDERS
 def test_a_week_of_honest_traffic_with_outages_is_neither_refused_nor_held_back(
     sender: Callable[[random.Random], Seconds], busiest_inbox: str

@@ -5,8 +5,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from router.conversions.convert import PERIMETERS, Side
-from router.core.clients import Client
-from router.core.decisions import Rules
+from router.core.directory.clients import Client
+from router.core.routing.decisions import Rules
 from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import whole
 from tests.unit.router.core import making

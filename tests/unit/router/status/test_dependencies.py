@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from router.core.vhosts import Vhost
+from router.core.directory.vhosts import Vhost
 from router.settings.config import Config, load_config
 from router.status import dependencies
 from router.status.dependencies import file_parts

@@ -186,9 +186,9 @@ def test_xml_valid_against_the_published_xsds_is_accepted_except_for_known_diffe
 
 
 def test_xml_error_reports_are_valid_against_the_published_xsds() -> None:
-    from router.core.clients import Client, Format
-    from router.core.error_codes import Code
-    from router.core.report import Report, report
+    from router.core.directory.clients import Client, Format
+    from router.core.message.report import Report, report
+    from router.core.protocol.error_codes import Code
 
     for code in Code:
         told = Report(Client("fr.fire.xml", format=Format.XML), "fr.fire.xml", code, "cause \x01", "id")

@@ -1,0 +1,239 @@
+"""The demo's own hub: a private broker, its topology, a configuration and a router.
+
+It ends only what it started. Processes that a killed demo left behind have the demo's tag in their environment; the
+next demo ends them first.
+"""
+
+import fcntl
+import signal
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from operator import attrgetter
+from pathlib import Path
+from typing import IO, Final, Self
+
+from msgspec import Struct
+
+from admin.topology.file import Others, apply
+from clientlib.connect import ClientError
+from demo.files import CAST, EDITOR, MESSAGE, PAIR, ROBOTS, STORY_VHOST, VHOSTS, small_topology, write_message
+from demo.language import translate
+from demo.play import SAMU
+from deploy.local import LocalCluster, Shape, processes
+from deploy.local.broker_command import find_broker
+from deploy.local.cluster import DataOfAnotherVersion
+from deploy.local.hubex_process import HUBEX, HubexProcess
+from deploy.local.ports import is_port_taken
+from router.broker.management import management_of
+from router.core.directory.clients import Client
+from router.core.directory.vhosts import PartnerLink, Vhost
+from router.directory.file import read_directory, read_directory_file, write_directory
+from router.names import DEFAULT_HUB_ID
+from router.settings.config import Config, load_config
+from router.settings.strict import SettingsError
+
+ADDRESS: Final = "127.0.0.1"
+READY_SECONDS: Final = 60.0
+STOP_SECONDS: Final = 10.0
+WORDS: Final = ("ihm", "watch", "run")
+"""The commands of the demo's processes."""
+STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+
+class Site(Struct, frozen=True):
+    """A demo hub: the name of its folder and broker, its id, and its clients. `workers` 0 means one for each core."""
+
+    name: str = "demo"
+    hub_id: str = DEFAULT_HUB_ID
+    clients: tuple[Client, ...] = (*PAIR, *CAST.values(), EDITOR, *ROBOTS)
+    vhosts: tuple[Vhost, ...] = (*VHOSTS, STORY_VHOST)
+    workers: int = 0
+
+
+ALONE: Final = Site()
+
+
+class DemoHub:
+    """Use it inside `with`: it is set up at the beginning and ended at the end. Entering raises ClientError,
+    SettingsError, ManagementError, LocalClusterError, BrokerNotFound or OSError."""
+
+    def __init__(
+        self,
+        root: Path,
+        say: Callable[[str], None],
+        *,
+        tls: bool = True,
+        site: Site = ALONE,
+        partner: "DemoHub | None" = None,
+    ) -> None:
+        """Describe the hub. Without `tls`, logins use passwords. `partner` is a running demo hub to link with."""
+        self.folder = root.resolve() / site.name
+        self.config_path = self.folder / "hubex.toml"
+        self.log_path = self.folder / "hub.log"
+        self.message_path = self.folder / MESSAGE
+        self.config: Config
+        self.cluster: LocalCluster
+        self._root = root
+        self._tls = tls
+        self._site, self._partner = site, partner
+        self._say = say
+        self._started = self.folder / "broker-started-by-demo"
+        self._lock: IO[str] | None = None
+        self._processes: list[HubexProcess] = []
+
+    def __enter__(self) -> Self:
+        self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._only_one()
+        try:
+            self._set_up()
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        try:
+            with _uninterrupted():
+                self._end_processes()
+                if self._started.exists():
+                    LocalCluster.open(self._root, self._site.name).down()
+                    self._started.unlink(missing_ok=True)
+        finally:
+            if self._lock is not None:
+                self._lock.close()
+
+    def open_pages(self) -> None:
+        """Start `hubex watch` and `hubex ihm`, which know what happens from now on. Raises LocalClusterError when one
+        does not answer."""
+        self._start("watch", self.config.watch.port, "/livez")
+        self._start("ihm", self.config.ihm.port, "/livez")
+
+    def check(self) -> None:
+        """Raise LocalClusterError if a process of the hub has ended."""
+        for started in self._processes:
+            started.check()
+
+    # ---- setting up ------------------------------------------------------------------------------
+
+    def _only_one(self) -> None:
+        self._lock = (self.folder / "demo.lock").open("a")
+        try:
+            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            self._lock.close()
+            raise ClientError(f"another demo is running in {self.folder}: end it there by Ctrl-C") from None
+
+    def _set_up(self) -> None:
+        self._end_processes()
+        self.cluster = self._cluster()
+        if not self.cluster.status().serving:
+            starts = translate("Le broker privé démarre…", "The private broker starts…")
+            self._say(f"{starts} (RabbitMQ {find_broker().version()})")
+            self._started.touch()
+        try:
+            self.cluster.up()
+        except DataOfAnotherVersion:
+            self._say(translate("Données d'un autre RabbitMQ effacées", "Deleting the data of another RabbitMQ"))
+            self._started.touch()
+            self.cluster.delete_data()
+            self.cluster.up()
+        self._write_files()
+        clients = read_directory(self.config.directory.file, self.config.ids)
+        if self.cluster.certificates:
+            for login in (login for client in clients for login in client.users):
+                self.cluster.certificates.client(login)
+        self._say(translate("Échanges, files et droits…", "Exchanges, queues and rights…"))
+        # The demo's file replaces whatever was applied before.
+        apply(self.config, management_of(self.config), others=Others.REPLACE, force=True, say=lambda _: None)
+        self._say(translate("Le hub démarre…", "The hub starts…"))
+        self.log_path.write_bytes(b"")
+        self._start("run", self.config.http.port, "/readyz")
+
+    def _start(self, word: str, port: int, ready_page: str) -> None:
+        command, marks = (*HUBEX, word, "--config"), {processes.TAG: self._tag(word)}
+        started = HubexProcess(self.config_path, self.folder, port, command, marks, name=word, ready_page=ready_page)
+        self._processes.append(started)
+        started.wait_ready(READY_SECONDS)
+
+    def _tag(self, word: str) -> str:
+        return f"{self.folder}/{word}"
+
+    def _cluster(self) -> LocalCluster:
+        """Return the demo's broker, on the ports that it had, or on others when another program has taken one."""
+        shape = Shape(tls=self._tls)
+        cluster = LocalCluster.open(self._root, self._site.name, None if self._tls else shape, otherwise=shape)
+        ports = cluster.ports
+        wanted = (ports.hub_http,) if cluster.pids() else (*ports.of_node, ports.epmd, ports.hub_http)
+        if any(is_port_taken(ADDRESS, port) for port in wanted):
+            cluster.down()
+            cluster = LocalCluster.new(self._root, self._site.name, cluster.layout.shape)
+        return cluster
+
+    def _write_files(self) -> None:
+        self.cluster.write_config(
+            self.config_path,
+            hub={"id": self._site.hub_id},
+            ihm={
+                "vhosts": [vhost.name for vhost in self._site.vhosts],
+                "robots": [robot.id for robot in ROBOTS if robot in self._site.clients],
+            },
+            log={"target": str(self.log_path)},
+            workers={"count": self._site.workers, "drain_seconds": 5},
+            topology=small_topology(self.folder),
+        )
+        # Variables of the shell do not change the demo.
+        self.config = load_config(self.config_path, {})
+        path, kept = self.config.directory.file, self._kept_clients()
+        if kept is None:
+            path.unlink(missing_ok=True)
+        links = (self._partner.link_for(self._site.hub_id),) if self._partner else ()
+        more = {"vhosts": self._site.vhosts} if kept is None else {}
+        write_directory(path, kept or self._site.clients, self.config.ids, links=links, **more)
+        write_message(self.folder, SAMU)
+
+    def link_for(self, hub_id: str) -> PartnerLink:
+        """Return the link with which the hub of this name connects to this one."""
+        certificates = self.cluster.certificates
+        assert certificates is not None
+        files = str(certificates.authority.bundle), str(certificates.client(hub_id))
+        return PartnerLink(
+            self._site.hub_id, "localhost", self._site.vhosts[0].name, *files, port=self.cluster.amqp_port
+        )
+
+    def _kept_clients(self) -> tuple[Client, ...] | None:
+        """Return the file's clients, with those that people have added; None if it lacks what the demo needs."""
+        try:
+            content = read_directory_file(self.config.directory.file, self.config.ids).content
+        except SettingsError:
+            return None
+        needed = attrgetter("test", "wire_format", "speaks_for", "real_peers")
+        there = {client.id: needed(client) for client in content.clients}
+        is_whole = set(self._site.vhosts) <= set(content.vhosts) and all(
+            there.get(client.id) == needed(client) for client in self._site.clients
+        )
+        return content.clients if is_whole else None
+
+    def _end_processes(self) -> None:
+        """Send SIGTERM to all but the workers, which their supervisor drains. After 10 s, kill what is left."""
+        for tag in map(self._tag, WORDS):
+            for oldest in processes.find(tag)[:1]:
+                processes.send(oldest, tag, signal.SIGTERM)
+        for tag in map(self._tag, WORDS):
+            if not processes.wait_gone(processes.find(tag), tag, STOP_SECONDS):
+                left = processes.find(tag)
+                for process in left:
+                    processes.send(process, tag, signal.SIGKILL)
+                processes.wait_gone(left, tag, STOP_SECONDS)
+        for started in self._processes:
+            started.__exit__()
+
+
+@contextmanager
+def _uninterrupted() -> Iterator[None]:
+    """Ignore a second Ctrl-C, so that nothing is left running: ending takes seconds and has its own deadlines."""
+    before = {number: signal.signal(number, signal.SIG_IGN) for number in STOP_SIGNALS}
+    try:
+        yield
+    finally:
+        for number, handler in before.items():
+            signal.signal(number, handler)

@@ -1,0 +1,42 @@
+"""The shovels that each link has (docs/how-to/link-hubs.md): the topology makes them, health expects them. Pure."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from msgspec import Struct
+
+from router import names
+from router.core.directory.clients import Client
+from router.core.directory.vhosts import PartnerLink
+
+_TO: Final = f"{names.LINK_PREFIX}to-"
+_FROM: Final = f"{names.LINK_PREFIX}from-"
+
+
+class LinkShovels(Struct, frozen=True):
+    """A link and the names of its shovels.
+
+    A name ends in a kind or a number. Neither has a hyphen, so no two clients get the same name.
+    """
+
+    link: PartnerLink
+    sending: dict[str, str]
+    """The kind of the inbox that each one empties."""
+    fetching: tuple[str, ...]
+    """In the order of the far queues, or else of the kinds."""
+
+
+def shovels_of(links: Iterable[PartnerLink], clients: Iterable[Client]) -> tuple[LinkShovels, ...]:
+    """Return the shovels of all links, in their order."""
+    by_id = {client.id: client for client in clients}
+    return tuple(_shovels(link, by_id.get(link.client) or Client(link.client)) for link in links)
+
+
+def _shovels(link: PartnerLink, client: Client) -> LinkShovels:
+    kinds = (kind for kind in names.KINDS if link.sends and (client.reports or kind != names.INFO))
+    sources = range(1, len(link.far_queues) + 1) or names.KINDS
+    return LinkShovels(
+        link,
+        {f"{_TO}{client.id}-{kind}": kind for kind in kinds},
+        tuple(f"{_FROM}{client.id}-{source}" for source in sources if link.fetches),
+    )

@@ -1,0 +1,226 @@
+"""The sharing policy: who may send which use cases to whom, and between whom exercise traffic may go.
+
+Law: the first rule that fits a message decides; what no rule fits is allowed, which leaves the protocol's own rule
+(health actors among themselves and with partner forces). A policy is read whole or not at all: a rule that can never
+fit as it was meant (a misspelt group, client or use case) is a fault, not a rule.
+"""
+
+from collections.abc import Collection, Iterable, Sequence
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct, field
+
+from router.core.directory.clients import ID_PATTERN, Client, force_of
+from router.names import DEFAULT_HUB_ID, HEALTH_PREFIX
+
+GROUP: Final = "group:"
+ANYTHING_BELOW: Final = ".*"
+EXERCISE: Final = "exercise"
+"""The rule name under which refused exercise traffic is counted and logged. No real rule may use it."""
+
+Parties = tuple[str, ...] | None
+"""Each a client id, a prefix of ids (`fr.health.*`) or a group of clients (`group:normandie`); None: everybody."""
+
+
+class SharingRule(Struct, frozen=True, forbid_unknown_fields=True):
+    """One rule. It fits a message when its sender (or the client whose key it came with), its recipient (or the client
+    that receives for it) and its use case do. `use_cases` are the models' names (RC-EDA); None: all."""
+
+    # It is a label of a metric and a word of a cause: plain, and short enough for both.
+    name: Annotated[str, Meta(pattern="^[a-z0-9-]{1,64}$")]
+    allow: bool
+    senders: Parties = field(default=None, name="from")
+    recipients: Parties = field(default=None, name="to")
+    use_cases: tuple[str, ...] | None = None
+
+
+class Policy(Struct, frozen=True, forbid_unknown_fields=True):
+    """A whole policy. `exercise`: only among these does distributionStatus Exercise travel; None: among all."""
+
+    exercise: Parties = None
+    rule: tuple[SharingRule, ...] = ()
+
+
+class SharingFault(Struct, frozen=True):
+    """A fault in the policy: its place, and what is wrong there."""
+
+    path: str
+    detail: str
+
+    def __str__(self) -> str:
+        return f"{self.path}: {self.detail}"
+
+
+def policy_faults(policy: Policy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID) -> tuple[SharingFault, ...]:
+    """Return all faults of a policy, given the directory's clients."""
+    here = tuple(clients)
+    ids, groups = {client.id for client in here}, {group for client in here for group in client.groups}
+    own = force_of(hub_id)
+    found = [*_party_faults("sharing.exercise", policy.exercise, ids, groups, own)]
+    seen = {EXERCISE}
+    for number, rule in enumerate(policy.rule):
+        path = f"sharing.rule[{number}]"
+        if rule.name in seen:
+            found.append(SharingFault(f"{path}.name", "is that of another rule, or the hub's own word"))
+        seen.add(rule.name)
+        for key, value in (("from", rule.senders), ("to", rule.recipients), ("use_cases", rule.use_cases)):
+            if value == ():
+                found.append(SharingFault(f"{path}.{key}", "is empty and fits nothing; without the key it fits all"))
+        found += _party_faults(f"{path}.from", rule.senders, ids, groups, own)
+        found += _party_faults(f"{path}.to", rule.recipients, ids, groups, own)
+    return tuple(found)
+
+
+def use_case_faults(policy: Policy, known: Collection[str]) -> tuple[SharingFault, ...]:
+    """Return a fault for each use case in the rules that no model pack in use has."""
+    return tuple(
+        SharingFault(f"sharing.rule[{number}].use_cases", f"{use_case!r} is in no model pack that a vhost names")
+        for number, rule in enumerate(policy.rule)
+        for use_case in rule.use_cases or ()
+        if use_case not in known
+    )
+
+
+def _party_faults(path: str, parties: Parties, ids: set[str], groups: set[str], own: str) -> Iterable[SharingFault]:
+    for number, party in enumerate(parties or ()):
+        place = f"{path}[{number}]"
+        if party.startswith(GROUP):
+            if party.removeprefix(GROUP) not in groups:
+                yield SharingFault(place, f"no client is in the group {party.removeprefix(GROUP)!r}")
+        elif not ID_PATTERN.fullmatch(party.removesuffix(ANYTHING_BELOW)) and party not in ids:
+            yield SharingFault(place, f"{party!r} is no client id, no prefix of ids (fr.health.*) and no group:<name>")
+        elif party.startswith(own) and not party.endswith(ANYTHING_BELOW) and party not in ids:
+            # Others may be behind a partner hub, and then the directory does not list them.
+            yield SharingFault(place, f"{party!r} is not in the directory")
+
+
+class Refused(Struct, frozen=True):
+    """A refusal by the policy: the rule's name (or `EXERCISE`), and the use case ("" for any)."""
+
+    rule: str
+    use_case: str
+
+
+class Sharing:
+    """A policy compiled into bit masks: a message costs three look-ups, however many rules there are."""
+
+    __slots__ = ("_cases", "_confined", "_deny", "_every_case", "_names", "_open", "_recipients", "_senders", "policy")
+
+    def __init__(self, policy: Policy, clients: Iterable[Client]) -> None:
+        here = tuple(clients)
+        self.policy = policy
+        rules = policy.rule
+        self._names = tuple(rule.name for rule in rules)
+        self._open = not rules and policy.exercise is None
+        # Rule number n is bit n everywhere; the bit above them all says "may exchange exercise traffic".
+        self._confined = 0 if policy.exercise is None else 1 << len(rules)
+        self._deny = _bits(not rule.allow for rule in rules)
+        self._every_case = _bits(rule.use_cases is None for rule in rules)
+        self._cases = {
+            case: _bits(rule.use_cases is None or case in rule.use_cases for rule in rules)
+            for case in {case for rule in rules for case in rule.use_cases or ()}
+        }
+        self._senders = _Side([*(rule.senders for rule in rules), policy.exercise], here)
+        self._recipients = _Side([*(rule.recipients for rule in rules), policy.exercise], here)
+
+    def refused(
+        self, client_id: str, sender: str, reader: str, recipient: str, use_cases: Sequence[str], exercise: bool
+    ) -> Refused | None:
+        """Return why the policy forbids a message, or None if it allows all its use cases.
+
+        `client_id` published it for `sender`, and `reader` would read it for `recipient`. Either may be a partner hub.
+        """
+        if self._open:
+            return None
+        fits = self._fitting_parties(client_id, sender, reader, recipient)
+        if exercise and self._confined and not fits & self._confined:
+            return Refused(EXERCISE, "")
+        for use_case in use_cases:
+            fitting = fits & self._cases.get(use_case, self._every_case)
+            first = fitting & -fitting
+            if first & self._deny:
+                return Refused(self._names[first.bit_length() - 1], use_case)
+        return None
+
+    def allows_some(self, client_id: str, sender: str, reader: str, recipient: str, but: Collection[str]) -> bool:
+        """Return whether the policy allows any use case between these parties, not counting those of `but`."""
+        fits = self._fitting_parties(client_id, sender, reader, recipient)
+        named = (rules for use_case, rules in self._cases.items() if use_case not in but)
+        for rules in (self._every_case, *named):
+            fitting = fits & rules
+            first = fitting & -fitting
+            if not first & self._deny:
+                return True
+        return False
+
+    def _fitting_parties(self, client_id: str, sender: str, reader: str, recipient: str) -> int:
+        """Return the mask of the rules whose senders and recipients fit."""
+        sends = self._senders.bits(client_id)
+        if sender != client_id:
+            sends |= self._senders.bits(sender)
+        reads = self._recipients.bits(recipient)
+        if reader != recipient:
+            reads |= self._recipients.bits(reader)
+        return sends & reads
+
+
+class _Side:
+    """Which rules a party fits on one side, as bits; bit n is that of `parties[n]`."""
+
+    __slots__ = ("_deepest", "_everybody", "_exact", "_known", "_prefixes")
+
+    def __init__(self, parties: Sequence[Parties], clients: Iterable[Client]) -> None:
+        self._everybody = _bits(each is None for each in parties)
+        self._exact: dict[str, int] = {}
+        self._prefixes: dict[str, int] = {}
+        groups: dict[str, int] = {}
+        for number, each in enumerate(parties):
+            for party in each or ():
+                if party.startswith(GROUP):
+                    table, key = groups, party.removeprefix(GROUP)
+                elif party.endswith(ANYTHING_BELOW):
+                    table, key = self._prefixes, party.removesuffix(ANYTHING_BELOW)
+                else:
+                    table, key = self._exact, party
+                table[key] = table.get(key, 0) | 1 << number
+        self._deepest = max((prefix.count(".") + 1 for prefix in self._prefixes), default=0)
+        self._known = {client.id: self._of_client(client) for client in clients}
+        for client in clients:
+            for group in client.groups:
+                self._known[client.id] |= groups.get(group, 0)
+
+    def bits(self, party: str) -> int:
+        """Return the mask of the rules that match a party. One that is not in the directory is matched by its
+        prefixes."""
+        known = self._known.get(party)
+        if known is not None:
+            return known
+        return self._by_name(party) | self._by_prefixes(party)
+
+    def _of_client(self, client: Client) -> int:
+        """Match a client by its force too. One of another force is not among `fr.health.*`, whatever its id."""
+        has_health_id_only = client.id.startswith(HEALTH_PREFIX) and not client.is_health
+        found = self._by_name(client.id) | self._by_prefixes(f"{client.force}.")
+        return found if has_health_id_only else found | self._by_prefixes(client.id)
+
+    def _by_name(self, party: str) -> int:
+        """Return the rules that name a party, or that hold for everybody."""
+        return self._everybody | self._exact.get(party, 0)
+
+    def _by_prefixes(self, party: str) -> int:
+        found = 0
+        at = -1
+        for _ in range(self._deepest):
+            at = party.find(".", at + 1)
+            if at < 0:
+                break
+            found |= self._prefixes.get(party[:at], 0)
+        return found
+
+
+def _bits(flags: Iterable[bool]) -> int:
+    return sum(1 << number for number, flag in enumerate(flags) if flag)
+
+
+OPEN: Final = Sharing(Policy(), ())
+"""No policy: the protocol's rule alone."""

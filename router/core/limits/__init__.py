@@ -1,0 +1,1 @@
+"""The limits that keep one sender from harming others: quotas and backpressure. Pure."""

@@ -1,0 +1,1 @@
+"""Reads and checks the body of one message, and writes error reports. Pure."""

@@ -1,0 +1,313 @@
+"""Parses a body into its EDXL-DE envelope, and validates its content against the model pack.
+
+XML is mapped to the JSON text of the same message, so that one set of checks serves both formats. The fast path only
+accepts; what it does not accept goes to the pack's list of faults, whose verdict stands.
+
+The checks of what the envelope says (sender, recipient, `distributionID`, expiry) are in `decide.py`.
+"""
+
+import re
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from itertools import islice
+from typing import Final
+
+import msgspec
+import orjson
+from msgspec import Raw, Struct, structs
+
+from router.core.directory.clients import Format
+from router.core.protocol.error_codes import Code, cause, cause_of, cut
+from router.names import KIND_OF_DISTRIBUTION, NO_REFERENCE
+from validators import CROWDED, ContentFaults, Fault, Pack, is_crowded_json
+from validators.dates import parse_date_time
+from validators.xml import in_elements
+
+
+class ExplicitAddress(Struct, forbid_unknown_fields=True, gc=False):
+    """The address of a message: `explicitAddressValue` is the recipient's client id."""
+
+    explicitAddressScheme: str
+    explicitAddressValue: str
+
+
+class Descriptor(Struct, forbid_unknown_fields=True, gc=False):
+    """Language and address."""
+
+    language: str
+    explicitAddress: ExplicitAddress
+
+
+class Envelope(Struct, forbid_unknown_fields=True):
+    """The fields of an EDXL-DE message; `content` is its raw JSON, checked by the pack."""
+
+    distributionID: str
+    senderID: str
+    dateTimeSent: str
+    dateTimeExpires: str
+    distributionStatus: str
+    distributionKind: str
+    descriptor: Descriptor
+    content: Raw
+
+    @property
+    def recipient(self) -> str:
+        """The recipient's client id."""
+        return self.descriptor.explicitAddress.explicitAddressValue
+
+    @property
+    def sent_at(self) -> float:
+        """Its `dateTimeSent` in epoch seconds; 0 if that is no date-time, which an imported pack may allow."""
+        try:
+            return parse_date_time(self.dateTimeSent)
+        except ValueError:
+            return 0.0
+
+
+STATUSES: Final = frozenset(("Actual", "Exercise"))
+
+_NO_JSON: Final = ("json", "utf8", "surrogate")
+"""The rules of the faults that say that a body cannot be parsed."""
+
+_decode = msgspec.json.Decoder(Envelope).decode
+_QUOTES: Final = msgspec.json.encode(
+    Envelope("", "", "", "", "", "", Descriptor("", ExplicitAddress("", "")), Raw(b"0"))
+).count(b'"')
+"""The number of quotes in an envelope without its content."""
+_CONTENT: Final = b'"content":'
+_NO_CONTENT: Final = _CONTENT + b"0}"
+_REFERENCE_IN_BYTES: Final = re.compile(
+    # Runs in linear time on any input: no repeated part can also match what is next to it.
+    rb'"distributionID"\s*:\s*"([^"\\\x00-\x1f]{1,1024})"'
+    rb"|<(?:\w+:)?distributionID>\s*([^<\s\x00-\x1f][^<\x00-\x1f]{0,1023})"
+)
+_ANSWERED_IN_JSON: Final = re.compile(
+    rb'"reference(?:"\s{0,99}:\s{0,99}\{[^{}]{0,999}?"d|dD)istributionID"\s{0,99}:\s{0,99}("[^"\x00-\x1f]{1,2048}")'
+)
+_ANSWERED_IN_XML: Final = re.compile(
+    rb"reference(?:(?:\s[^<>]{0,999})?>\s{0,99}<(?:\w{1,99}:)?d|dD)istributionID>([^<]{1,1024})</"
+)
+"""Both match `reference` with a `distributionID` in it, and `referencedDistributionID`."""
+_SCANNED_REFERENCES_MAX: Final = 256
+"""Any bytes can look like references, and each costs the watch a query."""
+_KIND_IN_BYTES: Final = re.compile(
+    rb'"distributionKind"\s{0,99}:\s{0,99}"(\w{1,99})"'
+    rb"|<(?:[\w.-]{1,99}:)?distributionKind[^<>]{0,999}>\s{0,99}(\w{1,99})\s{0,99}<"
+)
+_SENDER_IN_BYTES: Final = re.compile(
+    rb'"senderID"\s{0,99}:\s{0,99}"([^"\\\x00-\x1f]{1,255})"'
+    rb"|<(?:[\w.-]{1,99}:)?senderID[^<>]{0,999}>\s{0,99}([^<\s\x00-\x1f]{1,255})\s{0,99}<"
+)
+_HOLDS_ERROR: Final = re.compile(rb'"error"\s{0,99}:|<(?:[\w.-]{1,99}:)?error[\s/>]')
+_CLOSING_TAG: Final = re.compile(rb"\s*</")
+
+
+def plain_read(body: bytes) -> tuple[Envelope, float] | None:
+    """Read the envelope like `fast_read`, if each field occurs once and the content is last; else return None.
+
+    The content is sliced out unparsed. If it turns out to be one valid JSON value, the whole body is valid JSON.
+    """
+    at = body.find(_CONTENT)
+    if at < 0 or not body.endswith(b"]}"):
+        return None
+    shell = body[:at] + _NO_CONTENT
+    found = fast_read(shell) if shell.count(b'"') == _QUOTES else None
+    if found is not None:
+        found[0].content = Raw(body[at + len(_CONTENT) : -1])
+    return found
+
+
+def fast_read(body: bytes) -> tuple[Envelope, float] | None:
+    """Return the envelope and its expiry in epoch seconds, or None if anything about the envelope is doubtful."""
+    try:
+        envelope = _decode(body)
+        parse_date_time(envelope.dateTimeSent)
+        expires = parse_date_time(envelope.dateTimeExpires)
+    except (msgspec.DecodeError, ValueError, RecursionError):
+        return None
+    if envelope.distributionKind not in KIND_OF_DISTRIBUTION or envelope.distributionStatus not in STATUSES:
+        return None
+    return envelope, expires
+
+
+def is_plain(body: bytes, content: Raw) -> bool:
+    """Return whether a body that `fast_read` accepted has each field of the envelope once. msgspec keeps the last of
+    two equal fields. A recipient that keeps the first would see another sender, so duplicates go to the slow path.
+
+    All fields are required and no other is accepted, so counting the quotes outside the content is enough. Also False
+    where a text of the envelope contains a quote.
+    """
+    last = bytes(content)
+    if body.endswith(b"}") and body.endswith(last, 0, len(body) - 1):
+        return body.count(b'"', 0, len(body) - 1 - len(last)) == _QUOTES
+    before, _, behind = body.partition(last)
+    return before.count(b'"') + behind.count(b'"') == _QUOTES
+
+
+def slow_read(body: bytes) -> tuple[Envelope, float] | None:
+    """Read the envelope of a valid body that the fast path did not accept.
+
+    Return None if it is unreadable, or if its kind has no inbox (an imported pack may allow more kinds).
+    """
+    try:
+        whole = orjson.loads(body)
+        envelope = msgspec.convert({**whole, "content": Raw(orjson.dumps(whole["content"]))}, Envelope)
+        expires = parse_date_time(envelope.dateTimeExpires)
+    except (ValueError, TypeError, KeyError, RecursionError, msgspec.ValidationError):
+        return None
+    return (envelope, expires) if envelope.distributionKind in KIND_OF_DISTRIBUTION else None
+
+
+class _Identified(Struct):
+    distributionID: str
+
+
+_decode_id = msgspec.json.Decoder(_Identified).decode
+"""Builds no other value: refusing a message unread must cost next to nothing, whatever it holds."""
+
+
+def reference_id(body: bytes) -> str:
+    """Return the id to quote in an error report: from the parsed body, else from its bytes, else a placeholder."""
+    try:
+        return cut(_decode_id(body).distributionID) or scan_reference(body)
+    except (ValueError, RecursionError):  # msgspec's errors too
+        return scan_reference(body)
+
+
+def scan_reference(body: bytes) -> str:
+    """Find the distributionID in the raw bytes, in linear time and without decoding them. Safe for poison."""
+    match = _REFERENCE_IN_BYTES.search(body)
+    while match is not None:
+        if match[1]:
+            return cut(match[1].decode("utf-8", "replace"))
+        if _CLOSING_TAG.match(body, match.end()):
+            return cut(match[2].rstrip().decode("utf-8", "replace"))
+        match = _REFERENCE_IN_BYTES.search(body, match.start(2))
+    return NO_REFERENCE
+
+
+def scan_answered(body: bytes) -> list[str]:
+    """Return the ids that the acknowledgements and error reports in a body refer to, from its raw bytes.
+
+    The distributionKind does not matter, because it may be the very mistake for which the body is refused.
+    """
+    in_xml = islice(_ANSWERED_IN_XML.finditer(body), _SCANNED_REFERENCES_MAX)
+    identifiers = [match[1].decode("utf-8", "replace") for match in in_xml if match[1].strip()]
+    for match in islice(_ANSWERED_IN_JSON.finditer(body), _SCANNED_REFERENCES_MAX):
+        with suppress(orjson.JSONDecodeError):
+            identifiers.append(orjson.loads(match[1]))
+    return identifiers
+
+
+def scan_kind(body: bytes) -> str:
+    """Find the distributionKind in the raw bytes; return "" if there is none that the protocol knows."""
+    match = _KIND_IN_BYTES.search(body)  # the first match is the envelope's; the content may quote another
+    kind = "" if match is None else (match[1] or match[2]).decode("ascii")
+    return kind if kind in KIND_OF_DISTRIBUTION else ""
+
+
+def scan_sender(body: bytes) -> str:
+    """Find the senderID in the raw bytes; return "" if there is none."""
+    match = _SENDER_IN_BYTES.search(body)
+    return (match[1] or match[2]).decode("utf-8", "replace") if match is not None else ""
+
+
+def is_error_report(body: bytes) -> bool:
+    """Return whether the raw bytes look like an error report, valid or not.
+
+    Reports are never answered with reports: two hubs that refused each other's would loop for ever.
+    """
+    return scan_kind(body) == "Error" and _HOLDS_ERROR.search(body) is not None
+
+
+# ---- the whole message ---------------------------------------------------------------------------
+
+Explain = Callable[[Sequence[Fault]], str]
+"""Writes the cause of a refusal."""
+
+
+class Reading(Struct, frozen=True):
+    """A valid message. `text` is its JSON (the body itself where that is JSON), `expires` epoch seconds. `warnings`,
+    such as codes outside their nomenclature, refuse nothing."""
+
+    envelope: Envelope
+    expires: float
+    use_cases: tuple[str, ...]
+    warnings: tuple[Fault, ...]
+    text: bytes
+
+
+class Unread(Struct, frozen=True):
+    """A body that failed to parse or validate. `envelope` is set if that part was readable."""
+
+    code: Code
+    cause: str
+    reference: str
+    envelope: Envelope | None
+
+
+def read_xml(body: bytes, pack: Pack) -> Reading | Unread:
+    """Convert an XML body to JSON, then validate it like `read_json`."""
+
+    def explain(faults: Sequence[Fault]) -> str:
+        return cause_of(in_elements(faults, pack.manifest.envelope.root))
+
+    try:
+        mapped = pack.xml.read_message(body)
+    except ContentFaults as refused:
+        return Unread(Code.INVALID_MESSAGE, explain(refused.faults), scan_reference(body), None)
+    if not mapped.faults:
+        found = read_json(mapped.json, pack, explain)
+        if isinstance(found, Reading) and mapped.warnings:
+            return structs.replace(found, warnings=(*mapped.warnings, *found.warnings))
+        return found
+    return _refused(mapped.json, fast_read(mapped.json), pack.all_faults(mapped), explain)
+
+
+def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope, float] | None:
+    """Return the envelope and its expiry without validating the content, or None if the fast path cannot read it."""
+    if written_in is Format.JSON:
+        return fast_read(body)
+    try:
+        return fast_read(pack.xml.read_message(body).json)
+    except ContentFaults:
+        return None
+
+
+def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> Reading | Unread:
+    """Parse a JSON body and validate it. An invalid one gets code 300, one that cannot be read 102."""
+    if is_crowded_json(text):
+        quick = fast_read(text)
+        reference = cut(quick[0].distributionID) if quick else scan_reference(text)
+        return Unread(Code.INVALID_MESSAGE, explain((CROWDED,)), reference, quick[0] if quick else None)
+    faults: Sequence[Fault] = ()
+    plain = plain_read(text)
+    if plain is not None:
+        try:
+            return Reading(*plain, *pack.judge(plain[0].content), text)
+        except ContentFaults as refused:
+            faults = refused.faults
+    quick = fast_read(text)
+    if quick is None or not is_plain(text, quick[0].content):
+        faults = ()  # `plain_read` sliced out something other than the content
+    elif plain is None:
+        try:
+            return Reading(*quick, *pack.judge(quick[0].content), text)
+        except ContentFaults as refused:
+            faults = refused.faults
+    faults = faults or pack.check_message(text)
+    if faults:
+        return _refused(text, quick, faults, explain)
+    slow = slow_read(text)
+    if slow is None:
+        return Unread(Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"), reference_id(text), None)
+    return Reading(*slow, *pack.judge(slow[0].content), text)
+
+
+def _refused(text: bytes, quick: tuple[Envelope, float] | None, faults: Sequence[Fault], explain: Explain) -> Unread:
+    code = Code.UNRECOGNIZED_MESSAGE_FORMAT if faults[0].rule in _NO_JSON else Code.INVALID_MESSAGE
+    if quick is None:
+        return Unread(code, explain(faults), reference_id(text), None)
+    envelope = quick[0]
+    reference = cut(envelope.distributionID) or scan_reference(text)
+    return Unread(code, explain(faults), reference, envelope)

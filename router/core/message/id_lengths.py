@@ -1,0 +1,84 @@
+"""Finds ids that are too long (docs/protocol.md#publishing).
+
+The national models set no limit on ids, and an answer repeats the ids of the message that it answers. Without a limit,
+a sender could make its recipient's answers as large as it likes.
+"""
+
+import json
+from typing import Any, Final, NamedTuple
+
+from router.core.message.envelope import Reading
+from router.core.protocol.error_codes import MAX_ID_CHARACTERS
+
+ENVELOPE_ID_MAX_CHARACTERS: Final = MAX_ID_CHARACTERS
+"""Reports and events hold so much of an id, so no two accepted ids look alike there. The ids of the national samples
+have less than 100 characters."""
+PARTY_ID_MAX_CHARACTERS: Final = 512
+"""Twice the longest possible client id, so that a mistaken recipient is refused as unknown."""
+CONTENT_ID_MAX_CHARACTERS: Final = 4 * ENVELOPE_ID_MAX_CHARACTERS
+"""Larger, so that an answer can quote any distributionID, even one that a conversion has lengthened."""
+
+_BLOCK_BYTES: Final = CONTENT_ID_MAX_CHARACTERS // 2
+_ID_ENDINGS: Final = ("Id", "ID", "Ids")
+_PARTIES: Final = ("sender", "recipient")
+"""Fields of a message's header whose `name` and `URI` identify a party. Other URIs may hold a whole attachment."""
+_FREE_FIELDS: Final = ("customContent", "sourceMessage")
+"""Fields with arbitrary content, which no answer repeats."""
+
+
+class LongId(NamedTuple):
+    """The name of a field that holds too long an id, and the limit for that field."""
+
+    field: str
+    max_characters: int
+    is_in_content: bool = False
+
+
+def find_long_id(reading: Reading) -> LongId | None:
+    """Return an id of a valid message that is too long, or None if there is none."""
+    envelope = reading.envelope
+    if len(envelope.distributionID) > ENVELOPE_ID_MAX_CHARACTERS:
+        return LongId("distributionID", ENVELOPE_ID_MAX_CHARACTERS)
+    if len(envelope.senderID) > PARTY_ID_MAX_CHARACTERS:
+        return LongId("senderID", PARTY_ID_MAX_CHARACTERS)
+    if len(envelope.descriptor.explicitAddress.explicitAddressValue) > PARTY_ID_MAX_CHARACTERS:
+        return LongId("explicitAddressValue", PARTY_ID_MAX_CHARACTERS)
+    if not _may_have_long_string(reading.text):
+        return None
+    # An object becomes a tuple of pairs, because a dictionary would hide the first value of a repeated key.
+    field = _find_long_field(json.loads(reading.text, object_pairs_hook=tuple, parse_int=float))
+    return None if field is None else LongId(field, CONTENT_ID_MAX_CHARACTERS, is_in_content=True)
+
+
+def _may_have_long_string(text: bytes) -> bool:
+    """Return False if no string in a JSON text can exceed the limit. This spares most messages a second parse.
+
+    A string that is twice as long as a block covers one whole block, which then has no unescaped quote.
+    """
+    if b"\\" in text:
+        text = text.replace(b'\\"', b"__")
+    for start in range(0, len(text) - _BLOCK_BYTES, _BLOCK_BYTES):
+        if text.find(b'"', start, start + _BLOCK_BYTES) < 0:
+            return True
+    return False
+
+
+def _find_long_field(document: Any) -> str | None:
+    """Return the name of a field of a parsed message that holds too long an id."""
+    to_visit: list[tuple[str, str, Any]] = [("", "", document)]
+    while to_visit:
+        parent, name, value = to_visit.pop()
+        if isinstance(value, str):
+            if len(value) > CONTENT_ID_MAX_CHARACTERS and _is_id_field(parent, name):
+                return name
+        elif isinstance(value, list):
+            to_visit += [(parent, name, item) for item in value]
+        elif isinstance(value, tuple) and name not in _FREE_FIELDS:
+            to_visit += [(name, key, item) for key, item in value]
+    return None
+
+
+def _is_id_field(parent: str, name: str) -> bool:
+    if name in ("name", "URI"):
+        return parent in _PARTIES
+    return name in ("id", "explicitAddressScheme") or name.endswith(_ID_ENDINGS)

@@ -1,0 +1,1 @@
+"""The terms of the protocol that clients see: error codes, ids, references and overdue notices. Pure."""

@@ -1,0 +1,170 @@
+"""The overdue notice: when a sender is told that its message is not acknowledged, and why (docs/delivery.md#overdue).
+
+`hubex watch` judges each client, and asks a worker for the notice. The worker reports it like all else.
+"""
+
+from collections.abc import Iterable
+from enum import StrEnum
+from fnmatch import fnmatchcase
+from math import inf
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+
+from router.cause import Cause
+from router.core.limits.quota import TRAFFIC_OF_USE_CASE, Traffic
+from router.core.protocol.error_codes import utc_text
+from router.core.protocol.message_ids import DIGEST
+
+DEADLINE_MAX_SECONDS: Final = 3600
+ANSWERS: Final = ("RC-REF", "RS-ERROR")
+
+
+class Deadline(Struct, frozen=True, forbid_unknown_fields=True):
+    """The time for the functional acknowledgement of a use case; 0: none. `*` in the use case stands for any text."""
+
+    use_case: str
+    seconds: Annotated[int, Meta(ge=0, le=DEADLINE_MAX_SECONDS)]
+
+
+DEFAULT_DEADLINES: Final = tuple(Deadline(use_case, 60) for use_case in ("RC-EDA", "RS-EDA", "RS-DR", "EMSI"))
+
+
+def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
+    """Return a use case's time, 0 if it has none. A site's own deadline with the longest name wins over the others."""
+    if use_case in ANSWERS:
+        return 0
+    ordered = (*sorted(own, key=lambda each: -len(each.use_case)), *DEFAULT_DEADLINES)
+    return next((each.seconds for each in ordered if fnmatchcase(use_case, each.use_case)), 0)
+
+
+def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
+    """Return the use case by which a message is logged and timed: the first of those with the shortest deadline.
+
+    Among equals, a case goes before a status or a position, because the result also chooses the message's quota.
+    """
+    if len(use_cases) == 1:
+        return use_cases[0]
+
+    def urgency(use_case: str) -> tuple[float, Traffic]:
+        return deadline_seconds(own, use_case) or inf, TRAFFIC_OF_USE_CASE.get(use_case, Traffic.CASE)
+
+    return min(dict.fromkeys(use_cases), key=urgency)
+
+
+def has_deadlines(own: tuple[Deadline, ...]) -> bool:
+    return any(deadline_seconds(own, each.use_case) for each in (*own, *DEFAULT_DEADLINES))
+
+
+class Reason(StrEnum):
+    """The verdict on a client (docs/delivery.md#the-verdict), and why the watch asks for a report."""
+
+    SERVED = "served"
+    BLOCKED = "blocked"
+    NOT_CONNECTED = "not_connected"
+    LINK_DOWN = "link_down"
+    NOT_READING = "not_reading"
+    NOT_ACKNOWLEDGING = "not_acknowledging"
+    UNKNOWN = "unknown"
+    """The broker does not say."""
+    LOST = "lost"
+    """No verdict: the broker has lost its data since it stored the message."""
+    ACK_REFUSED = "ack_refused"
+    """No verdict: the recipient has acknowledged, and the hub has refused that acknowledgement."""
+
+    @classmethod
+    def _missing_(cls, value: object) -> "Reason | None":
+        """Read the request of a watch of an older version, whose "taken" was a guess."""
+        return cls.UNKNOWN if value == "taken" else None
+
+
+class Overdue(Struct, frozen=True):
+    """The watch's request for a notice. Its first two fields are named as in an envelope, where reports look for them.
+    `since` is that of NOT_CONNECTED, BLOCKED and LINK_DOWN. Times are seconds since 1970."""
+
+    distributionID: str
+    senderID: str
+    recipient: str
+    reason: Reason
+    since: int = 0
+    has_expired: bool = False
+    use_case: str = ""
+    case_id: str = ""
+    delivered_at: int = 0
+    has_left: bool = False
+    """Its inbox was empty after it had arrived there. That proves no reception: somebody may have purged it."""
+    ack_refusal_code: int = 0
+
+
+_NOT_CONNECTED: Final = (
+    "{recipient} n'est pas connecté, au moins depuis {since}.",
+    "{recipient} is not connected, at least since {since}.",
+)
+_WHY: Final = {
+    Reason.NOT_CONNECTED: _NOT_CONNECTED,
+    Reason.BLOCKED: _NOT_CONNECTED,  # why an operator keeps a client out is no sender's business
+    Reason.NOT_READING: (
+        "{recipient} est connecté mais ne lit pas ses messages.",
+        "{recipient} is connected and does not read its messages.",
+    ),
+    Reason.NOT_ACKNOWLEDGING: (
+        "{recipient} est connecté. Le hub n'a pas trace d'un acquittement.",
+        "{recipient} is connected. The hub has no record of an acknowledgement.",
+    ),
+    Reason.LINK_DOWN: (
+        "La liaison vers {recipient} est coupée ou bloquée, au moins depuis {since}.",
+        "The link to {recipient} is down or blocked, at least since {since}.",
+    ),
+}
+"""None says that the recipient has not acknowledged: a killed worker may have lost that event."""
+_NO_RECORD_BY: Final = (
+    "Le hub n'a pas trace d'un acquittement de {recipient}.",
+    "The hub has no record of an acknowledgement by {recipient}.",
+)
+_NO_RECORD: Final = ("Le hub n'a pas trace d'un acquittement.", "The hub has no record of an acknowledgement.")
+_LOST: Final = (
+    "Le broker du hub a perdu des données depuis qu'il a accepté ce message.",
+    "The hub's broker has lost data since it accepted this message.",
+)
+_ACK_REFUSED: Final = (
+    "{recipient} a répondu à ce message, mais le hub a refusé son acquittement ou son rapport d'erreur (code {code}) :"
+    " téléphonez pour connaître sa réponse.",
+    "{recipient} has answered this message, but the hub refused its acknowledgement or error report (code {code}):"
+    " telephone to learn its answer.",
+)
+_SEND_AGAIN: Final = ("Renvoyez le message.", "Send it again.")
+_MAY_ARRIVE: Final = ("Le message peut encore arriver.", "The message may still arrive.")
+_EXPIRED: Final = (
+    "Le message peut encore arriver, mais seulement s'il a déjà été pris : il a expiré.",
+    "The message may still arrive, but only if it was taken already: it has expired.",
+)
+_LEFT: Final = (
+    "Le message n'est plus dans sa file, et seul un acquittement prouve la réception : téléphonez, ou renvoyez-le.",
+    "The message is no longer in the inbox, and only an acknowledgement proves reception: telephone, or send it again.",
+)
+_WHICH: Final = (
+    "Il s'agit du message {use_case} passé par le hub à {delivered_at}. Son distributionID a des caractères"
+    " inhabituels : cet avis n'en donne que l'empreinte SHA-256.",
+    "This is about the {use_case} message that passed the hub at {delivered_at}. Its distributionID has unusual"
+    " characters: this notice gives only its SHA-256 digest.",
+)
+_CASE: Final = ("Dossier : {case_id}.", "Case: {case_id}.")
+_CALL: Final = ("Téléphone : {phone}.", "Telephone: {phone}.")
+
+
+def overdue_cause(overdue: Overdue, phone: str) -> Cause:
+    """Return the report's `errorCause`. `phone` is the recipient's telephone number, or ""."""
+    if overdue.reason is Reason.LOST:
+        sentences = [_LOST, _NO_RECORD_BY if overdue.recipient else _NO_RECORD, _SEND_AGAIN]
+    elif overdue.reason is Reason.ACK_REFUSED:
+        sentences = [_ACK_REFUSED]
+    else:
+        outlook = _LEFT if overdue.has_left else _EXPIRED if overdue.has_expired else _MAY_ARRIVE
+        sentences = [_WHY.get(overdue.reason, _NO_RECORD_BY), outlook]
+    if overdue.distributionID.startswith(DIGEST):
+        sentences += [_WHICH, _CASE] if overdue.case_id else [_WHICH]
+    french, english = map(" ".join, zip(*sentences, *[_CALL] * bool(phone), strict=True))
+    use_case = overdue.use_case or "EDXL-DE"  # a parked message may never have been decoded
+    facts = {"recipient": overdue.recipient, "use_case": use_case, "case_id": overdue.case_id, "phone": phone}
+    times = {"since": utc_text(overdue.since), "delivered_at": utc_text(overdue.delivered_at)}
+    return Cause.of_sentences((french, english), {**facts, **times, "code": overdue.ack_refusal_code})

@@ -1,0 +1,1 @@
+"""Builds the publishes for a decision, and tracks them until the broker has answered. Pure."""

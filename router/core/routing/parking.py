@@ -1,0 +1,67 @@
+"""The decisions about a message that the hub cannot deliver, and who is told (docs/delivery.md#parking). Pure.
+
+Nothing here decodes a body: that may be what failed.
+"""
+
+from router import names
+from router.core.directory.clients import Client, KeyOwner, owner_by_key
+from router.core.message.envelope import is_error_report, scan_reference
+from router.core.protocol.error_codes import Code, cause
+from router.core.routing.decisions import NO_FACTS, Discard, Facts, Park, Refuse, Relay, Rules
+from router.core.routing.delivery import Delivery
+
+
+def owner_of(delivery: Delivery, rules: Rules) -> KeyOwner | None:
+    """Return the client that owns the delivery's key, even one missing from the directory; None for an invalid key."""
+    owners = rules.home_directory(delivery.home).owners
+    return owners.get(delivery.publish_key) or owner_by_key(delivery.publish_key)
+
+
+def reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
+    """Return the client that gets reports about a message (None: nobody), and the id of its publisher."""
+    owner = owner_of(delivery, rules)
+    if owner is None:
+        return None, delivery.publisher
+    return None if is_error_report(delivery.body) else owner.client, owner.client.id
+
+
+def park(delivery: Delivery, rules: Rules, reason: str, facts: Facts = NO_FACTS) -> Park:
+    """Decide to park a delivery; its id is scanned from the raw bytes."""
+    client, client_id = reported_to(delivery, rules)
+    return Park(reason, facts.reference or scan_reference(delivery.body), client, client_id, facts)
+
+
+def park_refused_report(refused: Refuse) -> Park:
+    """Decide to park an error report that was refused: its sender cannot be told, so an operator must see it."""
+    return Park(names.REASON_REPORT_REFUSED, refused.reference, None, refused.client_id, refused.facts, refused)
+
+
+def not_stored(parked: Park) -> Refuse:
+    """Refuse a message that could not be parked, telling its sender that it is stored nowhere."""
+    if parked.refused is not None:
+        return parked.refused
+    text = cause("unkept", reason=parked.reason)
+    return Refuse(Code.DEAD_LETTER_QUEUED, text, parked.reference, parked.client, parked.client_id, parked.facts)
+
+
+def death_cause(delivery: Delivery) -> str:
+    """Return the cause that says why and where a dead letter died."""
+    reason, queue = delivery.death()
+    return cause("dead_letter", reason=reason, queue=queue)
+
+
+def report_due(delivery: Delivery) -> Refuse | None:
+    """Return the error report that a delivery's decision still needs when its other outputs are stored, if any."""
+    decision = delivery.decision
+    if isinstance(decision, Refuse):
+        return decision
+    if isinstance(decision, Discard):
+        return decision.report
+    if isinstance(decision, Relay):
+        return decision.left_out
+    if not isinstance(decision, Park) or decision.client is None:
+        return None
+    is_dead = delivery.died_in_inbox  # its replay delivers nothing
+    text = death_cause(delivery) if is_dead else cause("parked", reason=decision.reason)
+    client, facts = decision.client, decision.facts
+    return Refuse(Code.DEAD_LETTER_QUEUED, text, decision.reference, client, client.id, facts, is_final=is_dead)

@@ -1,0 +1,121 @@
+"""Follows the directory for one worker: loads the model packs that it names, and makes the rules of each version.
+
+A new version is in force at once, with the packs that are loaded. A vhost whose pack is missing is left out, and
+`faults` says so: messages for its clients are retried (docs/delivery.md#the-directory).
+"""
+
+import asyncio
+from collections.abc import Callable, Iterable
+
+from router.core.directory.clients import DirectoryError
+from router.core.directory.version import Version, changes, content_of
+from router.core.routing.decisions import Rules
+from router.directory.rules import rules_of
+from router.observe.events import Level
+from router.settings.config import Config
+from router.settings.packs import Packs, PacksError
+from validators import Pack
+
+
+class DirectoryFollower:
+    """Keeps a worker's rules up to date. Use it on the event loop's thread only.
+
+    It calls `replace(rules)` with the rules of all vhosts that the worker can serve, `changed()` when `version` or
+    `faults` may have changed, and `notice(level, name, text)` for the log.
+    """
+
+    def __init__(
+        self,
+        config: Config,
+        replace: Callable[[dict[str, Rules]], None],
+        changed: Callable[[], None],
+        notice: Callable[[Level, str, str], None],
+    ) -> None:
+        self._config, self._replace, self._changed, self._notice = config, replace, changed, notice
+        self._files = Packs(config.packs.folder)
+        self._packs: dict[str, Pack] = {}
+        self._serving: dict[str, Pack] = {}
+        """The pack in use, by vhost."""
+        self._digests: dict[str, str] = {}
+        """For each pack, the directory's digest when its files were last read."""
+        self._pack_faults: dict[str, str] = {}
+        self._newest: Version | None = None
+        self._unread = self._refused = ""
+        self._due = asyncio.Event()
+        self.version: Version | None = None
+        """The version in force."""
+
+    def faults(self) -> Iterable[str]:
+        """Yield why the worker does not serve all of the newest directory."""
+        yield from filter(None, (self._unread, self._refused))
+        for vhost in content_of(self.version).vhosts:
+            if vhost.pack not in self._packs:
+                yield f"vhost {vhost.name} lacks its pack: {self._pack_faults.get(vhost.pack, 'it is loading')}"
+
+    def take(self, version: Version) -> None:
+        """Put a version in force. Before the first one, its packs are loaded."""
+        self._newest, self._unread = version, ""
+        if self.version is not None and version != self.version:
+            self._use(version)
+        self._due.set()
+        self._changed()
+
+    def failed(self, why: str) -> None:
+        """Note that newer versions cannot be read."""
+        if why != self._unread:
+            stays = "; the last version stays in force" if self.version else ""
+            self._notice("warning", "directory_unread", f"{why}{stays}")
+        self._unread = why
+        self._changed()
+
+    def read_packs(self) -> None:
+        """Read the files of all model packs again."""
+        self._digests.clear()
+        self._due.set()
+
+    async def run(self) -> None:
+        """Load the packs that each version needs, until cancelled."""
+        while True:
+            await self._due.wait()
+            self._due.clear()
+            if (version := self._newest) is None:
+                continue
+            wanted = {vhost.pack: version.pack_digests.get(vhost.pack, "") for vhost in version.content.vhosts}
+            due = {name: digest for name, digest in wanted.items() if self._digests.get(name) != digest}
+            for name, digest in due.items():
+                await self._load(name, digest)
+            if (due or self.version is None) and self._newest is not None:
+                self._use(self._newest)
+                self._changed()
+
+    async def _load(self, name: str, applied_digest: str) -> None:
+        """Read a pack in a thread, because that takes 0.3 s. If its files cannot be used, the loaded pack stays."""
+        self._digests[name] = applied_digest
+        try:
+            digest, self._packs[name] = await asyncio.to_thread(self._files.load, name)
+        except PacksError as error:
+            self._pack_faults[name] = f"{error}; install it, then send SIGHUP"
+            self._notice("error", "directory_refused", str(error))
+            return
+        if digest != applied_digest:
+            text = f"model pack {name!r} differs from the one that was applied"
+            self._notice("warning", "pack_differs", f"{text}: install the same, or run `hubex topology apply`")
+
+    def _use(self, version: Version) -> None:
+        """Replace the rules. If the version cannot be used, the old rules stay."""
+        # A vhost that is given another pack keeps its own until that one is loaded.
+        packs = self._serving | {
+            each.name: self._packs[each.pack] for each in version.content.vhosts if each.pack in self._packs
+        }
+        try:
+            rules = rules_of(self._config, version, packs)
+        except Exception as error:  # anything but DirectoryError is our bug
+            why = str(error) if isinstance(error, DirectoryError) else f"internal error: {type(error).__name__}"
+            self._refused = f"version {version.number} cannot be used: {why}"
+            self._notice("error", "directory_refused", why)
+            return
+        before, self.version, self._refused = self.version, version, ""
+        self._serving = {name: each.pack for name, each in rules.items()}
+        self._replace(rules)
+        changed = ", ".join(changes(content_of(before), version.content)) or "the model packs"
+        self._notice("info", "directory_used", f"version {version.number} of the directory, by {version.by}: {changed}")

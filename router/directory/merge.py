@@ -1,0 +1,146 @@
+"""Merges a file with what others changed in the directory since the file's version. Pure.
+
+No edit of either side is dropped, and nothing is guessed: what cannot be merged for certain is a conflict
+(docs/how-to/edit-the-directory.md#several-operators).
+"""
+
+import contextlib
+from collections import Counter
+from collections.abc import Mapping
+from graphlib import CycleError, TopologicalSorter
+from itertools import combinations
+from typing import Any, Final
+
+import msgspec
+from msgspec import Struct
+from msgspec.structs import fields, replace
+
+from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.version import SHARING, Change, Content, Entry, Version, completed, content_of, name_of
+
+_UNKNOWN: Final[Any] = object()
+"""Stands for a value of the base that nobody knows. It equals neither side, so each difference is a conflict."""
+
+
+class Conflict(Struct, frozen=True):
+    """A place where the file and the hub differ, and neither can be chosen. `key` is "" for a whole entry."""
+
+    entry: str
+    key: str
+    mine: str
+    theirs: str
+    change: Change | None
+    """The last change of the entry on the hub."""
+
+    def __str__(self) -> str:
+        last = self.change
+        when = f" (last {last.did} by {last.by} at {last.at:%Y-%m-%d %H:%M:%S} UTC)" if last else ""
+        place = f"{self.entry}, {self.key}" if self.key else self.entry
+        return f"{place}: the file has {self.mine}, the hub has {self.theirs}{when}"
+
+
+class Merged(Struct, frozen=True):
+    """The file with the changes of others. `content` must not be used while there are `conflicts`."""
+
+    content: Content
+    conflicts: tuple[Conflict, ...]
+
+
+def merge(base: Version | None, mine: Content, theirs: Version) -> Merged:
+    """Merge a file that was made from version `base`. With None that version is gone: each difference is a conflict."""
+    mine = completed(mine, base or theirs)
+    unknown = dict.fromkeys(mine.entries() | theirs.content.entries(), _UNKNOWN)
+    return _Merge(theirs).of(base.content.entries() if base else unknown, mine)
+
+
+def merge_new(mine: Content, theirs: Version) -> Merged:
+    """Merge a file that was never applied. It removes nothing, and may differ in no entry that the hub has known."""
+    mine, empty = completed(mine, theirs), content_of(None).entries()
+    known = {change.name for change in theirs.changes}
+    said = (name for name, entry in mine.entries().items() if name in known and entry != empty.get(name))
+    return _Merge(theirs).of(empty | dict.fromkeys(said, _UNKNOWN), mine)
+
+
+def listed_twice(content: Content) -> list[str]:
+    """Return the names of the entries and rules that a file has more than once. A merge would keep only one of them."""
+    entries: tuple[Entry, ...] = (*content.tables, *content.clients)
+    counts = Counter((*map(name_of, entries), *(f"rule {rule.name}" for rule in content.sharing.rule)))
+    return [name for name, count in counts.items() if count > 1]
+
+
+class _Merge:
+    """One merge. It collects the conflicts."""
+
+    def __init__(self, theirs: Version) -> None:
+        self._theirs = theirs.content.entries()
+        self._changes = {change.name: change for change in theirs.changes}
+        self._conflicts: list[Conflict] = []
+
+    def of(self, base: Mapping[str, Entry], mine: Content) -> Merged:
+        own, theirs = mine.entries(), self._theirs
+        chosen = [self._entry(name, base.get(name), own.get(name), theirs.get(name)) for name in own | theirs]
+        return Merged(Content.of(entry for entry in chosen if entry is not None), tuple(self._conflicts))
+
+    def _entry(self, name: str, base: Any, mine: Any, theirs: Any) -> Any:
+        """Merge an entry key by key, if both sides have it."""
+        if isinstance(mine, Policy) and base is not _UNKNOWN:
+            exercise = self._value(name, "exercise", base.exercise, mine.exercise, theirs.exercise)
+            return Policy(exercise, self._rules(base.rule, mine.rule, theirs.rule))
+        if not (isinstance(mine, Struct) and isinstance(theirs, Struct)):
+            return self._value(name, "", base, mine, theirs)
+        merged = {}
+        for key in fields(mine):
+            values = (getattr(each, key.name, _UNKNOWN) for each in (base, mine, theirs))
+            merged[key.name] = self._value(name, key.encode_name, *values)
+        return replace(mine, **merged)
+
+    def _value(self, name: str, key: str, base: Any, mine: Any, theirs: Any) -> Any:
+        """Return the value of the side that changed it."""
+        if mine == base:
+            return theirs
+        if theirs not in (base, mine):
+            self._conflict(name, key, mine, theirs)
+        return mine
+
+    def _conflict(self, name: str, key: str, mine: object, theirs: object) -> None:
+        self._conflicts.append(Conflict(name, key, _shown(mine), _shown(theirs), self._changes.get(name)))
+
+    def _rules(self, *sides: tuple[SharingRule, ...]) -> tuple[SharingRule, ...]:
+        """Merge the rules of base, file and hub. A rule is one statement, so its keys are not merged one by one."""
+        base, mine, theirs = ({rule.name: rule for rule in side} for side in sides)
+        chosen = (
+            self._value(SHARING, f"rule {name}", base.get(name), mine.get(name), theirs.get(name))
+            for name in theirs | mine
+        )
+        rules = {rule.name: rule for rule in chosen if rule is not None}
+        order = _order(rules, list(base), list(mine), list(theirs))
+        if order is None:
+            self._conflict(SHARING, "order of the rules", list(mine), list(theirs))
+        return tuple(rules[name] for name in order or rules)
+
+
+def _order(rules: Mapping[str, SharingRule], base: list[str], mine: list[str], theirs: list[str]) -> list[str] | None:
+    """Return the order of the merged rules that keeps what each side decided; None if there is none, or if it is open
+    which of an allowing and a refusing rule comes first. The first rule that fits a message decides."""
+    earlier: dict[str, set[str]] = {name: set() for name in rules}
+    for pair in combinations(rules, 2):
+        said = _placed(pair, mine) | _placed(pair, theirs)
+        for first, second in (said - _placed(pair, base)) or said:
+            earlier[second].add(first)
+    with contextlib.suppress(CycleError):
+        order = list(TopologicalSorter(earlier).static_order())
+        for name in order:
+            earlier[name] = earlier[name].union(*(earlier[each] for each in earlier[name]))
+        opposed = (pair for pair in combinations(order, 2) if rules[pair[0]].allow != rules[pair[1]].allow)
+        if all(first in earlier[second] for first, second in opposed):
+            return order
+    return None
+
+
+def _placed(pair: tuple[str, str], side: list[str]) -> set[tuple[str, ...]]:
+    """Return two rules in the order of one side; nothing if it lacks one."""
+    return {tuple(sorted(pair, key=side.index))} if pair[0] in side and pair[1] in side else set()
+
+
+def _shown(value: object) -> str:
+    return "none" if value is None else msgspec.json.format(msgspec.json.encode(value), indent=0).decode()

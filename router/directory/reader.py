@@ -1,0 +1,197 @@
+"""Reads the directory: the stream `hub.directory` in the hub's own vhost (docs/delivery.md#the-directory).
+
+The last version is in force. It stays in force while the broker is away, and when a newer one cannot be read.
+
+A power cut can take the last versions from the stream. So a reader first looks at the synced copy of the last confirmed
+version, and takes none that is older (docs/delivery.md#power-cuts).
+"""
+
+import asyncio
+import contextlib
+import ssl
+from collections.abc import Awaitable, Callable
+from typing import Any, Final
+
+import msgspec
+from aiormq.abc import AbstractChannel, DeliveredMessage
+from aiormq.exceptions import ChannelAccessRefused, ChannelNotFoundEntity
+from pamqp.commands import Basic
+from pamqp.common import FieldValue
+from yarl import URL
+
+from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors
+from router.core.directory.release_2_0 import upgraded_version
+from router.core.directory.version import Version
+from router.errors import BrokerError
+from router.names import DIRECTORY, DIRECTORY_COPY
+
+PREFETCH: Final = 16
+"""A stream delivers nothing to a consumer without a prefetch limit."""
+MISSING: Final = "the broker has no directory: run `hubex topology apply`"
+UNREADABLE: Final = (
+    "its last version cannot be read: use the newer release of hubex that wrote it; if there is none, see"
+    " docs/how-to/back-up.md"
+)
+ANSWER_SECONDS: Final = 30.0
+"""A stream without a majority of its replicas answers nothing; an election takes less than a second."""
+COPY_POLL_SECONDS: Final = 0.05
+COPY_POLLS: Final = 60
+"""The copy looks empty while another reader has its message, which takes milliseconds."""
+
+
+def decode(body: bytes) -> Version:
+    """Decode a version of the directory, which release 2.0 may have written. Raises msgspec.DecodeError."""
+    return msgspec.convert(upgraded_version(msgspec.json.decode(body, type=dict[str, Any])), Version)
+
+
+async def copied_version(channel: AbstractChannel) -> Version | None:
+    """Read the copy of the last confirmed version, then close the channel. Return None if the broker has no copy, as in
+    a hub that has not been upgraded from release 2.0.
+
+    Raises aiormq's errors, TimeoutError, and BrokerError if the version is unreadable or another reader keeps it.
+    """
+    try:
+        body = await _peek(channel)
+    except (ChannelNotFoundEntity, ChannelAccessRefused):
+        return None
+    await channel.close()  # the broker puts the message back
+    return None if body is None else _decode_or_raise(body)
+
+
+async def _peek(channel: AbstractChannel) -> bytes | None:
+    for _ in range(COPY_POLLS):
+        message = await channel.basic_get(DIRECTORY_COPY, timeout=ANSWER_SECONDS)
+        if isinstance(message.delivery, Basic.GetOk):
+            return message.body
+        await asyncio.sleep(COPY_POLL_SECONDS)
+    found = await channel.queue_declare(DIRECTORY_COPY, passive=True, timeout=RPC_TIMEOUT_SECONDS)
+    if found.consumer_count or found.message_count:
+        raise BrokerError(f"another reader holds {DIRECTORY_COPY}")
+    return None
+
+
+def newer_of(streamed: Version | None, copied: Version | None) -> Version | None:
+    """Return the version in force, given the stream's last one and the copy."""
+    if streamed is None or (copied is not None and copied.number > streamed.number):
+        return copied
+    return streamed
+
+
+async def version_in_force(new_channel: Callable[[], Awaitable[AbstractChannel]]) -> Version:
+    """Read the version in force, on two channels. Raises as `last_version`."""
+    copied = await copied_version(await new_channel())
+    try:
+        streamed = await last_version(await new_channel())
+    except TimeoutError:
+        if copied is None:
+            raise
+        return copied  # the stream is empty, or has no majority
+    return newer_of(streamed, copied) or streamed
+
+
+def _decode_or_raise(body: bytes) -> Version:
+    try:
+        return decode(body)
+    except msgspec.DecodeError:
+        raise BrokerError(UNREADABLE) from None
+
+
+async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None], offset: str = "last") -> None:
+    """Call `take` with each version from the "last" or "first" one on, as they come. Raises what aiormq does."""
+
+    async def taken(message: DeliveredMessage) -> None:
+        take(message.body)
+        assert message.delivery_tag is not None
+        await channel.basic_ack(message.delivery_tag)
+
+    await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
+    arguments: dict[str, FieldValue] = {"x-stream-offset": offset}
+    await channel.basic_consume(DIRECTORY, taken, arguments=arguments, timeout=RPC_TIMEOUT_SECONDS)
+
+
+async def last_version(channel: AbstractChannel) -> Version:
+    """Read the last version in the stream, then close the channel.
+
+    Raises aiormq's errors, TimeoutError if nothing arrives in 30 s, and BrokerError if the version is unreadable.
+    """
+    bodies: list[bytes] = []
+    came = asyncio.Event()
+
+    def take(body: bytes) -> None:
+        bodies.append(body)
+        came.set()
+
+    await subscribe(channel, take)
+    await asyncio.wait_for(came.wait(), ANSWER_SECONDS)
+    # A channel works in order: after this answer, newer versions of the same batch have arrived too.
+    await channel.basic_qos(prefetch_count=1, timeout=RPC_TIMEOUT_SECONDS)
+    await channel.close()
+    return _decode_or_raise(bodies[-1])
+
+
+async def earlier_version(channel: AbstractChannel, number: int, last: Version) -> Version | None:
+    """Find a version in the stream, which keeps some hundred. Return None if `last` comes first.
+
+    Raises aiormq's errors, and TimeoutError after 30 s.
+    """
+    found: asyncio.Future[Version] = asyncio.get_running_loop().create_future()
+
+    def take(body: bytes) -> None:
+        with contextlib.suppress(msgspec.DecodeError):
+            if not found.done() and ((version := decode(body)).number == number or version == last):
+                found.set_result(version)
+
+    await subscribe(channel, take, "first")
+    version = await asyncio.wait_for(found, ANSWER_SECONDS)
+    return version if version.number == number else None
+
+
+class DirectoryLink(PersistentLink):
+    """Calls `take` with each version, beginning with the last one, and `failed` with the reason when newer ones cannot
+    be read."""
+
+    pause_max_seconds = 2.0
+    """Short, because messages are routed by an older version meanwhile."""
+
+    def __init__(
+        self,
+        url: URL,
+        tls: Callable[[], ssl.SSLContext | None],
+        take: Callable[[Version], None],
+        failed: Callable[[str], None],
+    ) -> None:
+        super().__init__(url, tls)
+        self._take, self._tell_failure = take, failed
+        self._lowest_number = 0
+        """The number of the version in the copy. An older version in the stream is left over from a power cut."""
+        self._stream_is_current = False
+        """Whether the stream has delivered a version on this connection that makes the copy unnecessary."""
+
+    async def _opened(self, link: Link) -> AbstractChannel:
+        async with broker_errors():
+            copied = await copied_version(await link.plain_channel())
+        self._lowest_number, self._stream_is_current = copied.number if copied else 0, False
+        channel = await link.plain_channel()
+        channel.on_consumer_cancel_callbacks.add(lambda _: self._lost.set())
+        async with broker_errors():
+            try:
+                await subscribe(channel, self._received)
+            except ChannelNotFoundEntity:
+                raise BrokerError(MISSING) from None
+        if copied is not None and not self._stream_is_current:
+            self._take(copied)
+        return channel
+
+    def _failed(self, why: str) -> None:
+        self._tell_failure(why or "the connection to the directory was lost")
+
+    def _received(self, body: bytes) -> None:
+        try:
+            version = decode(body)
+        except msgspec.DecodeError:
+            self._stream_is_current = True  # falling back to the copy would hide the unreadable version
+            self._tell_failure(UNREADABLE)
+            return
+        if version.number >= self._lowest_number:
+            self._stream_is_current = True
+            self._take(version)

@@ -1,0 +1,60 @@
+"""Makes the rules of each vhost from a version of the directory and the model packs."""
+
+from collections.abc import Mapping
+from functools import cache, lru_cache
+
+from router.broker.queues import queue_limits
+from router.conversions.convert import Conversion, Side
+from router.conversions.rules import load_rules
+from router.core.directory.sharing import Sharing
+from router.core.directory.version import Version
+from router.core.routing.decisions import OtherVhost, Rules
+from router.names import TRACE_HEADERS
+from router.settings.config import Config
+from router.settings.pack_folders import shipped_packs
+from validators import Pack
+
+
+def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dict[str, Rules]:
+    """Return the rules of each vhost that has a pack in `packs`; both by vhost. Raises DirectoryError."""
+    content, directories = version.content, version.directories(config.hub.id)
+    usable = {vhost.name: packs[vhost.name] for vhost in content.vhosts if vhost.name in packs}
+    sides = {name: Side(pack.manifest.generation, directories[name].perimeter.name) for name, pack in usable.items()}
+    # What a removed client sent is judged by the groups that it had; all others by those that they have now.
+    judged = {client.id: client for client in (*(each.client for each in version.former), *content.clients)}
+    sharing = Sharing(content.sharing, judged.values())
+
+    def other_vhosts(source: str) -> dict[str, OtherVhost]:
+        return {
+            name: OtherVhost(
+                name, directories[name], pack, _conversion(sides[source], sides[name], pack, usable[source])
+            )
+            for name, pack in usable.items()
+            if name != source
+        }
+
+    return {
+        name: Rules(
+            name,
+            directories[name],
+            pack,
+            config.delivery.max_message_bytes,
+            int(config.delivery.inbox_ttl_seconds * 1000),
+            sharing,
+            other_vhosts(name),
+            tuple(dict.fromkeys((*TRACE_HEADERS, *config.delivery.forwarded_headers))),
+            content.deadlines,
+            queue_limits(config, len(content.vhosts)),
+            version.has_client_queues,
+            version.shared_queues.get(name, ()),
+        )
+        for name, pack in usable.items()
+    }
+
+
+_conversion_rules = cache(load_rules)
+
+
+@lru_cache(maxsize=256)
+def _conversion(source: Side, target: Side, pack: Pack, source_pack: Pack) -> Conversion:
+    return Conversion(_conversion_rules(shipped_packs()), source, target, pack, source_pack)

@@ -1,0 +1,233 @@
+"""Reads and writes the directory for commands, and counts the messages in queues.
+
+One command writes at a time. Its connection holds the exclusive queue `hub.directory.lock`, which the broker frees with
+the connection, however the command ends.
+"""
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable, Coroutine
+from typing import Any, Final, Self, TypeVar
+
+import msgspec
+from aiormq.abc import AbstractChannel
+from aiormq.exceptions import ChannelLockedResource, ChannelNotFoundEntity
+from msgspec import Struct
+from pamqp.commands import Basic
+
+from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, ignore, own_url
+from router.broker.management import ManagementError
+from router.broker.objects import Queue
+from router.core.directory.version import Version
+from router.directory.reader import ANSWER_SECONDS, copied_version, earlier_version, last_version, newer_of
+from router.errors import BrokerError
+from router.names import DIRECTORY, DIRECTORY_COPY, DIRECTORY_LOCK
+from router.settings.config import Config
+from router.settings.tls import management_context
+
+LOCK_POLL_SECONDS: Final = 0.1
+LOCK_SECONDS: Final = 300.0
+DECLARE_SECONDS: Final = 60.0
+SAY_AFTER_SECONDS: Final = 2.0
+NAME: Final = "hubex directory"
+
+T = TypeVar("T")
+
+
+class Depth(Struct, frozen=True):
+    """The ready messages and the consumers of a queue."""
+
+    ready: int
+    consumers: int
+
+
+class Writer:
+    """A context manager. From `lock` to its end no other command changes the directory. Methods block, and
+    raise ManagementError; the command may then be run again."""
+
+    def __init__(self, config: Config, say: Callable[[str], None], *, alone: bool = True) -> None:
+        """Prepare to write, or with `alone` False only to read, without the lock.
+
+        Raises ConfigError if the administrator has no certificate to log in with.
+        """
+        self._config, self._say = config, say
+        self._tls, self._secret = management_context(config), config.management.secret()
+        self._alone = alone
+        self.is_locked = False
+        """Whether `lock` has returned."""
+        self.lacks_last_version = False
+        """Whether `read` found the version in force only in the stream or only in its copy. `write` mends that."""
+        self._links: dict[str, Link] = {}
+        self._channels: dict[str, AbstractChannel] = {}
+        self._loop = asyncio.new_event_loop()
+        self._thread = threading.Thread(target=self._loop.run_forever, name="hubex-directory", daemon=True)
+
+    def __enter__(self) -> Self:
+        self._thread.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._end()
+
+    def lock(self) -> None:
+        """Connect to the hub's own vhost, and wait for the lock of its directory."""
+        self._do(self._join(self._config.hub.vhost, lock=self._alone))
+        self.is_locked = True
+
+    def read(self) -> Version | None:
+        """Return the version in force, or None. An empty stream, as after a restore of the broker's definitions, takes
+        30 s to detect."""
+        streamed = self._do(self._last(self._config.hub.vhost))
+        copied = self._do(self._copied(self._config.hub.vhost))
+        self.lacks_last_version = streamed != copied
+        return newer_of(streamed, copied)
+
+    def read_earlier(self, number: int, last: Version) -> Version | None:
+        """Return the version with this number, or None if the stream does not have it before `last`."""
+        if number == last.number:
+            return last
+        return self._do(self._earlier(self._config.hub.vhost, number))
+
+    def write(self, version: Version) -> None:
+        """Write a version; return when a majority of the nodes has it in the stream, and its copy on disk."""
+        body = msgspec.json.encode(version)
+        for queue in (DIRECTORY, DIRECTORY_COPY):
+            self._do(self._publish(self._config.hub.vhost, queue, body))
+        self.lacks_last_version = False
+
+    def check(self) -> None:
+        """Raise ManagementError when the lock is lost, because the broker has ended its connection."""
+        if self.is_locked:
+            self.depth(self._config.hub.vhost, DIRECTORY_LOCK)
+
+    def declare(self, vhost: str, queue: Queue) -> None:
+        """Create a queue.
+
+        The management API abandons this work when its caller is interrupted, and leaves a queue that exists and never
+        runs. Over AMQP the broker finishes it.
+        """
+        self._do(self._declare(vhost, queue))
+
+    def depth(self, vhost: str, queue: str) -> Depth | None:
+        """Return a queue's current figures, or None if it does not exist.
+
+        A queue without a majority answers 0, so ask the management API too.
+        """
+        return self._do(self._depth(vhost, queue))
+
+    def reject_all(self, vhost: str, queue: str) -> int:
+        """Reject all messages of an inbox, so that the router reports them to their senders. Returns their number."""
+        return self._do(self._reject_all(vhost, queue))
+
+    # ---- on the loop of the thread ---------------------------------------------------------------
+
+    def _do(self, work: Coroutine[Any, Any, T]) -> T:
+        try:
+            return asyncio.run_coroutine_threadsafe(work, self._loop).result()
+        except BrokerError as error:
+            what = "the broker does not answer" if isinstance(error.__cause__, TimeoutError) else error.what
+            raise ManagementError(f"the directory: {what}") from None
+
+    def _end(self) -> None:
+        async def close() -> None:
+            await asyncio.gather(*(link.close() for link in self._links.values()))
+
+        asyncio.run_coroutine_threadsafe(close(), self._loop).result()
+        self._loop.call_soon_threadsafe(self._loop.stop)
+        self._thread.join()
+        self._loop.close()
+
+    async def _join(self, vhost: str, *, lock: bool = False) -> None:
+        link = self._links.get(vhost)
+        if link is None:
+            url = own_url(self._config.broker, vhost, self._config.management.user, self._secret, NAME)
+            link = self._links[vhost] = Link(url, 0, lambda _: None, ignore, lambda _: None, self._tls)
+            await link.open()
+        started = time.monotonic()
+        said = False
+        while lock and not await self._locked(link):
+            waited = time.monotonic() - started
+            if waited > LOCK_SECONDS:
+                raise BrokerError(f"another command has been changing it for {LOCK_SECONDS:.0f} s")
+            if waited > SAY_AFTER_SECONDS and not said:
+                said = True
+                self._say("waiting for another command that changes the directory")
+            await asyncio.sleep(LOCK_POLL_SECONDS)
+        self._channels[vhost] = await link.plain_channel()
+
+    async def _locked(self, link: Link) -> bool:
+        channel = await link.plain_channel()
+        async with broker_errors():
+            try:
+                await channel.queue_declare(DIRECTORY_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS)
+            except ChannelLockedResource:
+                return False
+        return True
+
+    async def _last(self, vhost: str) -> Version | None:
+        channel = await self._links[vhost].plain_channel()
+        async with broker_errors():
+            try:
+                return await last_version(channel)
+            except ChannelNotFoundEntity:
+                return None
+            except TimeoutError:
+                depth = await self._depth(vhost, DIRECTORY)
+                if depth is None or depth.ready:
+                    raise
+                return None
+
+    async def _copied(self, vhost: str) -> Version | None:
+        channel = await self._links[vhost].plain_channel()
+        async with broker_errors():
+            return await copied_version(channel)
+
+    async def _earlier(self, vhost: str, number: int) -> Version | None:
+        last = await self._last(vhost)  # the stream may lack the version in force
+        if last is None:
+            return None
+        channel = await self._links[vhost].plain_channel()
+        async with broker_errors():
+            return await earlier_version(channel, number, last)
+
+    async def _publish(self, vhost: str, queue: str, body: bytes) -> None:
+        most = self._config.delivery.max_message_bytes
+        if len(body) > most:
+            raise BrokerError(f"it has {len(body)} bytes, and the broker takes no message above {most}")
+        properties = Basic.Properties(content_type="application/json", delivery_mode=2)
+        async with broker_errors(), asyncio.timeout(ANSWER_SECONDS):
+            await self._channels[vhost].basic_publish(body, routing_key=queue, mandatory=True, properties=properties)
+
+    async def _channel(self, vhost: str) -> AbstractChannel:
+        """Return the channel of a vhost, connecting to it on first use."""
+        if vhost not in self._channels:
+            await self._join(vhost)
+        return self._channels[vhost]
+
+    async def _declare(self, vhost: str, queue: Queue) -> None:
+        channel = await self._channel(vhost)
+        async with broker_errors():
+            await channel.queue_declare(queue.name, durable=True, arguments=queue.arguments, timeout=DECLARE_SECONDS)
+
+    async def _depth(self, vhost: str, queue: str) -> Depth | None:
+        channel = await self._channel(vhost)
+        async with broker_errors():
+            try:
+                found = await channel.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
+            except ChannelNotFoundEntity:
+                self._channels[vhost] = await self._links[vhost].plain_channel()
+                return None
+            return Depth(found.message_count or 0, found.consumer_count or 0)
+
+    async def _reject_all(self, vhost: str, queue: str) -> int:
+        channel = await self._channel(vhost)
+        count = 0
+        async with broker_errors():
+            while isinstance(got := (await channel.basic_get(queue, timeout=ANSWER_SECONDS)).delivery, Basic.GetOk):
+                assert got.delivery_tag is not None
+                await channel.basic_reject(got.delivery_tag, requeue=False)
+                count += 1
+            # Rejections have no answer. A channel works in order, so after this answer they are done.
+            await channel.basic_qos(prefetch_count=0, timeout=RPC_TIMEOUT_SECONDS)
+        return count

@@ -1,0 +1,33 @@
+"""What release 2.0 wrote is read in this release's form (docs/delivery.md#upgrade-from-20)."""
+
+from typing import Any
+
+import pytest
+
+from router.core.directory.release_2_0 import upgraded_version, without_removed_keys
+
+WITH_BUDGET = {"id": "fr.health.a", "budget_bytes": 1}
+CONTENT = {"shards": 2, "vhost": [{"name": "v"}], "client": [WITH_BUDGET]}
+
+
+def test_a_version_of_release_2_0_names_its_shared_queues_and_loses_the_removed_keys() -> None:
+    assert upgraded_version({"content": CONTENT, "former": [{"client": WITH_BUDGET}]}) == {
+        "content": {"vhost": [{"name": "v"}], "client": [{"id": "fr.health.a"}]},
+        "former": [{"client": {"id": "fr.health.a"}}],
+        "has_client_queues": False,
+        "shared_queues": {"v": ["dispatch.00", "dispatch.01"]},
+    }
+
+
+def test_a_version_of_release_2_0_without_the_key_shards_has_eight_shared_queues() -> None:
+    upgraded = upgraded_version({"content": {"vhost": [{"name": "v"}]}})
+    assert upgraded["shared_queues"]["v"] == [f"dispatch.0{number}" for number in range(8)]
+
+
+@pytest.mark.parametrize("version", ({"has_client_queues": True, "content": CONTENT}, {}, {"content": 1}))
+def test_a_version_of_this_release_and_a_malformed_one_stay_as_they_are(version: dict[str, Any]) -> None:
+    assert upgraded_version(version) is version
+
+
+def test_a_client_that_is_no_table_is_left_for_the_validation_to_refuse() -> None:
+    assert without_removed_keys({"shards": 2, "client": ["a"]}) == {"client": ["a"]}

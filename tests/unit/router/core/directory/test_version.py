@@ -1,0 +1,146 @@
+"""Versions of the clients directory: who changed what, what follows, and who has left something."""
+
+from datetime import timedelta
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from router.core.directory.clients import Client, Naming
+from router.core.directory.sharing import Policy, SharingRule
+from router.core.directory.version import (
+    FORMER_SECONDS,
+    REMOVALS_KEPT,
+    ChangeKind,
+    Content,
+    Former,
+    NotPossible,
+    Version,
+    changes,
+    completed,
+    content_of,
+    is_due,
+    next_version,
+    with_blocked,
+)
+from router.core.directory.vhosts import Perimeter
+from tests.unit.admin.topology.support import AT, LINK, VHOST, content, version
+
+A, B, C, NEW = (Client(f"fr.health.{name}", vhosts=(VHOST,)) for name in ("a", "b", "c", "new"))
+RULE = SharingRule("r", False, ("fr.health.*",))
+
+
+def test_a_directory_version_survives_a_json_round_trip() -> None:
+    whole = version(A, C, after=version(A, B))
+    assert msgspec.json.decode(msgspec.json.encode(whole), type=Version) == whole
+    assert whole.number == 2 and whole.former == (Former(B, AT),)
+
+
+@pytest.mark.parametrize("place", ["", "content", "client", "vhost", "perimeter", "link", "former", "changes"])
+def test_a_directory_version_with_an_unknown_field_is_rejected(place: str) -> None:
+    """The next version of this release would be without it."""
+    whole = version(A, after=version(B), links=(LINK,), perimeters=(Perimeter("15-X", ()),))
+    plain = msgspec.json.decode(msgspec.json.encode(whole))
+    found = (plain | plain["content"] | {"": plain})[place]
+    (found[0] if isinstance(found, list) else found)["new"] = 1
+    with pytest.raises(msgspec.ValidationError, match="unknown field `new`"):
+        msgspec.json.decode(msgspec.json.encode(plain), type=Version)
+
+
+def test_a_directory_version_records_the_last_change_of_each_client() -> None:
+    first = version(A, B)
+    second = version(replace(A, editor="X"), C, after=first, hours=1)
+    assert {(change.name, change.did, change.number) for change in second.changes} == {
+        ("vhost v", ChangeKind.ADDED, 1),
+        (A.id, ChangeKind.CHANGED, 2),
+        (B.id, ChangeKind.REMOVED, 2),
+        (C.id, ChangeKind.ADDED, 2),
+    }
+    third = version(replace(A, editor="X"), C, after=second, hours=2)
+    assert third.changes == second.changes
+
+
+def test_a_directory_version_keeps_only_the_most_recent_removals() -> None:
+    many = tuple(Client(f"c{number}") for number in range(REMOVALS_KEPT + 1))
+    later = version(C, after=version(after=version(*many)))
+    assert [change.name for change in later.changes] == ["vhost v", *(client.id for client in many[1:]), C.id]
+
+
+def test_reordering_clients_in_the_input_keeps_their_order_in_the_directory() -> None:
+    first = version(A, B, C)
+    assert version(C, NEW, A, B, after=first).content.clients == (A, B, C, NEW)
+
+
+# ---- who has left something -----------------------------------------------------------------------
+
+
+@pytest.mark.parametrize(
+    "after, leaves",
+    [
+        ((), True),
+        ((replace(A, naming=Naming.FLAT),), True),
+        ((replace(A, vhosts=("w",)),), True),
+        ((replace(A, editor="X", blocked=True),), False),
+    ],
+    ids=["removed", "renamed", "off a vhost", "changed"],
+)
+def test_a_client_that_leaves_queues_behind_is_kept_as_a_former_client_for_a_day(
+    after: tuple[Client, ...], leaves: bool
+) -> None:
+    former = version(*after, after=version(A), hours=1).former
+    assert former == ((Former(A, AT + timedelta(hours=1)),) if leaves else ())
+    day = timedelta(seconds=FORMER_SECONDS)
+    for each in former:
+        assert is_due(each, each.until + day) and not is_due(each, each.until + day - timedelta(seconds=1))
+
+
+def test_adding_a_vhost_to_a_client_creates_no_former_client_entry() -> None:
+    for receives in (("v",), ("w",)):
+        assert version(replace(A, vhosts=("v", "w"), receives=receives), after=version(A)).former == ()
+
+
+def test_a_client_entry_without_vhosts_keeps_its_routes_when_a_vhost_is_added() -> None:
+    def next_client(client: Client) -> Client:
+        return completed(replace(content(vhosts="vw"), clients=(client,)), version(A)).clients[0]
+
+    assert completed(replace(content(), clients=(Client(A.id),)), None).clients == (A,)
+    assert next_client(Client(A.id)) == A
+    assert next_client(Client(A.id, vhosts=("w", "v"))).receives == ("v",)
+    assert next_client(Client(B.id)).vhosts == (), "a new client must choose between two"
+
+
+def test_a_cleaned_up_former_client_is_dropped_from_the_next_directory_version() -> None:
+    first = version(after=version(A, B))
+    (gone, stays) = first.former
+    assert next_version(first, content(), by="x@y", at=AT, gone=[gone]).former == (stays,)
+
+
+# ---- in words -------------------------------------------------------------------------------------
+
+
+def test_the_directory_diff_names_every_kind_of_change() -> None:
+    other = replace(RULE, name="s")
+    before = Content((A, B), Policy(rule=(RULE, other)))
+    for after, told in (
+        (Content((replace(A, test=True, groups=("g",)), C), before.sharing), (
+            f"~ client {A.id} (test, groups)", f"- client {B.id}", f"+ client {C.id}",
+        )),
+        (Content((A, B), Policy(rule=(other, RULE))), ("~ order of the rules",)),
+        (Content((A, B), Policy((A.id,), (replace(RULE, allow=True),))), (
+            "~ rule r (allow)", "- rule s", "~ sharing.exercise",
+        )),
+        (before, ()),
+    ):  # fmt: skip
+        assert changes(before, after) == told
+    assert content_of(None) == Content()
+    grown = content(vhosts="vw", links=(LINK,))
+    assert changes(content(), grown) == ("+ vhost w", "+ link fr.fire.hub (v)")
+    assert changes(content(), Content(vhosts=(replace(grown.vhosts[0], pack="v2"),))) == ("~ vhost v (pack)",)
+
+
+def test_a_client_in_the_directory_can_be_blocked_and_unblocked() -> None:
+    blocked = with_blocked((A, B), A.id, True)
+    assert blocked == (replace(A, blocked=True), B)
+    assert with_blocked(blocked, A.id, False) == (A, B)
+    with pytest.raises(NotPossible, match="not in the directory"):
+        with_blocked((A,), B.id, True)

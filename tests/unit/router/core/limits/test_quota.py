@@ -1,0 +1,300 @@
+"""The accounts of unread messages against a model of a first-in, first-out inbox."""
+
+from collections import deque
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from router import names
+from router.core.limits.quota import (
+    BATCH_MESSAGES,
+    DOUBT_SECONDS,
+    FRESH_SECONDS,
+    READING_SECONDS,
+    SHARED_MIN_BYTES,
+    Admission,
+    Depth,
+    InboxAccount,
+    QueueLimits,
+    Quotas,
+    Traffic,
+)
+
+KIB, MIB = 1 << 10, 1 << 20
+LIMITS = QueueLimits()
+QUOTA_MIB, BATCH_MIB = 128, 8
+"""The quota in an unread inbox, and by how much a sender may exceed it between two measurements."""
+RETRY_QUEUE = names.RETRY_QUEUES[-1]
+
+
+class Inbox:
+    """One inbox, and the accounts of its senders."""
+
+    def __init__(self, limits: QueueLimits = LIMITS, name: str = "x.message") -> None:
+        self.name = name
+        self.now = 100.0
+        self.limits = limits
+        self.quotas = Quotas()
+        self.sizes: deque[int] = deque()
+
+    def account(self, sender: str = "a") -> InboxAccount:
+        return self.quotas.account(sender, "v", self.name, self.limits, self.now)
+
+    def measure(self, sender: str = "a") -> None:
+        account = self.account(sender)
+        account.measured(account.snapshot(), Depth(len(self.sizes), 1, sum(self.sizes)), self.now)
+
+    def send(self, size_bytes: int = MIB, traffic: Traffic = Traffic.CASE, sender: str = "a") -> Admission:
+        account = self.account(sender)
+        admission = account.admit(traffic, size_bytes, self.now, was_measured=False)
+        if admission is Admission.MEASURE:
+            self.measure(sender)
+            account.begin_batch(self.now)
+            admission = account.admit(traffic, size_bytes, self.now, was_measured=True)
+        if admission is Admission.PASS:
+            self.sizes.append(size_bytes)
+            account.confirmed(traffic, size_bytes)
+        return admission
+
+    def flood(self, traffic: Traffic = Traffic.CASE, sender: str = "a") -> int:
+        """Send messages of 1 MiB until one is turned away, and return how many passed."""
+        return next(passed for passed in range(2000) if self.send(MIB, traffic, sender) is not Admission.PASS)
+
+    def read(self, messages: int) -> None:
+        for _ in range(min(messages, len(self.sizes))):
+            self.sizes.popleft()
+
+
+@pytest.fixture
+def spent() -> Inbox:
+    """An unread inbox in which the sender `a` has used its quota for cases."""
+    inbox = Inbox()
+    inbox.flood()
+    return inbox
+
+
+# ---- inboxes -------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("traffic", Traffic)
+def test_a_sender_is_refused_only_beyond_its_quota_in_an_unread_inbox(traffic: Traffic) -> None:
+    inbox = Inbox()
+    assert QUOTA_MIB <= inbox.flood(traffic) <= QUOTA_MIB + BATCH_MIB
+    assert inbox.send(1, traffic) is Admission.REFUSE
+    assert inbox.account().used_ratio >= 1
+
+
+def test_small_messages_cause_one_measurement_for_each_batch() -> None:
+    account = Inbox().account()
+    admissions = [account.admit(Traffic.CASE, 100, 100.0, was_measured=False) for _ in range(BATCH_MESSAGES + 1)]
+    assert admissions == [Admission.PASS] * BATCH_MESSAGES + [Admission.MEASURE]
+
+
+def test_nothing_is_refused_while_the_recipient_reads_behind_a_backlog_larger_than_the_quota(spent: Inbox) -> None:
+    for _ in range(10_000):
+        spent.now += 1
+        spent.read(1)
+        assert spent.send() is Admission.PASS
+    assert spent.account().used_ratio == 0
+
+
+def test_a_used_quota_affects_neither_another_sender_nor_another_inbox(spent: Inbox) -> None:
+    assert spent.flood(sender="b") >= QUOTA_MIB
+    for vhost, name in (("v", "y.message"), ("w", "x.message")):
+        other = spent.quotas.account("a", vhost, name, LIMITS, spent.now)
+        assert other.admit(Traffic.CASE, MIB, spent.now, was_measured=False) is Admission.PASS
+
+
+def test_positions_and_statuses_of_a_sender_leave_it_the_whole_quota_for_cases() -> None:
+    inbox = Inbox()
+    inbox.flood(Traffic.POSITION)
+    inbox.flood(Traffic.STATUS)
+    assert inbox.flood(Traffic.CASE) >= QUOTA_MIB
+
+
+def test_positions_and_statuses_of_twenty_senders_leave_room_for_the_cases_of_each() -> None:
+    inbox, senders = Inbox(), [f"samu{number}" for number in range(20)]
+    for sender in senders:
+        inbox.flood(Traffic.POSITION, sender)
+        inbox.flood(Traffic.STATUS, sender)
+    assert sum(inbox.sizes) < 0.8 * LIMITS.inbox_bytes
+    for sender in senders:
+        assert {inbox.send(8 * KIB, Traffic.CASE, sender) for _ in range(300)} == {Admission.PASS}
+
+
+def test_a_flood_to_a_very_slow_reader_is_retried_and_leaves_room_for_other_senders() -> None:
+    inbox = Inbox()
+    admissions = set()
+    for _ in range(200):
+        inbox.now += 1
+        inbox.read(1)
+        admissions |= {inbox.send() for _ in range(10)}
+    assert admissions == {Admission.PASS, Admission.FULL}
+    assert sum(inbox.sizes) < 0.8 * LIMITS.inbox_bytes
+    assert {inbox.send(8 * KIB, sender="b") for _ in range(300)} == {Admission.PASS}
+
+
+def test_an_old_measurement_refuses_nothing(spent: Inbox) -> None:
+    spent.read(1000)
+    later = spent.now + 1.01 * FRESH_SECONDS
+    assert spent.account().admit(Traffic.CASE, 1, later, was_measured=False) is Admission.MEASURE
+    spent.now = later
+    assert spent.send() is Admission.PASS
+
+
+def test_refusals_begin_again_once_the_recipient_has_stopped_reading(spent: Inbox) -> None:
+    spent.read(1)
+    spent.now += 1
+    assert {spent.send() for _ in range(20)} == {Admission.PASS}
+    spent.now += READING_SECONDS
+    assert spent.flood() <= BATCH_MIB
+
+
+@pytest.mark.parametrize("answer", [None, Depth(0, 0)], ids=("no answer", "a queue that timed out"))
+def test_a_failed_measurement_refuses_nothing_and_forgets_nothing(spent: Inbox, answer: Depth | None) -> None:
+    account, unread_bytes = spent.account(), spent.account().unread_bytes
+    for _ in range(3):
+        spent.now += 1
+        account.measured(account.snapshot(), answer, spent.now)
+        assert account.admit(Traffic.CASE, 1, spent.now, was_measured=True) is Admission.PASS
+    spent.measure()
+    assert account.unread_bytes == unread_bytes
+    assert spent.send() is Admission.REFUSE
+
+
+def test_an_inbox_that_stays_empty_without_consumers_is_believed_in_the_end(spent: Inbox) -> None:
+    account = spent.account()
+    spent.read(1000)
+    for seconds in (0, DOUBT_SECONDS):
+        account.measured(account.snapshot(), Depth(0, 0), spent.now + seconds)
+    spent.now += 60
+    spent.sizes.extend([100] * 1000)  # of another sender
+    assert spent.flood() >= QUOTA_MIB
+
+
+def test_messages_confirmed_during_a_measurement_are_not_mistaken_for_reading(spent: Inbox) -> None:
+    account = spent.account()
+    asked = account.snapshot()
+    spent.sizes.append(MIB)
+    account.confirmed(Traffic.CASE, MIB)
+    account.measured(asked, Depth(len(spent.sizes), 1), spent.now)
+    spent.measure()
+    assert not account.is_being_read(spent.now)
+
+
+SMALL_LIMITS = QueueLimits(inbox_bytes=MIB)
+bursts = st.tuples(
+    st.sampled_from("abcd"), st.sampled_from(Traffic), st.sampled_from((10, 1000, 4000)), st.integers(1, 25)
+)
+
+
+@given(
+    st.lists(st.tuples(st.lists(bursts, max_size=3), st.sampled_from((0.0, 0.1, 5.0, 3600.0))), max_size=60),
+    st.integers(0, 20),
+)
+def test_no_sender_is_turned_away_while_the_recipient_keeps_up(
+    rounds: list[tuple[list[tuple[str, Traffic, int, int]], float]], lag_messages: int
+) -> None:
+    """After each burst, which is smaller than a quota, the recipient reads all but a few messages."""
+    inbox = Inbox(SMALL_LIMITS)
+    for sent, seconds in rounds:
+        for sender, traffic, size_bytes, messages in sent:
+            assert {inbox.send(size_bytes, traffic, sender) for _ in range(messages)} == {Admission.PASS}
+            inbox.read(len(inbox.sizes) - lag_messages // 4)
+        inbox.now += seconds
+
+
+@settings(max_examples=25)
+@given(st.lists(bursts, min_size=30, max_size=120))
+def test_in_an_unread_inbox_the_estimate_is_exact_for_every_sender(sent: list[tuple[str, Traffic, int, int]]) -> None:
+    inbox, stored_bytes = Inbox(SMALL_LIMITS), dict.fromkeys("abcd", 0)
+    for sender, traffic, size_bytes, messages in sent:
+        passed = sum(inbox.send(size_bytes, traffic, sender) is Admission.PASS for _ in range(messages))
+        stored_bytes[sender] += passed * size_bytes
+    for sender, size_bytes in stored_bytes.items():
+        inbox.measure(sender)
+        assert inbox.account(sender).unread_bytes == size_bytes
+    assert sum(inbox.sizes) < SMALL_LIMITS.inbox_bytes
+
+
+def test_an_idle_account_is_closed_only_if_it_has_nothing_unread(spent: Inbox) -> None:
+    unread, idle = spent.account("a"), spent.account("b")
+    spent.quotas.forget_idle(spent.now + 3 * 86_400)
+    assert spent.account("a") is unread and spent.account("b") is not idle
+
+
+# ---- retry queues and parking --------------------------------------------------------------------
+
+
+def fill(
+    quotas: Quotas,
+    queue: str,
+    sender: str = "a",
+    recipient: str = "x",
+    traffic: Traffic = Traffic.CASE,
+    size_bytes: int = MIB,
+    now: float = 0.0,
+) -> int:
+    """Reserve room until there is none, and return for how many messages there was."""
+    reserved = 0
+    while quotas.reserve(sender, recipient, traffic, queue, size_bytes, LIMITS, now):
+        reserved += 1
+    return reserved
+
+
+@pytest.mark.parametrize(("queue", "quota_mib"), [(RETRY_QUEUE.name, 16), (names.PARKED, 32)])
+def test_each_pair_of_sender_and_recipient_has_an_eighth_of_a_shared_queue(queue: str, quota_mib: int) -> None:
+    quotas = Quotas()
+    assert [fill(quotas, queue, *pair) for pair in ("ax", "ay", "bx", "ax")] == [quota_mib] * 3 + [0]
+    assert quotas.used_ratios() == {("a", queue): 1.0, ("b", queue): 1.0}
+
+
+def test_positions_and_statuses_of_all_senders_together_get_a_sixteenth_of_a_shared_queue() -> None:
+    quotas, updates = Quotas(), (Traffic.POSITION, Traffic.STATUS)
+    assert sum(fill(quotas, names.PARKED, f"s{n}", "x", traffic) for n in range(50) for traffic in updates) == 16
+    assert fill(quotas, names.PARKED, "s0") == 32
+
+
+def test_tiny_messages_count_with_a_least_size_so_that_memory_stays_bounded() -> None:
+    assert fill(Quotas(), RETRY_QUEUE.name, size_bytes=1) == 16 * MIB // SHARED_MIN_BYTES
+
+
+def test_the_quota_in_a_retry_queue_is_free_again_after_its_delay() -> None:
+    quotas, delay_seconds = Quotas(), RETRY_QUEUE.ttl_ms / 1000
+    assert [fill(quotas, RETRY_QUEUE.name, now=now) for now in (0, delay_seconds - 1, delay_seconds)] == [16, 0, 16]
+    quotas.forget_idle(2 * delay_seconds)
+    assert quotas.used_ratios() == {}
+
+
+def test_the_quota_in_parking_is_free_again_once_two_measurements_show_that_it_was_emptied() -> None:
+    quotas = Quotas()
+    fill(quotas, names.PARKED)
+    for messages in (0, 32, 0, 32, 10):
+        quotas.parking_measured(Depth(messages, 0), 1.0)
+        assert fill(quotas, names.PARKED) == 0
+    quotas.parking_measured(Depth(10, 0), 1.0)
+    assert fill(quotas, names.PARKED) == 22
+
+
+def test_a_sender_is_not_refused_while_its_recipient_reads_more_slowly_than_others_send() -> None:
+    inbox = Inbox()
+    for _ in range(200):
+        inbox.now += 1
+        inbox.sizes.extend([KIB] * 20)  # of another sender
+        assert inbox.send() is Admission.PASS
+        inbox.read(19)
+
+
+def test_a_flood_to_many_absent_recipients_is_bounded_in_all_and_leaves_a_small_quota_for_each() -> None:
+    inboxes = [Inbox(name=f"x{number}.message") for number in range(30)]
+    for inbox in inboxes:
+        inbox.quotas = inboxes[0].quotas
+    passed_mib = [inbox.flood() for inbox in inboxes]
+    assert min(passed_mib[:15]) >= QUOTA_MIB and all(8 <= each <= 8 + BATCH_MIB for each in passed_mib[17:])
+
+    for inbox in inboxes[:-1]:
+        inbox.read(len(inbox.sizes))
+        inbox.measure()
+    inboxes[-1].now += 1
+    assert inboxes[-1].flood() > 100

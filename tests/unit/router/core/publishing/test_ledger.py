@@ -1,0 +1,230 @@
+"""The ledgers against naive models: what is settled, what is open, and confirms that do not add up."""
+
+from typing import Any
+
+import pytest
+from hypothesis import strategies as st
+from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
+from pamqp import frame
+from pamqp.commands import Basic
+
+from router.core.publishing.ledger import TARGETS_KEPT, Inputs, Sizes, UnconfirmedOutputs
+from router.core.publishing.outcomes import OutputKind
+from router.core.publishing.outputs import Output
+from router.core.routing.delivery import Place
+from router.errors import FrameError
+from tests.unit.router.core.making import delivery
+
+
+class Thing:
+    """Stands in for an output: the ledgers look at nothing else."""
+
+    def __init__(self, published_at: float = 0.0) -> None:
+        self.published_at, self.returned = published_at, False
+        self.exchange, self.queue, self.first, self.last, self.body = "e", "q", b"", b"", b"x"
+
+
+def made(**values: Any) -> Any:
+    return Thing(**values)
+
+
+def publish(ledger: UnconfirmedOutputs, thing: Any) -> int:
+    """The number that it got."""
+    ledger.publish(thing, thing.published_at, 4096, [])
+    return ledger.last_number
+
+
+class InputsMachine(RuleBasedStateMachine):
+    """Cumulative acknowledgements say the settled prefix, the whole of it, and never more."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.sizes = Sizes()
+        self.ledger = Inputs(self.sizes)
+        self.all: list[Any] = []
+        self.acknowledged = 0
+
+    @rule(gap=st.integers(1, 3))
+    def arrive(self, gap: int) -> None:
+        """Tags grow, but those of deliveries that were never decided on are missing."""
+        thing = delivery(b"x" * gap)
+        thing.tag = (self.all[-1].tag if self.all else 0) + gap
+        self.all.append(thing)
+        self.ledger.arrive(thing)
+        self.ledger.move(self.ledger.take(), Place.UNSETTLED)
+
+    @precondition(lambda self: self.all)
+    @rule(data=st.data())
+    def settle(self, data: st.DataObject) -> None:
+        self.ledger.move(data.draw(st.sampled_from(self.all)), Place.SETTLED)
+
+    @rule()
+    def acknowledge(self) -> None:
+        prefix = []
+        for thing in self.all:
+            if thing.place is not Place.SETTLED:
+                break
+            prefix.append(thing.tag)
+        expected = prefix[-1] if prefix and prefix[-1] > self.acknowledged else 0
+        assert self.ledger.take_acks() == ([(expected, True)] if expected else [])
+        self.acknowledged = expected or self.acknowledged
+
+    @invariant()
+    def what_is_open_is_counted(self) -> None:
+        assert len(self.ledger) == sum(thing.tag > self.acknowledged for thing in self.all)
+        unsettled_bytes = sum(len(thing.body) for thing in self.all if thing.place is Place.UNSETTLED)
+        assert (self.sizes.pending_bytes, self.sizes.unsettled_bytes) == (0, unsettled_bytes)
+
+
+class Outputs(RuleBasedStateMachine):
+    """Publishes and confirms against a plain dict of open numbers."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.ledger = UnconfirmedOutputs(1)
+        self.open: dict[int, Any] = {}
+        self.published = 0
+        self.now = 0.0
+
+    @initialize(count=st.integers(0, 5))
+    def start(self, count: int) -> None:
+        for _ in range(count):
+            self.publish(1.0)
+
+    @rule(step=st.sampled_from((0.0, 1.0)))
+    def publish(self, step: float) -> None:
+        self.now += step
+        thing = made(published_at=self.now)
+        self.published += 1
+        assert publish(self.ledger, thing) == self.published
+        self.open[self.published] = thing
+
+    @precondition(lambda self: self.open)
+    @rule(data=st.data())
+    def confirm_one(self, data: st.DataObject) -> None:
+        number = data.draw(st.sampled_from(sorted(self.open)))
+        assert self.ledger.take(number, False) == [self.open.pop(number)]
+
+    @precondition(lambda self: self.open)
+    @rule(data=st.data())
+    def confirm_up_to(self, data: st.DataObject) -> None:
+        """The broker names a number that is open; all open ones up to it are closed, in their order."""
+        number = data.draw(st.sampled_from(sorted(self.open)))
+        closed = [self.open.pop(one) for one in sorted(self.open) if one <= number]
+        assert self.ledger.take(number, True) == closed
+
+    @precondition(lambda self: self.open)
+    @rule(data=st.data())
+    def come_back(self, data: st.DataObject) -> None:
+        number = data.draw(st.sampled_from(sorted(self.open)))
+        self.ledger.returned(number)
+        assert self.open[number].returned
+
+    @rule(data=st.data(), multiple=st.booleans())
+    def confirm_what_is_not_open(self, data: st.DataObject, multiple: bool) -> None:
+        """Refused, and nothing is closed by it."""
+        closed = sorted(set(range(1, self.published + 1)) - set(self.open))
+        oldest = min(self.open, default=self.published + 1)
+        wrong = [-1, 0, self.published + 1, self.published + 2**40]
+        # One that was closed out of turn may still be named by a confirm of several; it is not open itself.
+        wrong += [number for number in closed if number < oldest or not multiple]
+        with pytest.raises(FrameError):
+            self.ledger.take(data.draw(st.sampled_from(wrong)), multiple)
+
+    @rule(data=st.data())
+    def come_back_of_what_is_not_open(self, data: st.DataObject) -> None:
+        closed = sorted(set(range(1, self.published + 1)) - set(self.open))
+        with pytest.raises(FrameError):
+            self.ledger.returned(data.draw(st.sampled_from([-1, 0, self.published + 1, *closed])))
+
+    @rule(seconds=st.sampled_from((0.5, 30.0)))
+    def stand_still(self, seconds: float) -> None:
+        before = {number: thing.published_at for number, thing in self.open.items()}
+        self.ledger.shift(seconds)
+        self.now += seconds
+        assert {number: thing.published_at - seconds for number, thing in self.open.items()} == before
+
+    @rule()
+    def lose_the_channel(self) -> None:
+        assert self.ledger.drain() == [self.open[number] for number in sorted(self.open)]
+        self.open.clear()
+
+    @invariant()
+    def what_is_open_is_counted_and_the_oldest_known(self) -> None:
+        assert len(self.ledger) == len(self.open)
+        oldest = next(iter(self.ledger.older_than(float("inf"))), None)
+        assert oldest is (self.open[min(self.open)] if self.open else None)
+        if oldest is not None:
+            assert oldest.published_at == min(thing.published_at for thing in self.open.values())
+
+
+TestInputs = InputsMachine.TestCase
+TestOutputs = Outputs.TestCase
+
+
+def test_the_confirm_ledger_handles_multiple_and_out_of_order_confirms() -> None:
+    """Measured: 2, 25, 171 with `multiple`, singles out of order between them, nacks coalesced too."""
+    ledger = UnconfirmedOutputs(1)
+    things = [made() for _ in range(10)]
+    for thing in things:
+        publish(ledger, thing)
+    assert ledger.take(3, False) == [things[2]]
+    assert ledger.take(5, False) == [things[4]]
+    assert ledger.take(2, True) == things[:2]
+    assert ledger.take(6, True) == [things[3], things[5]]
+    assert ledger.take(10, True) == things[6:]
+    assert len(ledger) == 0 and ledger.older_than(float("inf")) == []
+    assert publish(ledger, made()) == 11
+
+
+def test_the_confirm_ledger_lists_only_unconfirmed_publishes_older_than_a_given_time() -> None:
+    ledger = UnconfirmedOutputs(1)
+    things = [made(published_at=float(at)) for at in range(6)]
+    for thing in things:
+        publish(ledger, thing)
+    ledger.take(2, False)
+    assert ledger.older_than(0.0) == []
+    assert ledger.older_than(3.5) == [things[0], things[2], things[3]]
+    ledger.shift(10.0)
+    assert ledger.older_than(10.5) == [things[0]]
+    ledger.take(1, False)
+    assert ledger.older_than(10.5) == []
+
+
+def test_the_confirm_ledger_settles_twenty_thousand_publishes_confirmed_out_of_order() -> None:
+    ledger = UnconfirmedOutputs(1)
+    for _ in range(20_000):
+        publish(ledger, made())
+    for number in range(2, 20_001, 2):
+        assert len(ledger.take(number, False)) == 1
+    assert len(ledger.take(19_999, True)) == 10_000
+
+
+# ---- what a channel publishes, and which nacks it believes ------------------------------------------
+
+INPUT = delivery(b"{}")
+
+
+def publish_to(on: UnconfirmedOutputs, queue: str, now: float = 0.0) -> tuple[Output, Basic.Publish]:
+    """The output, and its method as the broker reads it."""
+    output, frames = Output(OutputKind.FORWARD, INPUT, "hub.inbox", queue, b"", b"", b"x"), list[bytes]()
+    on.publish(output, now, 4096, frames)
+    _, number, method = frame.unmarshal(frames[0])
+    assert number == on.channel and isinstance(method, Basic.Publish)
+    return output, method
+
+
+def test_publishes_are_written_on_their_channel_and_numbered_from_one() -> None:
+    for number in (3, 4):
+        made = UnconfirmedOutputs(number)
+        for at, queue in enumerate(("a.message", "b.message", "a.message"), 1):
+            _, method = publish_to(made, queue)
+            assert (method.exchange, method.routing_key) == ("hub.inbox", queue)
+            assert made.last_number == at
+
+
+def test_the_cache_of_publish_method_frames_stays_within_its_size_limit() -> None:
+    made = UnconfirmedOutputs(1)
+    for at in range(3 * TARGETS_KEPT):
+        assert publish_to(made, f"q{at}")[1].routing_key == f"q{at}"
+        assert len(made._methods) <= TARGETS_KEPT

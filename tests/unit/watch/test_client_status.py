@@ -1,0 +1,248 @@
+"""The verdict on a client, and which messages are late, from what waits and what the broker says."""
+
+import tracemalloc
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+from msgspec.structs import replace
+
+from router.broker.monitor import Channel, Connection, Consumer, Named
+from router.core.directory.clients import Client
+from router.core.directory.version import Content
+from router.core.directory.vhosts import Vhost
+from router.core.protocol.overdue import Deadline, Overdue, Reason, overdue_cause
+from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, SDIS
+from watch.api import Verdict
+from watch.client_status import DUE_MAX, RECOVERED_SECONDS, Judgement, Seen, judge
+from watch.notices import TURN_MAX_REQUESTS, in_turns
+from watch.readings import read_places
+from watch.waiting import Waiting
+
+HUB_NOW = 5000.0
+READS = Seen(is_connected=True, has_consumer=True, messages=0)
+ABSENT = Seen(False, False, 1, absent_seconds=40, unread_seconds=40, still_seconds=8)
+HUNG = Seen(True, True, 1, still_seconds=30)
+NEVER_ACKNOWLEDGES = replace(SAMU, acknowledges=False)
+
+
+def message(age_seconds: float, **fields: Any) -> Waiting:
+    way = SAMU.id, SDIS, HUB.id, "v", "v", SAMU.id
+    times = NOW - age_seconds, HUB_NOW - age_seconds, 0.0
+    made = Waiting(-int(age_seconds), f"id-{age_seconds}", *way, "RC-EDA", "", *times, False, False, False)
+    return replace(made, **fields)
+
+
+def judged(seen: Seen | None, *waiting: Waiting, client: Client = SAMU, sender: Client = HUB, **more: Any) -> Judgement:
+    places = {("v", HUB.id): READS} | ({("v", SAMU.id): seen} if seen else {}) | more.get("elsewhere", {})
+    content = replace(CONTENT, clients=(client, sender), deadlines=more.get("deadlines", ()))
+    return judge(content, waiting, places, more.get("acknowledged_at", {}), HUB_NOW, NOW)
+
+
+def of_samu(found: Judgement) -> Verdict:
+    (verdict,) = (each for each in found.verdicts if each.client == SAMU.id)
+    return verdict
+
+
+@pytest.mark.parametrize(
+    ("client", "seen", "fields", "late_at", "reason"),
+    (
+        (SAMU, READS, {}, 60, Reason.NOT_ACKNOWLEDGING),
+        (SAMU, ABSENT, {}, 10, Reason.NOT_CONNECTED),
+        (SAMU, replace(ABSENT, unread_seconds=9), {}, 60, Reason.NOT_CONNECTED),
+        (SAMU, replace(ABSENT, messages=0), {}, 60, Reason.NOT_CONNECTED),
+        (SAMU, replace(ABSENT, is_connected=True), {}, 10, Reason.NOT_READING),
+        (SAMU, replace(ABSENT, is_connected=True, still_seconds=0), {}, 60, Reason.NOT_ACKNOWLEDGING),
+        (SAMU, HUNG, {}, 60, Reason.NOT_READING),
+        (SAMU, HUNG, {"is_doubtful": True}, 60, Reason.NOT_READING),
+        (SAMU, None, {}, 60, Reason.UNKNOWN),
+        (replace(SAMU, blocked=True), None, {}, 60, Reason.BLOCKED),
+        (replace(SAMU, blocked=True), ABSENT, {}, 10, Reason.BLOCKED),
+        (replace(SAMU, speaks_for=("fr.x",)), ABSENT, {}, 10, Reason.LINK_DOWN),
+        (replace(SAMU, speaks_for=("fr.x",)), HUNG, {}, 60, Reason.LINK_DOWN),
+        (replace(SAMU, speaks_for=("fr.x",)), READS, {}, 65, Reason.NOT_ACKNOWLEDGING),
+        (NEVER_ACKNOWLEDGES, ABSENT, {}, 10, Reason.NOT_CONNECTED),
+        (NEVER_ACKNOWLEDGES, HUNG, {}, 60, Reason.NOT_READING),
+    ),
+)
+def test_a_message_becomes_overdue_exactly_at_its_deadline_with_the_reason_in_its_notice(
+    client: Client, seen: Seen | None, fields: dict[str, Any], late_at: int, reason: Reason
+) -> None:
+    before = judged(seen, message(late_at - 0.1, **fields), client=client)
+    assert (before.requests, of_samu(before).overdue) == ([], 0)
+    found = judged(seen, message(late_at, **fields), client=client)
+    assert [overdue.reason for _, overdue in found.requests] == [reason]
+    assert (of_samu(found).reason, of_samu(found).overdue, of_samu(found).waiting) == (reason, 1, 1)
+
+
+@pytest.mark.parametrize(
+    ("client", "fields", "deadlines"),
+    (
+        (NEVER_ACKNOWLEDGES, {}, ()),
+        (SAMU, {"use_case": "GEO-POS"}, ()),
+        (SAMU, {"is_doubtful": True}, ()),
+        (SAMU, {}, (Deadline("*", 0),)),
+    ),
+)
+def test_a_consumed_message_that_needs_no_acknowledgement_is_never_overdue(
+    client: Client, fields: dict[str, Any], deadlines: tuple[Deadline, ...]
+) -> None:
+    fresh, old = message(3, **fields), message(360, **fields)
+    found = judged(READS, fresh, old, client=client, deadlines=deadlines)
+    assert (of_samu(found).reason, found.late, found.gone) == (Reason.SERVED, [], [old.rowid])
+
+
+def test_the_overdue_deadline_comes_from_the_directory() -> None:
+    deadlines = (Deadline("RC-*", 900),)
+    assert of_samu(judged(READS, message(899), deadlines=deadlines)).reason is Reason.SERVED
+    assert of_samu(judged(READS, message(900), deadlines=deadlines)).reason is Reason.NOT_ACKNOWLEDGING
+
+
+def test_the_watch_assumes_that_an_inbox_still_holds_its_most_recent_messages() -> None:
+    fresh, held, read = message(2), message(20), message(30)
+    found = judged(ABSENT, fresh, held, read, client=NEVER_ACKNOWLEDGES)
+    assert (found.late, found.gone) == ([held.rowid], [read.rowid])
+
+
+def test_a_stalled_inbox_marks_its_client_as_not_reading_even_without_deadlines() -> None:
+    assert of_samu(judged(HUNG)).reason is Reason.SERVED
+    found = of_samu(judged(replace(HUNG, still_seconds=60)))
+    assert (found.reason, found.since, found.waiting, found.phone) == (Reason.NOT_READING, NOW - 60, 1, SAMU.phone)
+
+
+def test_an_overdue_notice_has_the_outage_start_and_whether_the_message_was_consumed_or_expired() -> None:
+    (_, held), (_, left) = (
+        judged(replace(ABSENT, messages=count), message(70, life_seconds=life)).requests[0]
+        for count, life in ((1, 0), (0, 69))
+    )
+    assert held == Overdue(
+        "id-70", SDIS, SAMU.id, Reason.NOT_CONNECTED, int(NOW - 40), False, "RC-EDA", "", int(NOW - 70)
+    )
+    assert left == replace(held, has_expired=True, has_left=True)
+
+
+@pytest.mark.parametrize(("sender", "is_told"), ((replace(HUB, notices=False), False), (HUB, True)))
+def test_a_message_counts_as_overdue_even_when_no_notice_is_sent(sender: Client, is_told: bool) -> None:
+    found = judged(READS, message(70, is_told=is_told), sender=sender)
+    assert (found.requests, of_samu(found).overdue) == ([], 1)
+
+
+def test_a_moved_sender_gets_overdue_notices_while_the_original_vhost_exists() -> None:
+    moved = replace(HUB, vhosts=("w",))
+    assert len(judged(READS, message(70), sender=moved).requests) == 1
+    assert judged(READS, message(70, vhost="removed"), sender=moved).requests == []
+
+
+def test_a_client_counts_as_recovered_when_it_acknowledges_long_after_its_last_overdue_message() -> None:
+    for seconds, reason in ((RECOVERED_SECONDS - 1, Reason.NOT_ACKNOWLEDGING), (RECOVERED_SECONDS, Reason.SERVED)):
+        found = of_samu(judged(READS, message(2000), acknowledged_at={("v", SAMU.id): HUB_NOW - 2000 + seconds}))
+        assert (found.reason, found.overdue) == (reason, 1)
+
+
+def test_an_overdue_message_from_before_a_client_recovered_does_not_affect_its_next_alert() -> None:
+    old, recovered = message(4000), {"acknowledged_at": {("v", SAMU.id): HUB_NOW - 100}}
+    away = of_samu(judged(replace(ABSENT, messages=0), old, **recovered))
+    assert (away.reason, away.overdue, away.waiting) == (Reason.NOT_CONNECTED, 1, 0)
+    assert of_samu(judged(HUNG, old, **recovered)).reason is Reason.SERVED
+    mute = of_samu(judged(READS, message(61), old, **recovered))
+    assert (mute.reason, mute.since, mute.waiting) == (Reason.NOT_ACKNOWLEDGING, NOW - 61, 1)
+
+
+def test_client_status_names_each_vhost_where_messages_wait_with_its_own_cause() -> None:
+    client, idle = replace(SAMU, vhosts=("w", "v")), replace(ABSENT, messages=0)
+    found = of_samu(judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): idle}))
+    assert (found.reason, found.vhosts, found.cases, found.since) == (Reason.NOT_ACKNOWLEDGING, ("v",), 1, NOW - 70)
+    both = judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): ABSENT}).verdicts[:2]
+    assert [(each.reason, each.vhosts) for each in both] == [(Reason.NOT_CONNECTED, ("w",)), (found.reason, ("v",))]
+    absent = of_samu(judged(ABSENT, client=client, elsewhere={("w", SAMU.id): ABSENT}))
+    assert (absent.vhosts, absent.messages) == (("w", "v"), 2)
+
+
+def test_a_lost_message_is_reported_to_a_known_sender_even_with_notices_disabled() -> None:
+    lost = message(5, is_lost=True, reader="", inbox_vhost="")
+    found = judged(READS, replace(lost, stamp=HUB_NOW - 4), lost, sender=replace(HUB, notices=False))
+    assert [(each, overdue.reason) for each, overdue in found.requests] == [(lost, Reason.LOST)]
+    assert judged(READS, replace(lost, client="fr.fire.unknown")).requests == []
+
+
+@pytest.mark.parametrize(
+    ("change", "seconds"),
+    (({}, 32), ({"messages": 2}, 32), ({"messages": 0}, 0), ({"settled": 1}, 0), ({"messages": None}, 0)),
+)
+def test_the_stall_time_of_an_inbox_grows_until_a_message_leaves_it(change: dict[str, Any], seconds: float) -> None:
+    assert replace(HUNG, still_seconds=0, **change).after(HUNG, 2).still_seconds == seconds
+
+
+def test_a_client_counts_as_connected_by_any_of_its_logins_and_dead_consumers_are_ignored() -> None:
+    clients = tuple(
+        Client(name, vhosts=("v", "w"), logins=logins, blocked=name == "blocked")
+        for name, logins in {"a": ("x", "p"), "b": ("p",), "blocked": ("p",), "p": ("x",)}.items()
+    )
+    consumers = [Consumer(Named("a.in.message"), "", True, Channel("p")), Consumer(Named("p.in.message"), "", True)]
+    monitor = Mock(connections=lambda: [Connection("p", "v")], inboxes=lambda _: [], consumers=lambda _: consumers)
+    found = read_places(monitor, Content(clients, vhosts=(Vhost("v", "v3"),)))
+    assert {place: each.has_consumer for place, each in found.items() if each.is_connected} == {
+        ("v", "a"): True,
+        ("v", "b"): False,
+    }
+
+
+def test_every_client_gets_overdue_notices_in_the_first_batch_despite_a_flood() -> None:
+    flood = [message(70 + number) for number in range(3 * TURN_MAX_REQUESTS)]
+    own = message(61, client=SAMU.id)
+    first, *others = in_turns(judged(READS, own, *flood).requests)
+    assert first[-1][0] == own and len(others) == 2
+
+
+def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_notice() -> None:
+    count = 8 * DUE_MAX
+    waiting = (
+        message(61 + number, id=f"{number:0250}", client=HUB.id if number else SAMU.id) for number in range(count)
+    )
+    tracemalloc.start()
+    try:
+        found = judge(CONTENT, waiting, {}, {}, HUB_NOW, NOW)
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert (of_samu(found).overdue, of_samu(found).cases) == (count, count)
+    assert [int(each.id) for each, _ in found.requests] == [*range(count)[::-1][:DUE_MAX], 0]
+    assert peak_bytes < 300 * count, "a message alone takes 500 bytes"
+
+
+def test_a_message_that_expires_before_its_deadline_gets_its_overdue_notice_at_expiry() -> None:
+    assert judged(READS, message(19.9, life_seconds=19.5)).requests == []
+    for age_seconds, reason in ((20, Reason.SERVED), (60, Reason.NOT_ACKNOWLEDGING)):
+        found = judged(READS, message(age_seconds, life_seconds=19.5))
+        assert [overdue.reason for _, overdue in found.requests] == [Reason.NOT_ACKNOWLEDGING]
+        assert of_samu(found).reason is reason
+
+
+def test_the_watch_expects_no_acknowledgement_for_a_message_of_a_removed_sender() -> None:
+    orphan = message(70, client="fr.health.removed")
+    assert of_samu(judged(READS, orphan)).reason is Reason.SERVED
+    assert of_samu(judged(ABSENT, orphan)).waiting == 1
+
+
+def test_the_notice_about_a_refused_acknowledgement_says_so_and_blames_nobody() -> None:
+    assert judged(READS, message(59, ack_refusal_code=300)).requests == []
+    found = judged(READS, message(60, ack_refusal_code=300))
+    ((_, request),) = found.requests
+    assert "the hub refused its acknowledgement or error report (code 300)" in overdue_cause(request, "")
+    assert (of_samu(found).reason, of_samu(found).waiting) == (Reason.SERVED, 0)
+
+
+@pytest.mark.parametrize("setting", ("reports", "notices"))
+@pytest.mark.parametrize("is_blocked", (True, False))
+def test_a_sender_that_cannot_be_told_gets_a_record_only_if_nobody_else_is_paged(
+    setting: str, is_blocked: bool
+) -> None:
+    found = judged(
+        ABSENT, message(60), client=replace(SAMU, blocked=is_blocked), sender=replace(HUB, **{setting: False})
+    )
+    assert [request.reason for _, request in found.requests] == [Reason.BLOCKED] * is_blocked
+
+
+def test_a_refused_acknowledgement_is_recorded_for_a_sender_that_reads_no_reports() -> None:
+    found = judged(READS, message(60, ack_refusal_code=300), sender=replace(HUB, reports=False))
+    assert [request.reason for _, request in found.requests] == [Reason.ACK_REFUSED]

@@ -1,0 +1,288 @@
+"""What a partner believes after the messages of a case, and what contradicts."""
+
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import orjson
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from clientlib.messages import date_time
+from examples import MESSAGES
+from router.settings.pack_folders import shipped_packs
+from tests.support.recette import EDITOR, NOW, PACK, envelope_of, header_of
+from tests.unit.validators.support import REFERENCE
+from validators import load_pack
+from validators.documents import judge
+from web.sandbox import stories
+from web.sandbox.case import Case, Position, fold_case
+from web.sandbox.case.warnings import contradictions_in
+from web.sandbox.recette.values import changed, leaves
+
+Content = dict[str, Any]
+PACKS = (PACK, *(load_pack(shipped_packs() / name) for name in ("v2", "v1")))
+IN_MESSAGE = "$.content[0].jsonContent.embeddedJsonContent.message."
+ARREST = {"code": "M01.01", "label": "Suspicion d’arrêt cardiaque, mort subite"}
+
+
+def at(seconds: float) -> str:
+    return date_time(datetime.fromtimestamp(NOW + seconds, UTC))
+
+
+def fold(*contents: Content) -> Case:
+    return fold_case([envelope_of(f"m{number}", each) for number, each in enumerate(contents)], NOW, PACKS)
+
+
+def found(case: Case) -> list[tuple[str, str, str]]:
+    return [(each.message_id, each.rule, each.path.removeprefix(IN_MESSAGE)) for each in case.contradictions]
+
+
+def opening(**fields: Any) -> Content:
+    return {"createCaseHealth": {"caseId": "D1"} | fields}
+
+
+def update(**fields: Any) -> Content:
+    return {"createCaseHealthUpdate": {"caseId": "D1"} | fields}
+
+
+def state(name: str, seconds: float) -> Content:
+    return {"status": name, "datetime": at(seconds)}
+
+
+def status(name: str, seconds: float) -> Content:
+    return {"resourcesStatus": {"caseId": "D1", "resourceId": "v1", "state": state(name, seconds)}}
+
+
+def history(*states: Content) -> Content:
+    return {"resourcesInfo": {"caseId": "D1", "resource": [{"resourceId": "v1", "state": list(states)}]}}
+
+
+def answer(word: str) -> Content:
+    return {"resourcesResponse": {"caseId": "D1", "requestId": "r1", "response": {"answer": word}}}
+
+
+def test_the_messages_of_a_health_case_fold_into_its_present_state() -> None:
+    names = ("case", "request", "answer", "team", "engaged", "arrived", "findings", "update")
+    case = fold(*(stories.content(f"chest-{name}", EDITOR, f"{EDITOR}.D1") for name in names))
+    (victim,), (vehicle,), (request,) = case.victims, case.vehicles, case.requests
+    assert case.reason is not None and (case.reason.label, case.priority) == ("Douleur thoracique", "P0")
+    assert victim.diagnosis is not None and victim.diagnosis.code == "I21.1" and victim.orientation == "REA-USI"
+    assert "Infarctus inférieur" in victim.notes[-1].text and case.place.city
+    assert (vehicle.status, request.answers[-1].answer) == ("ARRIVEE", "ACCEPTEE")
+    assert (case.is_opened, case.is_closed, case.contradictions) == (True, False, [])
+    assert msgspec.json.decode(msgspec.json.encode(case), type=Case) == case
+
+
+def test_the_reason_is_the_health_motive_or_else_the_event_and_never_the_kind_of_place() -> None:
+    home, event = {"code": "L01.00.00", "label": "Domicile"}, {"code": "C0", "label": "Chute"}
+    reasons = [
+        fold({"createCase": {"qualification": {"locationKind": home} | more}}).reason
+        for more in ({"whatsHappen": event, "healthMotive": ARREST}, {"whatsHappen": event}, {})
+    ]
+    assert [each and each.label for each in reasons] == [ARREST["label"], "Chute", None]
+
+
+def test_the_field_names_of_the_first_pack_are_read() -> None:
+    vehicle = {"resourceId": "v1", "vehiculeType": "VLM", "coord": {"lat": 49.2, "lon": -0.4}}
+    case = fold(
+        opening(patient=[{"idPat": "p1"}], medicalNote=[{"idPat": "p1", "idObs": "n1", "freetext": "Conscient"}]),
+        {"resourcesInfo": {"mobilizedResource": [vehicle]}},
+        {"resourcesStatus": {"resourceId": "v1"} | state("DEPART", 0)},
+    )
+    assert [note.text for note in case.victims[0].notes] == ["Conscient"]
+    assert [(each.type, each.status, each.position) for each in case.vehicles] == [
+        ("VLM", "DEPART", Position(49.2, -0.4))
+    ]
+
+
+def test_a_case_is_closed_by_its_status_and_cancelled_by_its_envelope() -> None:
+    assert fold(opening(), update(qualification={"details": {"status": "CLOTURE"}})).is_closed
+    assert fold_case([envelope_of("m", update(), kind="Cancel")], NOW, PACKS).is_cancelled
+    request = {"resourcesRequest": {"request": {"requestId": "r1"}}}
+    case = fold_case([envelope_of("m", request, kind="Cancel")], NOW, PACKS)
+    assert case.requests[0].is_cancelled and not case.is_cancelled
+
+
+def test_an_update_that_overtakes_its_opening_keeps_its_priority_and_finds_its_patient() -> None:
+    early = update(qualification={"details": {"priority": "P0"}}, medicalNote=[{"patientId": "p1", "freetext": "x"}])
+    case = fold(early, opening(qualification={"details": {"priority": "P2"}}, patient=[{"patientId": "p1"}]))
+    assert (case.priority, len(case.victims[0].notes), found(case)) == ("P0", 1, [])
+
+
+def test_an_opening_that_was_overtaken_does_not_undo_what_its_update_says_of_a_victim() -> None:
+    early = update(patient=[{"patientId": "p1", "detail": {"careLevel": "R1"}}])
+    (victim,) = fold(early, opening(patient=[{"patientId": "p1", "detail": {"careLevel": "R4", "age": "P7Y"}}])).victims
+    assert (victim.care_level, victim.age) == ("R1", "P7Y")
+
+
+def test_a_position_that_comes_late_does_not_replace_a_newer_one() -> None:
+    def position(seconds: float, lat: float) -> Content:
+        report = {"resourceId": "v1", "datetime": at(seconds), "coord": [{"lat": lat, "lon": 2}]}
+        return {"geoPositionsUpdate": {"position": [report]}}
+
+    assert fold(position(-60, 46), position(0, 48), position(-30, 47)).vehicles[0].position == Position(48, 2)
+
+
+@pytest.mark.parametrize(("patient_id", "contradicts"), [("p1", False), ("p2", True)])
+def test_a_vehicle_for_an_absent_patient_contradicts(patient_id: str, contradicts: bool) -> None:
+    vehicles = {"resourcesInfo": {"resource": [{"resourceId": "v1", "patientId": patient_id}]}}
+    case = fold(opening(patient=[{"patientId": "p1"}]), vehicles)
+    assert found(case) == [("m1", "unknown_patient", "resourcesInfo.resource[0].patientId")] * contradicts
+
+
+def test_a_history_that_is_newest_first_may_have_its_statuses_in_an_unusual_order() -> None:
+    assert found(fold(history(state("FINPEC", -60), state("RETOUR", -600), state("DEPART", -900)))) == []
+
+
+def test_a_sorted_history_contradicts_if_its_new_status_is_older_than_the_one_that_it_follows() -> None:
+    left = state("DEPART", -60)
+    assert found(fold(status("DEPART", -60), history(state("DECISION", -7200), left))) == []
+    assert found(fold(status("DEPART", -60), history(state("ARRIVEE", -7200), left))) == [
+        ("m1", "stale_status", "resourcesInfo.resource[0].state[0].datetime")
+    ]
+
+
+@pytest.mark.parametrize(("hours", "contradicts"), [(-24, False), (12, False), (48, True)])
+def test_a_date_of_birth_contradicts_if_that_day_has_begun_nowhere(hours: int, contradicts: bool) -> None:
+    patient = {"patientId": "p1", "identity": {"strictFeatures": {"birthDate": at(3600 * hours)[:10]}}}
+    path = "createCaseHealth.patient[0].identity.strictFeatures.birthDate"
+    assert found(fold(opening(patient=[patient]))) == [("m0", "future_time", path)] * contradicts
+
+
+@pytest.mark.parametrize(("lat", "lon"), [(42.7, 9.45), (16.24, -61.53), (4.93, -52.33), (-20.88, 55.45)])
+def test_a_position_in_corsica_or_overseas_contradicts_only_if_it_is_swapped(lat: float, lon: float) -> None:
+    right, swapped = (
+        opening(location={"geometry": {"point": {"coord": coord}}})
+        for coord in ({"lat": lat, "lon": lon}, {"lat": lon, "lon": lat})
+    )
+    assert [(message_id, rule) for message_id, rule, _ in found(fold(right, swapped))] == [
+        ("m1", "impossible_position")
+    ]
+
+
+@pytest.mark.parametrize("field", ["medicalNote", "decision"])
+def test_a_note_about_an_absent_patient_contradicts_only_if_the_opening_is_known(field: str) -> None:
+    one, about_two = {"patient": [{"patientId": "p1"}]}, {field: [{"patientId": "p2"}]}
+    path = f"{field}[0].patientId"
+    assert found(fold(opening(**one, **about_two))) == [("m0", "unknown_patient", f"createCaseHealth.{path}")]
+    assert found(fold(opening(**one), update(**about_two))) == [
+        ("m1", "unknown_patient", f"createCaseHealthUpdate.{path}")
+    ]
+    assert found(fold(update(**one, **about_two))) == []
+
+
+def test_a_status_older_than_the_previous_one_contradicts_and_is_not_believed() -> None:
+    case = fold(status("DEPART", -60), status("ARRIVEE", -7200))
+    assert found(case) == [("m1", "stale_status", "resourcesStatus.state.datetime")]
+    assert case.vehicles[0].status == "DEPART"
+
+
+def test_a_history_of_statuses_may_be_repeated_or_newest_first_but_not_backwards_in_time() -> None:
+    left, arrived = state("DEPART", -600), state("ARRIVEE", -60)
+    case = fold(history(arrived, left), status("PEC", 0), history(left, arrived))
+    assert (found(case), case.vehicles[0].status) == ([], "PEC")
+    assert found(fold(history(left, state("ARRIVEE", -7200)))) == [
+        ("m0", "stale_status", "resourcesInfo.resource[0].state[1].datetime")
+    ]
+
+
+def test_an_answer_contradicts_only_if_it_reverses_the_same_clients_answer_to_an_unchanged_request() -> None:
+    assert found(fold(answer("ACCEPTEE"), answer("REFUSEE"))) == [
+        ("m1", "reversed_answer", "resourcesResponse.response.answer")
+    ]
+    assert found(fold(answer("DIFFEREE"), answer("PARTIELLE"), answer("ACCEPTEE"))) == []
+    again = {"resourcesRequest": {"request": {"requestId": "r1"}}}
+    assert found(fold(answer("REFUSEE"), again, answer("ACCEPTEE"))) == []
+    others = [{"senderID": word} | answer(word) for word in ("REFUSEE", "ACCEPTEE")]
+    assert found(fold_case(others, NOW, PACKS)) == []
+
+
+def test_a_second_copy_of_a_message_changes_nothing() -> None:
+    message = envelope_of("m", answer("ACCEPTEE"))
+    assert fold_case([message, message], NOW, PACKS) == fold_case([message], NOW, PACKS)
+
+
+@pytest.mark.parametrize(
+    ("label", "contradicts"),
+    [("douleur  THORACIQUE", True), (ARREST["label"], False), ("ACR", False), ("Détresse vitale", False)],
+)
+def test_a_label_contradicts_only_if_it_belongs_to_an_unrelated_code(label: str, contradicts: bool) -> None:
+    case = fold(opening(qualification={"healthMotive": ARREST | {"label": label}}))
+    path = "createCaseHealth.qualification.healthMotive.label"
+    assert found(case) == [("m0", "label_of_another_code", path)] * contradicts
+
+
+def test_a_past_event_dated_in_the_future_contradicts_but_an_appointment_does_not() -> None:
+    assert found(fold(opening(creation=at(3600)))) == [("m0", "future_time", "createCaseHealth.creation")]
+    assert found(fold(opening(creation=at(60)), {"appointment": {"start": at(3600)}})) == []
+
+
+@pytest.mark.parametrize(
+    ("lat", "lon", "contradicts"),
+    [(91, 2, True), (48, 181, True), (0, 0, True), (2.35, 48.85, True), (48.85, 0, False), (-12.8, 45.2, False)],
+)
+def test_a_position_off_the_globe_unset_or_swapped_contradicts(lat: float, lon: float, contradicts: bool) -> None:
+    case = fold(opening(location={"geometry": {"point": {"coord": {"lat": lat, "lon": lon}}}}))
+    assert (
+        found(case) == [("m0", "impossible_position", "createCaseHealth.location.geometry.point.coord")] * contradicts
+    )
+
+
+@pytest.mark.parametrize(
+    ("changes", "paths"),
+    [
+        ({"messageId": "other"}, ["messageId"]),
+        ({"sender": {"URI": "hubex:fr.health.other"}}, ["sender.URI"]),
+        ({"recipient": [{"URI": "hubex:fr.health.other"}]}, ["recipient"]),
+        ({"sentAt": at(-3600), "kind": "Cancel", "status": "Exercise"}, ["sentAt", "kind", "status"]),
+        ({"sentAt": at(-2), "status": "System", "sender": {"URI": f"sge:{EDITOR}"}}, []),
+    ],
+)
+def test_a_header_that_disagrees_with_its_envelope_contradicts(changes: Content, paths: list[str]) -> None:
+    message = envelope_of("m", opening())
+    header_of(message).update(changes)
+    assert found(fold_case([message], NOW, PACKS)) == [("m", "envelope_mismatch", path) for path in paths]
+
+
+@settings(max_examples=200, deadline=None)
+@given(st.sampled_from(sorted(stories.cards())), st.data())
+def test_the_fold_never_raises_whatever_a_value_is_replaced_by(name: str, data: st.DataObject) -> None:
+    message = envelope_of("m", stories.content(name, EDITOR))
+    odd = st.sampled_from(
+        [None, "", "0000-00-00T00:00:00Z", 10**400, -1.5, True, [], [[]], {}, {"code": 1, "lat": "x"}]
+    )
+    places = st.sampled_from([place for place, _ in leaves(message)])
+    fold_case([changed(message, data.draw(st.dictionaries(places, odd))), data.draw(odd)], NOW, PACKS)
+
+
+def warned_files(folder: Path) -> set[tuple[str, str]]:
+    files = [file for file in folder.rglob("*") if file.suffix in (".json", ".xml")]
+    return {
+        (file.stem, warning["rule"])
+        for file in files
+        for pack in PACKS
+        for warning in contradictions_in(judge(pack, file.read_bytes()), pack, NOW, "fr")
+    }
+
+
+def test_no_shipped_example_has_a_contradiction() -> None:
+    assert warned_files(MESSAGES) == set()
+
+
+@pytest.mark.skipif(not (REFERENCE / "samples").is_dir(), reason="no ../shared here")
+def test_the_published_samples_get_warnings_only_for_their_two_real_mistakes() -> None:
+    assert warned_files(REFERENCE / "samples") == {
+        ("RC-EDA-DouleurThoracique-PierreLegrand", "label_of_another_code"),  # M02.01 is an injury
+        ("RC-EDA", "envelope_mismatch"),  # its messageId is the word "messageId"
+    }
+
+
+def test_the_warning_about_an_xml_file_has_an_xpath_and_quotes_no_value() -> None:
+    content = stories.content("chest-case", EDITOR)
+    content["createCaseHealth"]["medicalNote"][0]["patientId"] += "9"
+    document = judge(PACK, PACK.xml.write_case(orjson.dumps(content)))
+    (warning,) = contradictions_in(document, PACK, NOW, "en")
+    assert warning["path"] == "/createCaseHealth/medicalNote[1]/patientId" and EDITOR not in warning["message"]

@@ -1,0 +1,133 @@
+"""What the runner makes of a message that the robot has received, and of time."""
+
+import asyncio
+import time
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+from unittest.mock import Mock
+
+import orjson
+import pytest
+from msgspec.structs import replace
+
+from clientlib.inboxes import Received
+from clientlib.messages import Summary, summary
+from router.broker.connection import cancel_all
+from router.core.directory.clients import Client
+from router.status.health import Health
+from tests.support.recette import EDITOR, PACK, ROBOT, case_of, envelope_of, new_run, send
+from web.sandbox import stories
+from web.sandbox.recette import run as rules
+from web.sandbox.recette import runner as running
+from web.sandbox.recette.run import Run, Verdict
+from web.sandbox.recette.runner import Runner
+from web.sandbox.recette.store import OPEN_MAX_BYTES, OPEN_MAX_RUNS, Store
+from web.sandbox.robot.partner import Claim
+from web.shared.parties import Party
+
+
+class Played:
+    """A runner with one run, whose first message waits for its acknowledgement."""
+
+    def __init__(self, store: Store) -> None:
+        self._around: Any = SimpleNamespace(packs={"v": PACK}, last_change=0, is_sent_by_page=lambda *_: False)
+        self._store = store
+        run = replace(new_run(case_of(("receive", "chest-case"))), started_at=time.time())
+        Runner(store, self._around, self._around, self._around).start(run)
+
+    @property
+    def run(self) -> Run:
+        return self._store.latest(EDITOR, 1)[0]
+
+    def answer(self, step: str, publisher: str = EDITOR) -> Claim:
+        read = Summary("application/json", distribution_id=f"{publisher}_{step}", distribution_kind="Ack")
+        content = {"reference": {"distributionID": self.run.attempts[0].message_ids[0], "step": step}}
+        envelope = envelope_of(read.distribution_id, content, time.time())
+        received = Received("q", "ack", b"", read, False, False, 1, publisher=publisher)
+        claim: Claim = self._around.script(Party(Client(ROBOT), "v", "v3", False), received, read, envelope)
+        return claim
+
+    def send_status(self, distribution_id: str, case_id: str) -> Claim:
+        content = stories.content("chest-arrived", EDITOR, case_id)
+        envelope = envelope_of(distribution_id, content, time.time())
+        read = summary(orjson.dumps(envelope))
+        received = Received("q", "message", b"", read, False, False, 1, publisher=EDITOR)
+        claim: Claim = self._around.script(Party(Client(ROBOT), "v", "v3", False), received, read, envelope)
+        return claim
+
+
+@pytest.fixture
+def played(tmp_path: Path) -> Iterator[Played]:
+    with closing(Store(tmp_path / "ihm.sqlite")) as store:
+        yield Played(store)
+
+
+def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_acceptance_run(played: Played) -> None:
+    played.answer("RECU")
+    assert played.answer("ERREUR", "fr.health.other") is Claim.NONE
+    assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.UNSEEN
+    played.answer("ERREUR")
+    assert rules.verdict_of(played.run) is Verdict.WRONG
+
+
+def test_a_further_message_of_its_case_fails_a_finished_acceptance_run(played: Played) -> None:
+    played.answer("RECU")
+    assert played.send_status("elsewhere", f"{EDITOR}.other") is Claim.NONE
+    assert rules.verdict_of(played.run) is Verdict.UNSEEN
+    assert played.send_status("surplus", played.run.ids["case"]) is Claim.ACKNOWLEDGE
+    assert rules.verdict_of(played.run) is Verdict.WRONG
+
+
+def test_an_internal_error_ends_the_acceptance_run_as_incomplete_without_leaking_payload(
+    played: Played, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(rules, "take", lambda *_: {}["Dupont"])
+    played.answer("RECU")
+    assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.INCOMPLETE
+    logged = capfd.readouterr().err
+    assert "KeyError" in logged and "Dupont" not in logged + str(played.run.attempts[0].remarks)
+
+
+async def until_a_change(runner: Runner) -> None:
+    more, playing = runner.more, asyncio.create_task(runner.run())
+    try:
+        await asyncio.wait_for(more.wait(), 60)
+    finally:
+        await cancel_all(playing)
+
+
+def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs_only_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(running, "TICK_SECONDS", 0.001)
+    monkeypatch.setattr(running, "fetch_health", lambda _: SimpleNamespace(health=Health.UP, parts=()))
+    monkeypatch.setattr("tests.support.recette.NOW", time.time())
+    case = case_of(("receive", "chest-request"), ("send", "chest-answer"))
+    left, at_rest = (replace(new_run(case, is_attended=True), id=name, changed_at=time.time()) for name in "ab")
+    left.timeout_seconds = 0.01
+    for run, at in ((left, 0), (left, 1), (at_rest, 1)):
+        send(run, at)
+    around = Mock(last_change=0, trouble_of=lambda _: "")
+    with closing(Store(tmp_path / "ihm.sqlite")) as store:
+        store.save(left)
+        store.save(at_rest)
+        watched = Mock(wraps=store)
+        asyncio.run(until_a_change(Runner(watched, around, around, around)))
+        assert [rules.verdict_of(run) for run in store.open_runs(EDITOR)] == [Verdict.WRONG, Verdict.INCOMPLETE]
+    assert (
+        not watched.open_since.called and [call.args for call in watched.run.call_args_list].count((EDITOR, "b")) == 1
+    )
+
+
+def test_the_oldest_acceptance_runs_of_a_client_are_closed_above_the_count_or_size_limit(tmp_path: Path) -> None:
+    run = new_run(case_of(("send", "chest-arrived")))
+    with closing(Store(tmp_path / "ihm.sqlite")) as store:
+        store.save(replace(run, client="other"))
+        for number in range(OPEN_MAX_RUNS + 1):
+            store.save(replace(run, id=str(number), changed_at=number))
+        assert store.open_runs(EDITOR)[-1].id == "1"
+        store.save(replace(run, id="1", changed_at=999, software="x" * OPEN_MAX_BYTES))
+        assert store.open_ids() == {("other", run.id)}

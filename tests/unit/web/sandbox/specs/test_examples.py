@@ -1,0 +1,26 @@
+"""The examples: every field of every model, valid in both formats."""
+
+import orjson
+import pytest
+
+from tests.unit.validators.support import PACK_FOLDER, pack
+from web.sandbox.specs.examples import example
+from web.sandbox.specs.fields import Models
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("name", ["v1", "v2", "v3"])
+def test_each_generated_example_message_is_valid_and_has_every_field(name: str) -> None:
+    models = Models(PACK_FOLDER.parent / name)
+    for case in models.manifest.use_cases:
+        body = example(models, case.root)
+        assert pack(name).check_case(case.root, body, "$") == ()
+        assert pack(name).warnings_of_case(case.root, body, "$") == ()
+        reading = pack(name).xml.read_case(pack(name).xml.write_case(orjson.dumps({case.root: body})))
+        assert pack(name).check_case(case.root, orjson.loads(reading.json)[case.root], "$") == ()
+        for field in models.by_name[case.model].values():
+            value = body
+            for step in field.path:
+                value = value[step]
+                value = value[0] if isinstance(value, list) else value

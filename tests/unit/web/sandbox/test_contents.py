@@ -1,0 +1,34 @@
+"""The title that a body gives its case."""
+
+from typing import Any
+
+import orjson
+import pytest
+
+from tests.unit.validators.support import pack
+from web.sandbox.contents import title
+
+HOME = {"locationKind": {"code": "L01.00.00", "label": "Domicile"}}
+FALL = {"whatsHappen": {"code": "C02.08.01", "label": "Chute"}}
+ARREST = {"healthMotive": {"code": "M01.01", "label": "Arrêt cardiaque"}}
+
+
+@pytest.mark.parametrize(
+    ("root", "qualification", "wanted"),
+    [
+        ("createCaseHealth", HOME | FALL | ARREST, "Arrêt cardiaque, Caen"),
+        ("createCase", HOME | FALL, "Chute, Caen"),
+        ("createCaseHealth", HOME, "Caen"),
+        ("createCaseHealthUpdate", HOME, ""),
+    ],
+)
+def test_a_case_is_titled_by_its_reason_and_never_by_its_kind_of_place(
+    root: str, qualification: dict[str, Any], wanted: str
+) -> None:
+    body = {root: {"qualification": qualification, "location": {"city": {"name": "Caen"}}}}
+    assert title(orjson.dumps(body), pack()) == wanted
+
+
+@pytest.mark.parametrize("text", [b"", b"[]", b'{"content": 5}', b'{"createCase": {"qualification": []}}'])
+def test_a_body_that_is_no_case_has_no_title(text: bytes) -> None:
+    assert title(text, pack()) == ""

@@ -1,0 +1,21 @@
+"""A guest's costly work waits for that guest alone."""
+
+import asyncio
+
+from web.shared.fairness import turn
+
+
+def test_a_guest_does_not_wait_behind_the_queued_failing_requests_of_another_guest() -> None:
+    began = []
+
+    async def work(guest: str) -> None:
+        async with turn(guest):
+            began.append(guest)
+            await asyncio.sleep(0)
+            raise ValueError
+
+    async def play() -> None:
+        await asyncio.gather(*map(work, "aaab"), return_exceptions=True)
+
+    asyncio.run(play())
+    assert began == [*"abaa"]

@@ -1,0 +1,60 @@
+"""An operator's invitation holds on each machine of a hub, and a revoked one never comes back."""
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+import pytest
+
+from web.shared.access import Access
+
+KEY = b"k" * 32
+Machine = Callable[..., Access]
+
+
+@pytest.fixture
+def machine(tmp_path: Path) -> Iterator[Machine]:
+    with ExitStack() as opened:
+
+        def make(name: str, key: bytes = KEY) -> Access:
+            access = opened.enter_context(closing(Access(tmp_path / name, key)))
+            time.sleep(0.005)  # SQLite tells the time of a new file in whole milliseconds
+            return access
+
+        yield make
+
+
+def test_a_browser_that_entered_on_one_machine_stays_in_on_another(machine: Machine) -> None:
+    first, second, third = machine("1"), machine("2"), machine("3")
+    cookie = second.enter(first.invite("Bob", (), is_operator=True))
+    assert cookie is not None
+    guest = third.guest(cookie)
+    assert guest is not None and (guest.name, guest.is_operator) == ("Bob", True)
+
+
+def test_a_revocation_holds_on_a_machine_that_never_saw_the_invitation(machine: Machine) -> None:
+    first, second = machine("1"), machine("2")
+    token = first.invite("Bob", (), is_operator=True)
+    assert (first.revoke("Bob"), second.revoke("Bob")) == (1, 0)
+    assert [each.enter(token) for each in (first, second)] == [None, None]
+    assert second.enter(first.invite("Bob", (), is_operator=True)) is not None
+
+
+def test_a_replaced_machine_accepts_no_invitation_that_it_might_have_revoked(machine: Machine) -> None:
+    token = machine("1").invite("Bob", (), is_operator=True)
+    time.sleep(0.005)
+    assert machine("replaced").enter(token) is None
+
+
+def test_no_machine_accepts_a_forged_an_expired_or_a_guests_invitation_of_another(machine: Machine) -> None:
+    own, other, foreign = machine("1"), machine("2"), machine("foreign", b"x" * 32)
+    tokens = [
+        foreign.invite("Eve", (), is_operator=True),
+        other.invite("Bob", (), is_operator=True, valid_seconds=-1),
+        other.invite("Marie", ("fr.health.samu050",), is_operator=False),
+        other.invite("Bob", (), is_operator=True) + "=",
+        "é",
+        "",
+    ]
+    assert [own.enter(token) for token in tokens] == [None] * len(tokens)

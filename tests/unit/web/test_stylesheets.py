@@ -1,0 +1,13 @@
+"""One scale serves every page, so that none is left out of the dark mode."""
+
+import re
+from importlib.resources import files
+
+import pytest
+
+
+@pytest.mark.parametrize("name", ["pages/style.css", "sandbox/specs/pages/specs.css"])
+def test_stylesheets_use_only_shared_variables_for_colours_and_font_sizes(name: str) -> None:
+    rules, scale = ((files("web") / each).read_text("utf-8") for each in (name, "pages/look.css"))
+    assert re.findall(r"#[0-9a-f]{3,8}\b|rgba?\(|font(?:-size)?: [\d.]+", rules) == []
+    assert set(re.findall(r"var\((--[\w-]+)", rules)) <= set(re.findall(r"(--[\w-]+):", scale))

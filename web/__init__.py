@@ -1,0 +1,1 @@
+"""The web server of `hubex ihm`, with one folder for each audience. `server` puts them together."""

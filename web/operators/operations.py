@@ -1,0 +1,80 @@
+"""The API of the pages about the whole hub: overview and search. Neither shows a message's content."""
+
+import asyncio
+import time
+from typing import Any
+
+import msgspec
+from starlette.requests import Request
+from starlette.responses import Response
+
+from admin.trace.search import MOST_EVENTS, by_filters, by_id
+from admin.trace.story import Message as Traced
+from router.settings.config import Config
+from watch.api import EventsError, Query
+from watch.index import is_named, listed_ids
+from watch.state import State
+from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
+
+
+def _require_operator(request: Request) -> None:
+    if not guest_of(request).is_operator:
+        raise ApiError(404, "Cette page est celle des exploitants.", "This page is for operators.")
+
+
+async def overview(request: Request) -> Response:
+    """Return the figures of the whole hub, to operators only."""
+    _require_operator(request)
+    hub = hub_of(request)
+    return answer(await asyncio.to_thread(hub.overview.figures, await hub.parties.newest_content()))
+
+
+async def operations(request: Request) -> Response:
+    """Search the messages of all clients as `hubex trace` does, for operators only. `notes` say what is missing.
+
+    `id` is a message's id, or else a client on either side. `from`, `to`, `model` and `state` filter the `since`
+    seconds before `until` (epoch seconds), of which the newest `most` events are read.
+    """
+    _require_operator(request)
+    asked, parties, notes = request.query_params, hub_of(request).parties, list[str]()
+    words, state = asked.get("id", "").strip(), asked.get("state", "")
+    until_seconds = max(0.0, time.time() - number_of(request, "until", float("inf")))
+    query = Query(
+        sender=asked.get("from", ""),
+        recipient=asked.get("to", ""),
+        client=words,
+        use_case=asked.get("model", "").upper(),
+        since=until_seconds + number_of(request, "since", 600),
+        until=until_seconds,
+        most=int(max(1, min(MOST_EVENTS, number_of(request, "most", MOST_EVENTS)))),
+    )
+    is_listed = bool(listed_ids(words, parties.content.listings))
+    is_client = " " in words or is_listed or any(is_named(words, client.id) for client in parties.content.clients)
+    if words and not is_client:
+        found = await asyncio.to_thread(_find_id, parties.config, words, notes)
+    else:
+        found = await asyncio.to_thread(_find_filtered, parties.config, query, state, notes)
+    return answer({"notes": notes, "messages": [_with_command(message) for message in reversed(found)]})
+
+
+def _find_id(config: Config, identifier: str, notes: list[str]) -> list[Traced]:
+    try:
+        return by_id(config, identifier, notes.append)
+    except EventsError as error:
+        raise ApiError(502, "Aucun journal ne peut être lu.", f"No log can be read: {error}") from None
+
+
+def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -> list[Traced]:
+    try:
+        found, cut = by_filters(config, query, state)
+    except EventsError as error:
+        french = "La veille ne répond pas. Cette machine seulement : cherchez un identifiant, dans son journal."
+        raise ApiError(502, french, f"This machine only: search an id, in its log. ({error})") from None
+    notes += filter(None, [cut])
+    return found
+
+
+def _with_command(message: Traced) -> dict[str, Any]:
+    which = f"show {message.distribution_id}" if message.distribution_id else "list"
+    command = {"command": f"hubex parked {which}"} if message.outcome is State.PARKED else {}
+    return {**msgspec.to_builtins(message), **command}

@@ -1,0 +1,173 @@
+"""The figures of the operators' first page, from a router's health, the watch, and the broker's queues.
+
+They are cached for 2 s, however many pages are open. A broker that answers slowly is asked less often.
+"""
+
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Final
+
+from msgspec import Struct
+
+from admin.health import fetch_health
+from admin.trace.search import NOT_HEARING
+from router.broker.management import ManagementError, Unreachable
+from router.broker.monitor import Monitor, QueueDepth
+from router.core.directory.version import Content
+from router.core.protocol.overdue import Reason
+from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, PROBE, SANDBOX
+from router.settings.config import Config
+from router.status.health import HealthReport
+from watch.api import ClientDay, EventsError, Minute, Verdict, WatchClient
+from web.shared.causes import (
+    BROKER,
+    BrokerView,
+    Cause,
+    Passing,
+    SenderCall,
+    find_causes,
+    find_sender_calls,
+    is_router_down,
+)
+
+KEPT_SECONDS: Final = 2.0
+WATCH_TIMEOUT_SECONDS: Final = 3.0
+REST_FACTOR: Final = 10
+"""The broker is asked again after so many times as long as its last answer took: an open page must not load it."""
+PROOF_SECONDS: Final = 60.0
+"""While this machine's router is down, a forwarded message proves for so long that another router works."""
+UNOBSERVED_SECONDS: Final = 10.0
+"""After a longer pause between two collections, this machine's router may have worked and gone down again."""
+MOST_QUEUES: Final = 12
+"""The longest ones: what a page can show."""
+
+
+class ClientRow(Struct, frozen=True):
+    """A client of the directory. Without verdicts, or with None: not known."""
+
+    id: str
+    phone: str
+    verdicts: list[Verdict]
+    day: ClientDay | None
+
+
+class WaitingQueue(Struct, frozen=True):
+    """A queue in which messages wait."""
+
+    name: str
+    vhost: str
+    messages: int
+    consumers: int
+
+
+class Figures(Struct, frozen=True):
+    """The answer of /api/overview. Times are epoch seconds. What is None is not known, and `causes` say why."""
+
+    at: float
+    passing: Passing
+    causes: list[Cause]
+    calls: list[Verdict] | None
+    sender_calls: list[SenderCall]
+    unreported: int | None
+    overdue: int | None
+    parked: int | None
+    last_forwarded_at: float | None
+    minutes: list[Minute] | None
+    clients: list[ClientRow]
+    latency: list[tuple[str, int]] | None
+    queues: tuple[WaitingQueue, ...] | None
+
+
+class Overview:
+    """Collects the figures. Thread-safe. `monitor` is None if no monitoring user is configured."""
+
+    def __init__(self, config: Config, monitor: Monitor | None) -> None:
+        self._http, self._watch = config.http, WatchClient(config.watch, WATCH_TIMEOUT_SECONDS)
+        self._monitor = monitor
+        self._lock = threading.Lock()
+        self._kept: Figures | None = None
+        self._asked_at = self._broker_due_at = float("-inf")
+        self._broker = BrokerView()
+        self._router_down_at: float | None = None
+
+    def figures(self, content: Content) -> Figures:
+        """Return figures that are at most two seconds old. Blocks while it asks."""
+        with self._lock:
+            if self._kept is None or time.monotonic() - self._asked_at >= KEPT_SECONDS:
+                self._kept = self._collect(content)
+                self._asked_at = time.monotonic()
+            return self._kept
+
+    def _collect(self, content: Content) -> Figures:
+        began = time.monotonic()
+        if began - self._asked_at > UNOBSERVED_SECONDS:
+            self._router_down_at = None
+        if began >= self._broker_due_at:
+            self._broker = self._ask_broker(content)
+            self._broker_due_at = began + (0 if self._broker.error else REST_FACTOR * (time.monotonic() - began))
+        try:
+            summary = self._watch.summary()
+            watch_error = "" if summary.hears else NOT_HEARING
+        except EventsError as error:
+            summary, watch_error = None, str(error)
+        broker = self._broker
+        verdicts = summary.verdicts if summary and summary.hears else None
+        down = {(v, each.client) for each in verdicts or () if each.reason is Reason.LINK_DOWN for v in each.vhosts}
+        called_links = {link.name for link in content.links if link.sends and (link.vhost, link.client) in down}
+        report = fetch_health(self._http)
+        others_forward = self._others_forward(report, summary.last_forwarded_at if summary else None)
+        passing, causes = find_causes(report, broker, watch_error, called_links, others_forward=others_forward)
+        is_broker_down = any(cause.kind == BROKER for cause in causes)
+        is_known = not (broker.error or is_broker_down)
+        if is_broker_down:
+            verdicts = None  # the watch may not have noticed yet
+        of_client = defaultdict[str, list[Verdict]](list)
+        for verdict in verdicts or ():
+            of_client[verdict.client].append(verdict)
+        days = {day.client: day for day in summary.clients} if summary else {}
+        return Figures(
+            time.time(),
+            passing,
+            causes,
+            None if verdicts is None else [each for each in verdicts if each.reason is not Reason.SERVED],
+            find_sender_calls(content, broker, days, time.time()),
+            sum(day.unreported for day in days.values()) if summary else None,
+            None if verdicts is None else sum(each.overdue for each in verdicts),
+            sum(queue.messages for queue in broker.queues if queue.name == PARKED) if is_known else None,
+            summary.last_forwarded_at if summary else None,
+            summary.minutes if summary else None,
+            [ClientRow(each.id, each.phone, of_client[each.id], days.get(each.id)) for each in content.clients],
+            summary.latency if summary else None,
+            waiting(broker.queues) if is_known else None,
+        )
+
+    def _others_forward(self, report: HealthReport, last_forwarded_at: float | None) -> bool:
+        """Note since when this machine's router is down. Return whether a message was forwarded since, and lately."""
+        if not is_router_down(report):
+            self._router_down_at = None
+            return False
+        now = time.time()
+        self._router_down_at = self._router_down_at or now
+        return (last_forwarded_at or 0.0) > max(self._router_down_at, now - PROOF_SECONDS)
+
+    def _ask_broker(self, content: Content) -> BrokerView:
+        if self._monitor is None:
+            return BrokerView(error="monitor.password_file is not set")
+        try:
+            queues = [queue for vhost in content.vhosts for queue in self._monitor.all_queues(vhost.name)]
+        except ManagementError as error:
+            return BrokerView(error=str(error), is_unreachable=isinstance(error, Unreachable))
+        return BrokerView(queues=tuple(queues))
+
+
+def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:
+    """Return the longest queues in which anything waits, longest first."""
+    found = [
+        WaitingQueue(queue.name, queue.vhost, queue.messages, queue.consumers)
+        for queue in queues
+        # Probes expire after a second, and streams and copies wait for nobody.
+        if queue.messages and queue.name not in (PROBE, DIRECTORY, DIRECTORY_COPY, CASES, CASES_COPY, SANDBOX)
+    ]
+    return tuple(sorted(found, key=lambda queue: (-queue.messages, queue.name))[:MOST_QUEUES])

@@ -1,0 +1,192 @@
+"""The hub's health in the national form, from a router's report and the broker's figures. Pure.
+
+Every leaf is one word, so no reason, address or figure is published. What is not known is never UP. The keys are the
+national hub's: a "dispatcher" is a vhost, the routers are the "converter", and the broker is the "persistence".
+"""
+
+from collections.abc import Collection, Iterable, Mapping
+from enum import StrEnum
+from typing import Any, Final
+
+from msgspec import Struct
+
+from router import names
+from router.core.directory.clients import Client, force_of
+from router.core.directory.version import Content
+from router.core.directory.vhosts import FIRE, HEALTH
+from router.status.health import Health, HealthReport, PartKind
+from web.shared.causes import ALARM, BROKER, MANAGEMENT, BrokerView, Cause, Passing, find_causes
+
+FIRE_FORCES: Final = frozenset({"fr.fire.", "fr.cisu."})
+WATCHED_KINDS: Final = (names.MESSAGE, names.ACK)
+"""The inboxes that the fire service's hub must read."""
+OF_THE_BROKER: Final = frozenset(
+    {MANAGEMENT, PartKind.NODE, PartKind.MEMBERS, PartKind.BALANCER, PartKind.REVOCATION_LIST, PartKind.POLICIES}
+)
+OF_THE_ROUTERS: Final = frozenset({PartKind.HUB, PartKind.REPLICA, PartKind.DIRECTORY})
+"""Causes of other kinds, such as a late log, concern the operators alone."""
+
+
+class Status(StrEnum):
+    UP = "UP"
+    DEGRADED = "DEGRADED"
+    DOWN = "DOWN"
+    UNKNOWN = "UNKNOWN"
+
+
+class Reading(Struct, frozen=True):
+    """What was seen at one time. `broker.queues` need only their consumers. `shovels` has vhost and name of those that
+    move messages."""
+
+    content: Content
+    report: HealthReport
+    broker: BrokerView
+    shovels: frozenset[tuple[str, str]] = frozenset()
+
+
+def fire_partners(content: Content) -> list[Client]:
+    """Return the real hubs of the fire service."""
+    return [
+        client
+        for client in content.clients
+        if client.speaks_for and not client.test
+        if FIRE_FORCES & {*map(force_of, (client.force or client.id, *client.speaks_for))}
+    ]
+
+
+def queues_to_be_read(content: Content, vhost: str, read: Collection[str]) -> list[str]:
+    """Return the dispatch queues that must have a consumer for a vhost to be UP. `read` are the queues that have one.
+
+    Until the first `hubex topology apply` after an upgrade from 2.0, a vhost has only shared queues. In a vhost without
+    real clients, the queue for unknown keys shows whether a worker is there."""
+    shared = [queue for queue in read if names.is_shared_dispatch_queue(queue)]
+    own = [client.dispatch_queue for client in content.clients if client.is_on(vhost) and not client.test]
+    return shared or own or [names.UNKNOWN_QUEUE]
+
+
+def national_health(reading: Reading) -> dict[str, Any]:
+    """Return the answer of /health."""
+    judge, vhosts = _Judge(reading), reading.content.vhosts
+    dispatchers = {vhost.name: judge.vhost(vhost.name) for vhost in vhosts}
+    health, fire = (_joined(dispatchers[v.name] for v in vhosts if v.perimeter == name) for name in (HEALTH, FIRE))
+    # Cases for the fire service are also sent on 15-15.
+    routing = Status.DEGRADED if fire is Status.UP and health in (Status.DOWN, Status.DEGRADED) else fire
+    broker, routers = judge.broker, judge.routers(dispatchers.values())
+    connections, of_connections = judge.fire_connections()
+    return {
+        "status": _overall(broker, routers, (health, routing)),
+        "components": _leaves(
+            {
+                "rabbitmq_server": broker,
+                **{f"dispatcher-{vhost}": status for vhost, status in dispatchers.items()},
+                "dispatchers": routers,
+                "converter": routers,
+                **of_connections,
+                "mongodb": broker,
+            }
+        ),
+        "perimeters": {
+            HEALTH: {"status": health},
+            FIRE: {"routing": {"status": routing}}
+            | ({"fire_connections": _leaves(connections)} if connections else {}),
+        },
+        "technical": _leaves({"rabbitmq": broker, "dispatcher": routers, "converter": routers, "persistence": broker}),
+    }
+
+
+def _overall(broker: Status, routers: Status, perimeters: tuple[Status, ...]) -> Status:
+    if Status.DOWN in (broker, routers, _joined(perimeters)):
+        return Status.DOWN
+    return Status.UP if {broker, routers, *perimeters} == {Status.UP} else Status.DEGRADED
+
+
+def _joined(statuses: Iterable[Status]) -> Status:
+    """Return the status that all have, DEGRADED if they differ, and UNKNOWN if there are none."""
+    found = set(statuses) or {Status.UNKNOWN}
+    return found.pop() if len(found) == 1 else Status.DEGRADED
+
+
+def _leaves(statuses: Mapping[str, Status]) -> dict[str, Any]:
+    return {name: {"status": status} for name, status in statuses.items()}
+
+
+def _broker_status(passing: Passing, causes: Iterable[Cause], broker: BrokerView) -> Status:
+    kinds = {cause.kind for cause in causes}
+    # Without a router, the management API is the only witness.
+    if kinds & {BROKER, ALARM} or (broker.is_unreachable and passing is Passing.NONE):
+        return Status.DOWN
+    return Status.DEGRADED if kinds & OF_THE_BROKER else Status.UP
+
+
+class _Judge:
+    """Judges the parts of one reading, by the causes that the operators' page shows."""
+
+    def __init__(self, reading: Reading) -> None:
+        self._reading = reading
+        self._passing, self._causes = find_causes(reading.report, reading.broker, "")
+        self._read = {(queue.vhost, queue.name) for queue in reading.broker.queues if queue.consumers}
+        self.broker = _broker_status(self._passing, self._causes, reading.broker)
+
+    def vhost(self, name: str) -> Status:
+        """Return whether messages pass in a vhost."""
+        content, report = self._reading.content, self._reading.report
+        if self.broker is Status.DOWN or self._reading.broker.error:
+            return Status.DOWN if self._passing is Passing.NONE else Status.UNKNOWN
+        consumed = {queue for vhost, queue in self._read if vhost == name}
+        read = _joined(self._seen(queue in consumed) for queue in queues_to_be_read(content, name, consumed))
+        is_held_up = any(cause.kind == PartKind.QUEUES and name in cause.names for cause in self._causes)
+        # A router that hangs is still a consumer, and only a router's report tells of a queue that stands still.
+        is_unsure = any(part.kind is PartKind.HUB and part.health is Health.DOWN for part in report.parts)
+        return Status.DEGRADED if read is Status.UP and (is_held_up or is_unsure) else read
+
+    def routers(self, vhosts: Iterable[Status]) -> Status:
+        """Return the status of all routers, given that of each vhost."""
+        found = _joined(vhosts)
+        if found is Status.UNKNOWN and self._passing is Passing.NONE:
+            return Status.DOWN
+        has_fault = any(cause.kind in OF_THE_ROUTERS for cause in self._causes)
+        return Status.DEGRADED if found is Status.UP and has_fault else found
+
+    def fire_connections(self) -> tuple[dict[str, Status], dict[str, Status]]:
+        """Return the two ways to the fire service, and their components. Both are empty if it has no hub here."""
+        partners = fire_partners(self._reading.content)
+        if not partners:
+            return {}, {}
+        components: dict[str, Status] = {}
+        inward = _joined([self._from(partner, components) for partner in partners])
+        return {"fire_to_health": inward, "health_to_fire": self._to(partners, components)}, components
+
+    def _to(self, partners: list[Client], components: dict[str, Status]) -> Status:
+        """Return whether the partners' inboxes are read, and add each to `components`."""
+        found: list[Status] = []
+        for vhost in (each.name for each in self._reading.content.vhosts):
+            inboxes = [each.inbox(kind) for each in partners if each.receives_on(vhost) for kind in WATCHED_KINDS]
+            read = {f"{vhost}-{inbox}-consumers": self._seen((vhost, inbox) in self._read) for inbox in inboxes}
+            if read:
+                components |= read | {f"{vhost}-consumers": _joined(read.values())}
+                found += read.values()
+        return _joined(found)
+
+    def _from(self, partner: Client, components: dict[str, Status]) -> Status:
+        """Return whether the shovels that fetch from a partner run, and add them to `components`.
+
+        A partner from which no link fetches publishes by itself, which it can do while it is connected."""
+        content, found = self._reading.content, []
+        for each in content.shovels:
+            if each.link.client == partner.id and each.fetching:
+                vhost = each.link.vhost
+                moving = [self._seen((vhost, name) in self._reading.shovels) for name in each.fetching]
+                components |= dict(zip((f"{vhost}-{queue}" for queue in each.link.far_queues), moving, strict=False))
+                of_vhost = f"{vhost}-shovels"  # another partner may have a link there too
+                components[of_vhost] = _joined([*moving, components.get(of_vhost, moving[0])])
+                found += moving
+        if found:
+            return _joined(found)
+        places = {(vhost.name, user) for vhost in content.vhosts if partner.is_on(vhost.name) for user in partner.users}
+        return self._seen(not places.isdisjoint(self._reading.broker.connected))
+
+    def _seen(self, is_there: bool) -> Status:
+        """Return the status of something that the management API lists or lacks."""
+        if self._reading.broker.error:
+            return Status.DOWN if self.broker is Status.DOWN else Status.UNKNOWN
+        return Status.UP if is_there else Status.DOWN

@@ -1,0 +1,154 @@
+"""The routes of the annuaire and of /health. They need no login, and any site's scripts may read them.
+
+All callers share one reading, in threads of its own, so strangers can neither load the broker nor hold up the pages.
+"""
+
+import asyncio
+import time
+from collections import Counter
+from collections.abc import Awaitable, Callable, Coroutine
+from concurrent.futures import ThreadPoolExecutor
+from html import escape
+from typing import Any, Final, Generic, TypeVar
+
+import orjson
+from starlette.middleware import Middleware
+from starlette.middleware.cors import CORSMiddleware
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, RedirectResponse, Response
+from starlette.routing import Route
+
+from admin.health import fetch_health
+from router.broker.management import ManagementError, Unreachable
+from router.broker.monitor import Monitor, QueueDepth, monitor_of
+from router.core.directory.version import Content
+from router.status.links import MOVING
+from web.public.annuaire import CLIENTS_PATH, INVALID_PERIMETER, OPENAPI, PERIMETERS, Entry, entries_of
+from web.public.health import Reading, Status, fire_partners, national_health, queues_to_be_read
+from web.shared.causes import BrokerView
+from web.shared.parties import Parties
+from web.shared.requests import ApiError, answer, plain_page
+
+SPECS_PATH: Final = "/annuaire/api/specs"
+SERVICE: Final = "SAMU Hub Annuaire"
+KEPT_SECONDS: Final = 3.0
+TIMEOUT_SECONDS: Final = 4.0
+"""For the router and for each question to the broker: a monitor must hear DOWN before it gives up itself."""
+
+_T = TypeVar("_T")
+
+
+def is_public(path: str) -> bool:
+    return path == "/health" or path.startswith("/annuaire/")
+
+
+class Shared(Generic[_T]):
+    """Gives all callers one reading, until it is `KEPT_SECONDS` old. A caller's cancel does not end it."""
+
+    def __init__(
+        self, read: Callable[[], Coroutine[Any, Any, _T]], clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._read, self._clock = read, clock
+        self._task: asyncio.Task[_T] | None = None
+        self._ended_at = float("-inf")
+
+    async def get(self) -> _T:
+        if self._task is None or (self._task.done() and self._clock() - self._ended_at >= KEPT_SECONDS):
+            self._task = asyncio.create_task(self._take())
+        return await asyncio.shield(self._task)
+
+    async def _take(self) -> _T:
+        try:
+            return await self._read()
+        finally:
+            self._ended_at = self._clock()
+
+
+class Public:
+    """The public pages. Belongs to the event loop's thread."""
+
+    def __init__(self, parties: Parties) -> None:
+        """Raise ConfigError if the monitoring user's secret cannot be read."""
+        self._parties, self._monitor = parties, monitor_of(parties.config, TIMEOUT_SECONDS)
+        self._threads = ThreadPoolExecutor(2, "hubex-public")
+        self._entries, self._health = Shared(self._read_entries), Shared(self._read_health)
+
+    def routes(self) -> list[Route]:
+        pages: dict[str, Callable[[Request], Awaitable[Response]]] = {
+            "/health": self._hub_health,
+            "/annuaire/health": self._annuaire_health,
+            CLIENTS_PATH: self._clients,
+            f"{CLIENTS_PATH}/{{perimeter}}": self._clients,
+            SPECS_PATH: _to_specs_page,
+            f"{SPECS_PATH}/swagger": _specs_page,
+            f"{SPECS_PATH}/openapi.json": _openapi,
+        }
+        # No cookie is read here, so a list of allowed origins would protect nothing.
+        anybody = [Middleware(CORSMiddleware, allow_origins=["*"], allow_headers=["*"])]
+        return [Route(path, page, methods=["GET", "OPTIONS"], middleware=anybody) for path, page in pages.items()]
+
+    async def _hub_health(self, _: Request) -> Response:
+        return answer(await self._health.get())
+
+    async def _annuaire_health(self, _: Request) -> Response:
+        if await self._entries.get() is None:
+            return answer({"status": Status.DOWN, "service": SERVICE}, 503)
+        return answer({"status": Status.UP, "service": SERVICE})
+
+    async def _clients(self, request: Request) -> Response:
+        perimeter = request.path_params.get("perimeter")
+        if perimeter not in (None, *PERIMETERS):
+            return answer(INVALID_PERIMETER, 400)
+        if (entries := await self._entries.get()) is None:
+            raise ApiError(503, "L'annuaire n'a pas encore pu être lu.", "The directory could not be read yet.")
+        return answer([entry for entry in entries if perimeter is None or entry.perimeters[perimeter]])
+
+    async def _read_entries(self) -> list[Entry] | None:
+        content = await self._parties.content_in_force()
+        return None if content is None else entries_of(content, self._parties.config.hub.id)
+
+    async def _read_health(self) -> dict[str, Any]:
+        in_thread = asyncio.get_running_loop().run_in_executor
+        report = in_thread(self._threads, fetch_health, self._parties.config.http, TIMEOUT_SECONDS)
+        content = await self._parties.content_in_force() or Content()
+        broker, shovels = await in_thread(self._threads, ask_broker, self._monitor, content)
+        return national_health(Reading(content, await report, broker, shovels))
+
+
+def ask_broker(monitor: Monitor | None, content: Content) -> tuple[BrokerView, frozenset[tuple[str, str]]]:
+    """Return the broker's part of a `Reading`. Blocks. It asks for consumers, which costs far less than all queues."""
+    if monitor is None:
+        return BrokerView(error="monitor.password_file is not set"), frozenset()
+    partners, queues = {client.id for client in fire_partners(content)}, list[QueueDepth]()
+    links = [link for link in content.links if link.client in partners and link.fetches]
+    # Without a vhost no other question would show whether the broker answers.
+    needs_connections = not content.vhosts or partners - {link.client for link in links}
+    try:
+        for vhost in (each.name for each in content.vhosts):
+            counts = Counter(consumer.queue.name for consumer in monitor.consumers(vhost))
+            counts.update(dict.fromkeys(queues_to_be_read(content, vhost, counts), 0))
+            queues += (QueueDepth(name, vhost, consumers=count) for name, count in counts.items())
+        connected = frozenset((each.vhost, each.user) for each in (monitor.connections() if needs_connections else ()))
+        linked = {link.vhost for link in links}
+        moving = {(vhost, each.name) for vhost in linked for each in monitor.shovels(vhost) if each.state in MOVING}
+    except ManagementError as error:
+        return BrokerView(error=str(error), is_unreachable=isinstance(error, Unreachable)), frozenset()
+    return BrokerView(connected, tuple(queues)), frozenset(moving)
+
+
+async def _openapi(_: Request) -> Response:
+    return answer(OPENAPI)
+
+
+async def _to_specs_page(_: Request) -> Response:
+    return RedirectResponse(f"{SPECS_PATH}/swagger", 302)
+
+
+async def _specs_page(_: Request) -> Response:
+    """Show the OpenAPI document where the national hub has Swagger, whose scripts this hub does not ship."""
+    paths = (f"<h2>GET {path}</h2><p>{escape(each['get']['summary'])}</p>" for path, each in OPENAPI["paths"].items())
+    links = ", ".join(f'<a href="{CLIENTS_PATH}/{name}">{name}</a>' for name in PERIMETERS)
+    schemas = orjson.dumps(OPENAPI["components"]["schemas"], option=orjson.OPT_INDENT_2).decode()
+    content = f"""<h1>Annuaire</h1><p>{escape(OPENAPI["info"]["description"])}</p>{"".join(paths)}<p>{links}</p>
+<h2><a href="{SPECS_PATH}/openapi.json">openapi.json</a></h2><pre>{escape(schemas)}</pre>"""
+    return HTMLResponse(plain_page("Annuaire", content))

@@ -1,0 +1,1 @@
+"""The editors' sandbox: test clients, the robot, the acceptance book and the specifications."""

@@ -1,0 +1,152 @@
+"""The contradictions that a message has by itself, whatever the other messages of its case say."""
+
+import re
+import unicodedata
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
+from typing import Final
+
+from validators import Pack
+from validators.model import Text, find_node
+from web.sandbox.case.fields import Field
+from web.sandbox.case.sentences import contradiction
+from web.sandbox.case.state import Contradiction, Position
+
+CLOCK_TOLERANCE_SECONDS: Final = 300
+"""How far two clocks may differ before a time counts as wrong."""
+
+# These fields date something that has happened. Others, such as an appointment's `start`, may lie ahead.
+_PAST_TIMES: Final = (
+    *("creation", "created", "reception", "datetime", "obsDatime", "receptionDatetime", "creationDate", "decisionDate"),
+    *("departSmur", "arrivedSmur", "departLocation", "arrivedDestination", "teamAvailable", "returnSmur"),
+    *("CREATION", "DECL_DATIME", "OBS_DATIME"),
+)
+# South, north, west and east, in degrees. With its coordinates swapped, none of these lies in a French territory.
+_TERRITORIES: Final = {
+    "mainland and Corsica": (41.0, 51.5, -5.5, 10.0),
+    "Antilles": (14.3, 18.2, -63.2, -60.7),
+    "Guyane": (2.0, 5.9, -54.7, -51.5),
+    "Réunion": (-21.5, -20.8, 55.1, 55.9),
+    "Mayotte": (-13.1, -12.5, 44.9, 45.4),
+    "Saint-Pierre-et-Miquelon": (46.7, 47.2, -56.5, -56.1),
+}
+_EARLIEST_MIDNIGHT: Final = "T00:00:00+14:00"
+
+
+def check_envelope(message_id: str, envelope: Field, now_seconds: float) -> Iterator[Contradiction]:
+    """Yield a contradiction if the envelope says that it was sent in the future."""
+    if _is_future(envelope.get("dateTimeSent"), now_seconds):
+        yield contradiction(message_id, envelope.get("dateTimeSent").path, "future_time")
+
+
+def check_header(message_id: str, envelope: Field, header: Field) -> Iterator[Contradiction]:
+    """Yield a contradiction for each field of the message's header (RC-DE) that disagrees with the envelope."""
+
+    def differs(in_header: str, in_envelope: str) -> bool:
+        return bool(in_header and in_envelope) and in_header != in_envelope
+
+    sent_at, sent = header.seconds("sentAt"), envelope.seconds("dateTimeSent")
+    recipients = [_client_id(each) for each in header.each("recipient")]
+    addressee = envelope.text("descriptor.explicitAddress.explicitAddressValue")
+    # The envelope has no equivalent of the header's status "System".
+    status = "" if header.text("status") == "System" else header.text("status")
+    disagreements = {
+        ("messageId", "distributionID"): differs(header.text("messageId"), envelope.text("distributionID")),
+        ("sender.URI", "senderID"): differs(_client_id(header.get("sender")), envelope.text("senderID")),
+        ("sentAt", "dateTimeSent"): bool(sent_at and sent and abs(sent_at - sent) > CLOCK_TOLERANCE_SECONDS),
+        ("kind", "distributionKind"): differs(header.text("kind"), envelope.text("distributionKind")),
+        ("status", "distributionStatus"): differs(status, envelope.text("distributionStatus")),
+        ("recipient", "explicitAddressValue"): bool(recipients and addressee) and addressee not in recipients,
+    }
+    for (in_header, in_envelope), disagrees in disagreements.items():
+        if disagrees:
+            yield contradiction(message_id, header.get(in_header).path, "envelope_mismatch", field=in_envelope)
+
+
+def check_use_case(
+    message_id: str, root: str, body: Field, now_seconds: float, packs: Sequence[Pack]
+) -> Iterator[Contradiction]:
+    """Yield the future times, impossible positions and labels of other codes in the body of the use case `root`."""
+    for dotted, found in body.objects():
+        for name in _PAST_TIMES:
+            if name in found.value and _is_future(found.get(name), now_seconds):
+                yield contradiction(message_id, found.get(name).path, "future_time")
+        if "birthDate" in found.value and _is_future_day(found.get("birthDate"), now_seconds):
+            yield contradiction(message_id, found.get("birthDate").path, "future_time")
+        position = position_of(found)
+        if position is not None and not _is_possible(position):
+            yield contradiction(message_id, found.path, "impossible_position")
+        if "code" in found.value:
+            nomenclature = _nomenclature_against(found, root, dotted, packs)
+            if nomenclature:
+                path = found.get("label").path
+                yield contradiction(message_id, path, "label_of_another_code", nomenclature=nomenclature)
+
+
+def position_of(coordinates: Field) -> Position | None:
+    """Return the position in an object with a latitude and a longitude, or None for any other value."""
+    lat, lon = coordinates.get("lat", "LAT").value, coordinates.get("lon", "LONG").value
+    return Position(lat, lon) if isinstance(lat, int | float) and isinstance(lon, int | float) else None
+
+
+def _client_id(party: Field) -> str:
+    return party.text("URI").rpartition(":")[2]
+
+
+def _is_future(time: Field, now_seconds: float) -> bool:
+    seconds = time.seconds()
+    return seconds is not None and seconds > now_seconds + CLOCK_TOLERANCE_SECONDS
+
+
+def _is_future_day(date: Field, now_seconds: float) -> bool:
+    """Return whether a day has begun nowhere on earth. A date does not name its time zone."""
+    return _is_future(Field(date.text().partition("T")[0] + _EARLIEST_MIDNIGHT), now_seconds)
+
+
+def _is_possible(position: Position) -> bool:
+    is_on_the_globe = abs(position.lat) <= 90 and abs(position.lon) <= 180
+    is_unset = position.lat == 0 and position.lon == 0
+    is_swapped = any(
+        south <= position.lon <= north and west <= position.lat <= east
+        for south, north, west, east in _TERRITORIES.values()
+    )
+    return is_on_the_globe and not is_unset and not is_swapped
+
+
+def _nomenclature_against(coded: Field, root: str, dotted: str, packs: Sequence[Pack]) -> str:
+    """Return the name of a nomenclature that gives this label to another code; "" if a pack gives it to this code.
+
+    A label that no nomenclature has is the sender's own wording, and contradicts nothing.
+    """
+    code, label = coded.text("code"), _plain(coded.text("label"))
+    against = ""
+    for pack in packs:
+        _, _, use_cases = pack.classes()
+        node = find_node(use_cases.get(root), f"{dotted}.code")
+        if not isinstance(node, Text) or node.nomenclature is None:
+            continue
+        owners = _codes_by_label(pack, node.nomenclature).get(label, ())
+        if code in owners:
+            return ""
+        if any(not _is_within(code, owner) for owner in owners):
+            against = node.nomenclature
+    return against
+
+
+def _is_within(code: str, family: str) -> bool:
+    """Return whether a code refines another, as C02.07.01 refines C02.07.00: the family's label is then true of it."""
+    return code.startswith(re.sub(r"(\.00)+$", "", family) + ".")
+
+
+@lru_cache(maxsize=64)
+def _codes_by_label(pack: Pack, nomenclature: str) -> dict[str, list[str]]:
+    codes: dict[str, list[str]] = {}
+    for each in pack.nomenclatures[nomenclature]:
+        codes.setdefault(_plain(each.label), []).append(each.code)
+    codes.pop("", None)
+    return codes
+
+
+def _plain(label: str) -> str:
+    """Return a label without case, accents, spaces and punctuation, in which senders differ."""
+    return "".join(letter for letter in unicodedata.normalize("NFKD", label.casefold()) if letter.isalnum())

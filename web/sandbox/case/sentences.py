@@ -1,0 +1,42 @@
+"""What each contradiction says, in French and in English. The keys are the stable names of the rules."""
+
+from typing import Final
+
+from web.sandbox.case.state import Contradiction
+
+SENTENCES: Final = {
+    "unknown_patient": (
+        "ce patient n'est pas dans le dossier : le destinataire ne saura pas de qui il s'agit",
+        "this patient is not in the case: the recipient will not know who is meant",
+    ),
+    "stale_status": (
+        "ce statut est daté d'avant le statut précédent du véhicule : le destinataire gardera le précédent",
+        "this status is dated before the vehicle's previous status: the recipient will keep the previous one",
+    ),
+    "reversed_answer": (
+        "cette réponse dit le contraire de la réponse précédente à la même demande",
+        "this answer reverses the previous answer to the same request",
+    ),
+    "label_of_another_code": (
+        "dans la nomenclature {nomenclature}, ce libellé est celui d'un autre code",
+        "in the nomenclature {nomenclature}, this label belongs to another code",
+    ),
+    "future_time": (
+        "cette heure est dans le futur : vérifiez l'horloge et le fuseau horaire",
+        "this time is in the future: check the clock and the time zone",
+    ),
+    "impossible_position": (
+        "cette position est impossible : hors du globe, à 0° 0°, ou latitude et longitude inversées",
+        "this position is impossible: off the globe, at 0° 0°, or with latitude and longitude swapped",
+    ),
+    "envelope_mismatch": (
+        "l'en-tête du message ne dit pas la même chose que le champ {field} de l'enveloppe",
+        "the message's header disagrees with the envelope's field {field}",
+    ),
+}
+
+
+def contradiction(message_id: str, path: str, rule: str, **names: str) -> Contradiction:
+    """Build a contradiction. `names` fills the gaps of the rule's sentences."""
+    french, english = SENTENCES[rule]
+    return Contradiction(message_id, path, rule, french.format(**names), english.format(**names))

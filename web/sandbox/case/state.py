@@ -1,0 +1,121 @@
+"""The result of `fold_case`. A text that no message gave is "". Times are RFC 3339 texts, as the sender wrote them."""
+
+import msgspec
+
+
+class Coded(msgspec.Struct, frozen=True):
+    """A code of a nomenclature, with the label that the sender gave it."""
+
+    code: str
+    label: str
+
+
+class Position(msgspec.Struct, frozen=True):
+    """A point in WGS 84 degrees."""
+
+    lat: float
+    lon: float
+
+
+class Place(msgspec.Struct):
+    """Where the case happens. `kind` is a label such as "Domicile"."""
+
+    kind: str = ""
+    name: str = ""
+    address: str = ""
+    city: str = ""
+    position: Position | None = None
+
+
+class Note(msgspec.Struct, frozen=True):
+    """A medical note, or a note of the alert. `author` is a name, or else a role."""
+
+    text: str
+    author: str = ""
+    at: str = ""
+    patient_id: str = ""
+
+
+class Victim(msgspec.Struct):
+    """A patient of the case. `age` is an ISO 8601 duration such as "P67Y"; `orientation` is a code."""
+
+    id: str
+    name: str = ""
+    sex: str = ""
+    age: str = ""
+    birth_date: str = ""
+    care_level: str = ""
+    diagnosis: Coded | None = None
+    orientation: str = ""
+    notes: list[Note] = []
+
+
+class Vehicle(msgspec.Struct):
+    """A vehicle with its newest status, by the time of the status and not by the order of the messages."""
+
+    id: str
+    name: str = ""
+    type: str = ""
+    request_id: str = ""
+    status: str = ""
+    status_at: str = ""
+    position: Position | None = None
+
+
+class Answer(msgspec.Struct, frozen=True):
+    """An answer to a request: ACCEPTEE, PARTIELLE, REFUSEE or DIFFEREE. `sender` is a client's id."""
+
+    answer: str
+    at: str = ""
+    sender: str = ""
+    deadline: str = ""
+    text: str = ""
+
+
+class Request(msgspec.Struct):
+    """A request for resources. Its answers are in the order of the messages: the last one holds."""
+
+    id: str
+    purpose: str = ""
+    at: str = ""
+    is_cancelled: bool = False
+    answers: list[Answer] = []
+
+
+class Contradiction(msgspec.Struct, frozen=True):
+    """Something in a message that cannot be true. The sentences quote no value of the message.
+
+    `message_id` is the `distributionID`, or "" for a use case without an envelope. `path` is a JSON path like that of
+    a validation fault. `rule` is a key of `web.sandbox.case.sentences.SENTENCES`.
+    """
+
+    message_id: str
+    path: str
+    rule: str
+    fr: str
+    en: str
+
+
+class Case(msgspec.Struct):
+    """What the partner believes now.
+
+    `reason` is the health motive, or else the nature of the event. `status` is the code of the case's state, such as
+    ACTIF. `victim_count` is the fire model's estimate, such as PLUSIEURS. `notes` has those that belong to no victim.
+    `is_opened` says whether the message that creates the case is among the messages.
+    """
+
+    id: str = ""
+    is_opened: bool = False
+    opened_at: str = ""
+    reason: Coded | None = None
+    priority: str = ""
+    status: str = ""
+    is_closed: bool = False
+    is_cancelled: bool = False
+    place: Place = msgspec.field(default_factory=Place)
+    victim_count: str = ""
+    victims: list[Victim] = []
+    notes: list[Note] = []
+    vehicles: list[Vehicle] = []
+    requests: list[Request] = []
+    contradictions: list[Contradiction] = []

@@ -1,0 +1,34 @@
+"""The contradictions of one file, as the warnings that Vérifier and `hubex validate` show."""
+
+from typing import Final
+
+import orjson
+
+from validators import Lang, Pack
+from validators.documents import Document
+from validators.xml.paths import element_path
+from web.sandbox.case.fold import fold_case
+
+MAX_WARNINGS: Final = 100
+
+
+def contradictions_in(
+    document: Document, pack: Pack, now_seconds: float, lang: Lang, *, is_rootless: bool = False
+) -> list[dict[str, str]]:
+    """Return the `path`, `rule` and `message` of each contradiction in a valid document; none for an invalid one.
+
+    The paths are those of the file: XPath for XML, and without the use case's root if the JSON file `is_rootless`.
+    """
+    if document.faults or document.json is None:
+        return []
+    message = orjson.loads(document.json)
+
+    def path_in_file(path: str) -> str:
+        if document.format == "xml":
+            return element_path(path, pack.manifest.envelope.root if document.whole else "")
+        return path.replace(f".{next(iter(message))}", "", 1) if is_rootless else path
+
+    return [
+        {"path": path_in_file(each.path), "rule": each.rule, "message": each.fr if lang == "fr" else each.en}
+        for each in fold_case([message], now_seconds, [pack]).contradictions[:MAX_WARNINGS]
+    ]

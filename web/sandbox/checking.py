@@ -1,0 +1,85 @@
+"""Checking and converting a body, for everybody: no login, and nothing is stored or logged."""
+
+import time
+from contextlib import suppress
+from typing import Any
+
+from starlette.requests import Request
+from starlette.responses import Response
+
+from clientlib.connect import ClientError
+from clientlib.messages import summary
+from router.settings.strict import SettingsError
+from validators import Pack
+from validators.documents import Document, convert_document, judge, verdict
+from validators.xml.writing import Unwritable
+from web.sandbox.case.warnings import contradictions_in
+from web.sandbox.preview import preview_of
+from web.shared.requests import ApiError, answer, find_guest, hub_of, off_loop
+
+
+async def check(request: Request) -> Response:
+    """Validate the body, answering like `hubex validate --format json`.
+
+    A guest is also warned if the hub would refuse the message, unless `only=models` is asked.
+    """
+    judged, lang = await _judged(request)
+    result, pack = verdict(judged, lang), _pack(request)
+    result["warnings"] += await off_loop(request, lambda: contradictions_in(judged, pack, time.time(), lang))
+    if judged.whole and not judged.faults and request.query_params.get("only") != "models":
+        with suppress(ClientError, SettingsError):  # checking needs no broker
+            result["warnings"] += await _refusals(request, lang)
+    return answer(result)
+
+
+async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
+    """Return a warning if the hub would refuse the message from the guest's client: its sender, or else the first."""
+    guest, parties, body = find_guest(request), hub_of(request).parties, await request.body()
+    own = [party for client_id in (guest.clients if guest else ()) for party in await parties.of(client_id)]
+    fitting = [party for party in own if party.playable and party.pack == _pack(request).name]
+    sender = await off_loop(request, lambda: summary(body).sender)
+    party = min(fitting, key=lambda each: each.client.id != sender, default=None)
+    if party is None or (rules := await parties.rules(party.vhost)) is None:
+        return []
+    previewed = await off_loop(request, lambda: preview_of(rules, party.client, body))
+    french, _, english = previewed.refused.partition(" / ")
+    if lang == "fr":
+        message = f"envoyé par {party.client.id} sur {party.vhost}, le hub le refuserait : {french}"
+    else:
+        message = f"sent by {party.client.id} on {party.vhost}, the hub would refuse it: {english}"
+    return [{"path": "$", "rule": "hub", "message": message}] if french else []
+
+
+async def convert(request: Request) -> Response:
+    """Convert a valid body to the other format."""
+    judged, lang = await _judged(request)
+    if judged.faults:
+        return answer(verdict(judged, lang), 422)
+    pack = _pack(request)
+    try:
+        text = await off_loop(
+            request, lambda: convert_document(pack, judged, "json" if judged.format == "xml" else "xml")
+        )
+    except Unwritable as error:
+        raise ApiError(422, f"XML ne peut pas le porter : {error}", f"XML cannot carry it: {error}") from None
+    return Response(text, media_type="text/plain; charset=utf-8")
+
+
+async def packs(request: Request) -> Response:
+    """List the model packs. Their files are served under `/packs/<name>/`."""
+    return answer(list(hub_of(request).packs))
+
+
+async def _judged(request: Request) -> tuple[Document, Any]:
+    body, pack = await request.body(), _pack(request)
+    lang = "en" if request.query_params.get("lang") == "en" else "fr"
+    return await off_loop(request, lambda: judge(pack, body)), lang
+
+
+def _pack(request: Request) -> Pack:
+    by_name = hub_of(request).packs
+    name = request.query_params.get("pack", "v3")
+    if name not in by_name:
+        known = ", ".join(by_name)
+        raise ApiError(404, f"Pas de modèles {name!r} ; il y a {known}.", f"No model pack {name!r}; there are {known}.")
+    return by_name[name]

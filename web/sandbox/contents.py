@@ -1,0 +1,91 @@
+"""Reads bodies for the pages. Pure; no content makes it fail."""
+
+import math
+from contextlib import suppress
+from hashlib import sha256
+from typing import Final
+
+import orjson
+from msgspec.structs import replace
+
+from clientlib.messages import summary
+from router.core.directory.clients import Client
+from router.core.directory.clients import Format as ClientFormat
+from router.core.message.envelope import reference_id
+from router.core.protocol.message_ids import CASE_ID, first_id
+from router.names import NO_REFERENCE
+from validators import Pack
+from validators.documents import Format, convert_document, judge
+from validators.xml.writing import Unwritable
+from web.sandbox.case import fold_case
+from web.sandbox.history import Message, id_of_digest, new_message
+
+TITLE_CHARACTERS: Final = 120
+
+
+def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
+    """Build the list entry for a body. `publisher` is "" for the hub's own reports."""
+    read = summary(body)
+    text = judge(pack, body).json or b""
+    said, _, about = summary(text).about.rpartition(" ")
+    return new_message(
+        vhost,
+        read.distribution_id,
+        read.sender,
+        read.recipient,
+        publisher or read.sender,
+        kind=read.distribution_kind,
+        use_case=read.use_case,
+        case_id=first_id(text, CASE_ID),
+        about=about,
+        title=title(text, pack) or said[:TITLE_CHARACTERS],
+    )
+
+
+def published_message(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
+    """Build the list entry for a body that a client publishes, under the id that the hub's events will give it."""
+    message = message_of(body, pack, vhost, publisher)
+    identifier = message.id or reference_id(body)
+    if identifier == NO_REFERENCE:
+        identifier = id_of_digest(publisher, sha256(body).hexdigest())
+    return replace(message, id=identifier, sender=publisher)
+
+
+def written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:
+    """Convert a body to this format. Leave it unchanged if it is invalid or cannot be converted."""
+    judged = judge(pack, body)
+    with suppress(Unwritable):
+        return body if judged.format == wanted or judged.faults else convert_document(pack, judged, wanted)
+    return body
+
+
+def as_published(client: Client, pack: Pack, body: bytes) -> bytes:
+    """Return what the page publishes for a text: XML for a client that writes XML."""
+    return written_in("xml", pack, body) if client.wire_format is ClientFormat.XML else body
+
+
+def cause_in(body: bytes, pack: Pack) -> str:
+    """Return the `errorCause` of an error report; "" for any other body."""
+    try:
+        content = orjson.loads(judge(pack, body).json or b"")["content"][0]
+        message = content["jsonContent"]["embeddedJsonContent"]["message"]
+        return _text(message["error"]["errorCause"])
+    except (ValueError, LookupError, TypeError):
+        return ""
+
+
+def title(text: bytes, pack: Pack) -> str:
+    """Return the reason and the town that a JSON message gives its case, like "Malaise, Nantes"; "" without either.
+
+    Only a message that opens a case is titled by its town alone: an update must not take the reason out of a list."""
+    try:
+        case = fold_case([orjson.loads(text)], math.inf, [pack])
+    except orjson.JSONDecodeError:
+        return ""
+    reason = case.reason.label or case.reason.code if case.reason else ""
+    town = case.place.city if reason or case.is_opened else ""
+    return ", ".join(filter(None, (reason, town)))[:TITLE_CHARACTERS]
+
+
+def _text(value: object) -> str:
+    return value if isinstance(value, str) else ""

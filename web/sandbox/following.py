@@ -1,0 +1,61 @@
+"""Copies the hub's events into the history.
+
+`hubex watch` numbers the events of all replicas; the history keeps the last number that it took. So what happened while
+this program was away is read first, nothing is missed and nothing taken twice.
+"""
+
+import asyncio
+import sqlite3
+from typing import Final
+
+from clientlib.connect import ClientError
+from router.settings.strict import SettingsError
+from watch.api import EventsError, WatchClient
+from web.sandbox.history import History
+from web.shared.access import Access
+from web.shared.parties import Parties
+
+AGAIN_SECONDS: Final = 2.0
+SOURCE: Final = "watch"
+
+
+class Following:
+    """Follows the watch, on the event loop's thread. `why` is the last error, or "" while events arrive."""
+
+    def __init__(self, parties: Parties, history: History, access: Access) -> None:
+        self._parties, self._history, self._access = parties, history, access
+        self._watch = WatchClient(parties.config.watch)
+        self.why = ""
+
+    async def run(self) -> None:
+        """Copy events into the history until cancelled. Retry on errors."""
+        while True:
+            try:
+                await self._take_next()
+                self._tell("")
+            except (EventsError, ClientError, SettingsError, sqlite3.Error) as error:
+                self._tell(str(error))
+                await asyncio.sleep(AGAIN_SECONDS)
+
+    async def _take_next(self) -> None:
+        after = self._history.heard(SOURCE)
+        found = await asyncio.to_thread(self._watch.following, after)
+        if not found.events and found.last == after:
+            return
+        wanted = await self._wanted()
+        events = [each.event for each in found.events]
+        kept = [event for event in events if not wanted.isdisjoint({event.sender, event.recipient, event.client})]
+        self._history.take(kept, SOURCE, found.last)
+
+    async def _wanted(self) -> set[str]:
+        """Return the clients whose messages can be shown: test clients, and those that guests are invited for."""
+        clients = {client for guest in self._access.guests() for client in guest.clients}
+        for vhost in self._parties.config.ihm.vhosts:
+            directory = await self._parties.directory(vhost)
+            clients |= {client.id for client in directory.by_id.values() if client.test}
+        return clients
+
+    def _tell(self, why: str) -> None:
+        if why != self.why:
+            self.why = why
+            self._history.wake()

@@ -1,0 +1,139 @@
+"""Reads the inboxes of the clients that the page plays.
+
+Law: the inboxes of a client that software plays are never read. Those of the others are read while one of the client's
+pages is open, and a minute longer. A message is stored first and then acknowledged to the broker.
+"""
+
+import asyncio
+import sqlite3
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Final
+
+from msgspec import Struct
+
+from clientlib.connect import ClientError, as_in_force, client_login, connected
+from clientlib.inboxes import Inboxes, InboxInUse, LongSilence, Received
+from router.broker.connection import cancel_all
+from router.settings.strict import SettingsError
+from web.sandbox.contents import message_of
+from web.sandbox.history import History
+from web.sandbox.players import Player, Players
+from web.sandbox.software import PAGE_CONNECTION_NAME
+from web.shared.fairness import resting
+from web.shared.parties import Parties, Party
+
+LINGER_SECONDS: Final = 60.0
+AGAIN_SECONDS: Final = 3.0
+CHECK_SECONDS: Final = 0.5
+"""How soon a player that another process has set is obeyed."""
+
+
+class Reading(Struct, frozen=True):
+    """Whether the page reads a client's inboxes now. If it should and cannot, they have another consumer
+    (`is_in_use`), or `why` says what stands in the way."""
+
+    is_on: bool = False
+    is_in_use: bool = False
+    why: str = ""
+
+
+class Mailboxes:
+    """The readers of the viewed clients' inboxes. Use it on the event loop's thread, and `close` it at the end."""
+
+    def __init__(self, parties: Parties, history: History, players: Players) -> None:
+        self._parties, self._history, self._players = parties, history, players
+        # All by the party's name.
+        self._open: dict[str, int] = {}
+        self._attendants: dict[str, asyncio.Task[None]] = {}
+        self._readers: dict[str, asyncio.Task[None]] = {}
+        self._readings: dict[str, Reading] = {}
+        self._stopping = asyncio.Lock()
+
+    def player(self, party: Party) -> Player:
+        return self._players.get(party.client.id) if party.playable else Player.SOFTWARE
+
+    async def set_player(self, party: Party, player: Player) -> None:
+        """Store who plays a client, on all its vhosts. Raises sqlite3.Error.
+
+        For software, return once the page has left the inboxes: what it held unread is back in them.
+        """
+        self._players.set(party.client.id, player)
+        self._history.wake()
+        if player == Player.SOFTWARE:
+            for name in [name for name in self._readers if name.partition("@")[0] == party.client.id]:
+                await self._stop_reading(name)
+
+    def reading(self, party: Party) -> Reading:
+        return self._readings.get(party.name, Reading())
+
+    @contextmanager
+    def looked_at(self, party: Party) -> Iterator[None]:
+        """Count one of a party's pages as open for the duration of the block."""
+        name = party.name
+        self._open[name] = self._open.get(name, 0) + 1
+        if party.playable and (name not in self._attendants or self._attendants[name].done()):
+            self._attendants[name] = asyncio.create_task(self._attend(party))
+        try:
+            yield
+        finally:
+            self._open[name] -= 1
+
+    async def close(self) -> None:
+        await cancel_all(*self._attendants.values(), *self._readers.values())
+
+    async def _attend(self, party: Party) -> None:
+        """Start and stop a party's reader, as its player and its open pages change."""
+        name, seen_at = party.name, time.monotonic()
+        while True:
+            if self._open[name]:
+                seen_at = time.monotonic()
+            is_viewed = time.monotonic() - seen_at < LINGER_SECONDS
+            if not is_viewed or self.player(party) == Player.SOFTWARE:
+                await self._stop_reading(name)
+            elif name not in self._readers:
+                self._readers[name] = asyncio.create_task(self._read(party))
+            if not is_viewed and not self._open[name]:
+                return
+            await asyncio.sleep(CHECK_SECONDS)
+
+    async def _stop_reading(self, name: str) -> None:
+        async with self._stopping:  # a second cancel would interrupt the reader while it closes its connection
+            if name in self._readers:
+                await cancel_all(self._readers[name])
+                del self._readers[name]
+                self._tell(name, Reading())
+
+    async def _read(self, party: Party) -> None:
+        while True:
+            try:
+                login = client_login(self._parties.config, party.client, party.vhost, PAGE_CONNECTION_NAME)
+                async with (
+                    connected(login) as connection,
+                    Inboxes(connection, login, await as_in_force(self._parties.config, party.client)) as inboxes,
+                ):
+                    self._tell(party.name, Reading(is_on=True))
+                    while True:
+                        received = await inboxes.next()
+                        if self.player(party) == Player.SOFTWARE:  # another process has just set it
+                            break
+                        async with resting():
+                            self._keep(party, received)
+                            await inboxes.done(received)
+            except LongSilence:
+                pass  # no fault to show
+            except InboxInUse:
+                self._tell(party.name, Reading(is_in_use=True))
+            except (ClientError, SettingsError, sqlite3.Error) as error:
+                self._tell(party.name, Reading(why=str(error)))
+            await asyncio.sleep(AGAIN_SECONDS)
+
+    def _keep(self, party: Party, received: Received) -> None:
+        message = message_of(received.body, self._parties.packs[party.vhost], party.vhost, received.publisher)
+        self._history.keep_body(message, party.client.id, received.body)
+
+    def _tell(self, name: str, reading: Reading) -> None:
+        if self._readings.get(name) != reading:
+            self._readings[name] = reading
+            self._history.wake()

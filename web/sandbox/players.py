@@ -1,0 +1,33 @@
+"""Who plays each test client: the page, or its editor's software. The choice is stored, and nothing guesses it."""
+
+from enum import StrEnum
+from pathlib import Path
+
+from web.shared.database import IHM_STEPS, open_database
+
+
+class Player(StrEnum):
+    """Who reads a client's inboxes, on all its vhosts."""
+
+    PAGE = "page"
+    SOFTWARE = "software"
+
+
+class Players:
+    """The players of one `hubex ihm`. For one thread; a command in another process may use the same file."""
+
+    def __init__(self, file: Path) -> None:
+        """Open the file. Raises SettingsError if it cannot be used."""
+        self._database = open_database(file, IHM_STEPS)
+
+    def close(self) -> None:
+        self._database.close()
+
+    def get(self, client_id: str) -> Player:
+        """Return who plays a test client: the page, until somebody chooses."""
+        row = self._database.execute("SELECT player FROM player WHERE client = ?", (client_id,)).fetchone()
+        return Player.PAGE if row is None else Player(row[0])
+
+    def set(self, client_id: str, player: Player) -> None:
+        """Store who plays a test client. Raises sqlite3.Error."""
+        self._database.execute("INSERT OR REPLACE INTO player VALUES (?, ?)", (client_id, player))

@@ -1,0 +1,322 @@
+"""The API of the acceptance book, for its page and for `hubex recette` (docs/reference/acceptance-book.md#the-api).
+
+Every path begins with a client, and reaches only that client's runs. The exception is the confirmation of a report,
+for whoever has its id. Books and runs may be large, so they are read only in the guest's turn, and put into words in
+a thread (`web.shared.fairness`).
+"""
+
+import asyncio
+import secrets
+import sqlite3
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Annotated, Final, Literal
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.structs import asdict, replace
+from starlette.concurrency import run_in_threadpool
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, Response
+from starlette.routing import Route
+
+from clientlib.connect import ClientError
+from router.observe.audit import Audit
+from router.settings.pack_folders import pack_folder
+from router.settings.strict import SettingsError
+from validators import Lang
+from web.sandbox.players import Player
+from web.sandbox.recette import report, view
+from web.sandbox.recette import run as rules
+from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
+from web.sandbox.recette.confirmation import Confirmation, confirmation_of
+from web.sandbox.recette.offer import Stage, offer, stages_of
+from web.sandbox.recette.run import Attempt, Run
+from web.sandbox.recette.runner import Runner
+from web.sandbox.recette.store import LastRun
+from web.sandbox.recette.values import Kind, Mark
+from web.sandbox.software import software_connections
+from web.shared.fairness import turn
+from web.shared.hub import Hub
+from web.shared.parties import Party
+from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, number_of, off_loop, playable_of
+
+WAIT_SECONDS: Final = 10.0
+MOST_RUNS: Final = 500
+MOST_REPORT_BYTES: Final = 5_000_000
+"""Of the runs of one report, as they are stored. In words they take some ten times as much memory."""
+
+_ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
+"""What a person may accept, with a reason."""
+_Line = Annotated[str, Meta(max_length=200)]
+_Handler = Callable[[Request, Hub, Party], Awaitable[Response]]
+
+
+class _Upload(Struct):
+    name: _Line
+    book: bytes
+    """In base64, as the next ones, so that the SHA-256 is that of the editor's file."""
+    files: dict[str, bytes]
+
+
+class _Start(Struct, forbid_unknown_fields=True):
+    book: str
+    number: Annotated[int, Meta(ge=0)]
+    is_attended: bool = True
+    is_skipped: bool = False
+    """Record the case as not done."""
+    timeout_seconds: Annotated[float, Meta(gt=0, le=3600)] = 60.0
+    software: _Line | None = None
+    """By default that of the client's last run with a person."""
+
+
+class _Action(Struct, forbid_unknown_fields=True):
+    action: Literal["go", "redo", "resend", "mark", "rest", "software", "close"]
+    step: Annotated[int, Meta(ge=0)] = 0
+    attempt: int = 0
+    """The `number` of the step that the person sees. Marks for an older one are refused."""
+    path: str = ""
+    mark: Mark = Mark.NONE
+    text: Annotated[str, Meta(max_length=1000)] = ""
+
+
+def _lang(request: Request) -> Lang:
+    return "en" if request.query_params.get("lang") == "en" else "fr"
+
+
+def _runner(request: Request) -> Runner:
+    runner: Runner = request.app.state.recette
+    return runner
+
+
+def _books(request: Request, party: Party) -> dict[str, Shelved]:
+    """Return the client's books by key. A guest's copy of one of the hub's is that book."""
+    own = own_book(hub_of(request).packs["v3"])
+    books = {own.edition.key: shelved(msgspec.json.encode(own), "hubex")} if own else {}
+    for book in _runner(request).store.books(party.client.id):
+        books.setdefault(book.edition.key, book)
+    return books
+
+
+def _described(request: Request, hub: Hub, run: Run) -> view.View:
+    models = view.models_in(pack_folder(run.pack, hub.parties.config.packs.folder))
+    return view.describe(run, models, _lang(request))
+
+
+async def _shown(request: Request, hub: Hub, run: Run) -> Response:
+    more = {"hub_away": _runner(request).why_waiting(run)}
+    return await run_in_threadpool(lambda: answer(_described(request, hub, run) | more))
+
+
+def _run(request: Request, party: Party, identifier: str) -> Run:
+    if (run := _runner(request).store.run(party.client.id, identifier)) is None:
+        raise ApiError(404, "Ce client n'a pas ce passage.", "This client has no such run.")
+    return run
+
+
+async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
+    """Return how the client's software names itself, by vhost; None if the broker cannot be asked."""
+    async with turn(party.client.id):  # not the guest's, whose pages must not wait for a slow broker
+        found = await asyncio.to_thread(software_connections, hub.parties.config, party.client)
+    return None if found is None else {each.vhost: each.software for each in found}
+
+
+async def cases(request: Request, hub: Hub, party: Party) -> Response:
+    """List the books, with where each case is played and how it ended last."""
+    stages, lang = await stages_of(party, hub.parties, hub.robots), _lang(request)
+    async with turn(guest_of(request)):
+        books, last = _books(request, party).values(), _runner(request).store.last_runs(party.client.id)
+        return await run_in_threadpool(lambda: answer({"books": [_listed(each, stages, last, lang) for each in books]}))
+
+
+def _listed(book: Shelved, stages: list[Stage], last: dict[tuple[str, int], LastRun], lang: Lang) -> view.View:
+    def listed(number: int) -> view.View:
+        where = offer(case := book.case(number), stages)
+        words = {name: getattr(case, name) for name in ("category", "label", "description")}
+        facts = {"number": number, "steps": len(case.steps), "last": last.get((book.edition.key, number))}
+        return words | facts | asdict(where) | {"why": where.why[lang == "en"]}
+
+    return view.describe_book(book.edition, lang) | {"cases": [listed(number) for number in range(len(book.cases))]}
+
+
+async def software(request: Request, hub: Hub, party: Party) -> Response:
+    return answer({"connected": await _software(hub, party)})
+
+
+async def upload(request: Request, hub: Hub, party: Party) -> Response:
+    """Check a book, and offer it to this client alone."""
+    async with turn(guest := guest_of(request)):
+        sent = await body_of(request, _Upload)
+        book, findings = await run_in_threadpool(read_book, sent.name, sent.book, sent.files, [*hub.packs.values()])
+        if book is None:
+            errors = [each for each in findings if each.is_error]
+            said = "\n".join(f"{each.place}: {each.text}" for each in errors[:50])
+            raise ApiError(422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}")
+        signed = replace(book, edition=replace(book.edition, guest=guest.name))
+        _runner(request).store.add_book(signed, party.client.id)
+    return answer({"key": book.edition.key})
+
+
+async def start(request: Request, hub: Hub, party: Party) -> Response:
+    """Begin a run of a case. From now on software plays the client."""
+    asked, guest = await body_of(request, _Start), guest_of(request)
+    stages, connected = await stages_of(party, hub.parties, hub.robots), await _software(hub, party) or {}
+    async with turn(guest):
+        book = _books(request, party).get(asked.book)
+        if book is None or asked.number >= len(book.cases):
+            raise ApiError(404, "Ce cahier n'a pas ce cas.", "No such case in this book.")
+        if not (where := offer(case := book.case(asked.number), stages)).partner:
+            raise ApiError(409, *where.why)
+        if hub.mailboxes.player(party) is not Player.SOFTWARE:
+            await hub.mailboxes.set_player(party, Player.SOFTWARE)
+        earlier = (run.software for run in _runner(request).store.latest(party.client.id, 1) if run.is_attended)
+        run = Run(
+            *(secrets.token_hex(8), party.client.id, where.partner, where.vhost, where.pack, book.edition),
+            *(asked.number, case, [Attempt() for _ in case.steps], time.time(), asked.timeout_seconds),
+            is_attended=asked.is_attended,
+            is_closed=asked.is_skipped,
+            software=next(earlier, "") if asked.software is None else asked.software,
+            connected_as=connected.get(where.vhost, ""),
+            people=[guest.name],
+            health_side=where.health_side,
+        )
+        Audit.of(hub.parties.config, guest.person).note("ihm recette", guest=guest.name, client=run.client, id=run.id)
+        _runner(request).start(run)
+        return await _shown(request, hub, run)
+
+
+async def follow(request: Request, hub: Hub, party: Party) -> Response:
+    """Return a run, or as `current` the open one that changed last (null: none).
+
+    With `after`, wait up to 10 s for a `changed_at` that is later."""
+    identifier, after = request.path_params["run"], number_of(request, "after", -1.0)
+    runner, guest = _runner(request), guest_of(request)
+    why_away, until = runner.why_away, time.monotonic() + WAIT_SECONDS
+    while True:
+        async with turn(guest):
+            more, (found, changed_at) = runner.more, runner.store.last_change(party.client.id, identifier)
+            is_unknown = not found and identifier != "current"
+            if is_unknown or changed_at > after or why_away != runner.why_away or time.monotonic() >= until:
+                guest_of(request, party)  # the invitation may have ended meanwhile
+                if identifier == "current":
+                    return await _shown(request, hub, _run(request, party, found)) if found else answer(None)
+                runner.keep_alive(run := _run(request, party, identifier))
+                return await _shown(request, hub, run)
+        with suppress(TimeoutError):
+            await asyncio.wait_for(more.wait(), until - time.monotonic())
+
+
+async def act(request: Request, hub: Hub, party: Party) -> Response:
+    """Change a run as a person asks."""
+    asked, guest, identifier = await body_of(request, _Action), guest_of(request), request.path_params["run"]
+    async with turn(guest):
+        is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
+        connected = (await _software(hub, party) if is_unknown else None) or {}
+        run = _run(request, party, identifier)
+        _change(_runner(request), run, asked, guest.name)
+        run.connected_as = run.connected_as or connected.get(run.vhost, "")
+        run.people = list(dict.fromkeys((*run.people, guest.name)))
+        _runner(request).save(run)
+        return await _shown(request, hub, run)
+
+
+def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
+    if asked.action != "close" and (run.is_closed or not run.is_attended):
+        raise ApiError(409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed.")
+    if asked.step >= len(run.attempts):
+        raise ApiError(404, "Ce cas n'a pas cette étape.", "This case has no such step.")
+    step, attempt = run.case.steps[asked.step], run.attempts[asked.step]
+    if asked.action in ("mark", "rest"):
+        _mark(attempt, asked, name)
+    elif asked.action == "software":
+        run.software = asked.text[:200]
+    elif asked.action == "close":
+        run.is_closed = True
+    elif asked.action == "resend" and step.type == "receive" and attempt.began_at:
+        runner.send_again(run, asked.step)
+    else:
+        if asked.action == "redo":
+            rules.reset(run, asked.step)
+        runner.go_to(run, asked.step)
+
+
+def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
+    if asked.action == "rest":
+        chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
+    else:
+        markable = (Kind.SHOWN, *_ACCEPTABLE) if asked.mark is not Mark.RIGHT else (Kind.SHOWN,)
+        chosen = [value for value in attempt.values if value.kind in markable and value.path == asked.path]
+    if asked.attempt != attempt.number or not chosen and asked.action == "mark":
+        raise ApiError(409, "Cette valeur ne peut pas être marquée ainsi.", "This value cannot be marked so.")
+    for value in chosen:
+        value.mark, value.marked_by = Mark.RIGHT if asked.action == "rest" else asked.mark, name
+        value.comment = asked.text if value.mark in (Mark.CLOSE, Mark.WRONG) else ""
+
+
+async def write_report(request: Request, hub: Hub, party: Party) -> Response:
+    """Return the report of the runs that `run` names, as `html`, `json` or JUnit `xml`."""
+    names = dict.fromkeys(name for each in request.query_params.getlist("run") for name in each.split(","))
+    async with turn(guest_of(request)):
+        runs, size_bytes = [], 0
+        for identifier in names:
+            runs.append(_run(request, party, identifier))
+            size_bytes += len(msgspec.json.encode(runs[-1]))
+            if len(runs) > MOST_RUNS or size_bytes > MOST_REPORT_BYTES:
+                raise ApiError(
+                    400, "Rapport trop grand : prenez moins de cas.", "Too large a report: take fewer cases."
+                )
+        if len({(run.edition.sha256, run.edition.files_sha256) for run in runs}) != 1:
+            raise ApiError(400, "Un rapport porte sur des passages d'un cahier.", "A report is about runs of one book.")
+        if len({run.number for run in runs}) < len(runs):  # one easy case, played twenty times, is not the book
+            raise ApiError(400, "Un rapport a un seul passage par cas.", "A report has one run of each case.")
+        book = _books(request, party).get(runs[0].edition.key)
+        facts = confirmation_of(runs, len(book.cases) if book else None, hub.parties.config.hub.id, time.time())
+        return await run_in_threadpool(_report, request, hub, runs, _runner(request).store.issue(facts))
+
+
+def _report(request: Request, hub: Hub, runs: list[Run], issued: Confirmation) -> Response:
+    summary = view.summarise([_described(request, hub, run) for run in runs], issued, hub.parties.config.ihm.address)
+    match request.path_params["form"]:
+        case "json":
+            return answer(summary)
+        case "xml":
+            return Response(report.as_junit(summary), media_type="application/xml")
+        case "html":
+            page = report.as_html(summary, _lang(request))
+            return HTMLResponse(page, headers={"content-security-policy": report.POLICY})
+    raise ApiError(404, "Un rapport est html, json ou xml.", "A report is html, json or xml.")
+
+
+async def confirm_report(request: Request) -> Response:
+    """Say whether this hub has issued the report with an id, and what that report said. No invitation is needed."""
+    store = _runner(request).store
+    try:
+        issued = store.confirmation(request.path_params["id"].strip().upper())
+        verdicts_now = {} if issued is None else store.verdicts_now(issued)
+    except sqlite3.Error:
+        raise ApiError(503, "Le hub est indisponible.", "The hub is not available.") from None
+    page = await off_loop(request, lambda: report.as_confirmation(issued, verdicts_now, _lang(request)))
+    return HTMLResponse(page, 404 if issued is None else 200, {"content-security-policy": report.POLICY})
+
+
+def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
+    async def handle(request: Request) -> Response:
+        try:
+            return await handler(request, hub_of(request), await playable_of(request))
+        except (ClientError, SettingsError, sqlite3.Error) as error:
+            raise ApiError(503, f"Le hub est indisponible : {error}", f"The hub is not available: {error}") from None
+
+    return Route(f"/api/c/{{client}}/recette{path}", handle, methods=[method])
+
+
+ROUTES: Final = [
+    _route("", cases),
+    _route("/software", software),
+    _route("/books", upload, "POST"),
+    _route("/runs", start, "POST"),
+    _route("/runs/{run}", follow),
+    _route("/runs/{run}", act, "POST"),
+    _route("/report.{form}", write_report),
+    Route("/rapport/{id}", confirm_report),
+]

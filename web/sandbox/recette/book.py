@@ -1,0 +1,264 @@
+"""Reads an acceptance book in the public format, and names all its faults (docs/reference/acceptance-book.md#books)."""
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import cache
+from hashlib import sha256
+from pathlib import Path
+from typing import Annotated, Any, Final, Literal
+
+import msgspec
+import orjson
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from clientlib.messages import USE_CASES, strip_bom
+from examples import MESSAGES
+from validators import Pack
+from validators.documents import Document, judge, verdict
+from web.sandbox.recette.values import MOST_DEPTH, is_searchable, is_supported, leaves, path_of, select, size_of
+from web.sandbox.stories import KIND_OF_ROOT
+
+OWN_BOOK: Final = MESSAGES / "book" / "book.json"
+MOST_BYTES: Final = 4_000_000
+"""Of the files of all steps together. A file counts each time that a step names it."""
+MOST_CASE_BYTES: Final = 250_000
+MOST_CASE_VALUES: Final = 5000
+MOST_SIZE: Final = 2 * MOST_CASE_VALUES
+"""Of a case's files, or of a message that is compared, with objects and lists (`size_of`)."""
+MOST_PATH_CHARACTERS: Final = 300
+"""Guests bring books of their own, and a run is played on the one thread that serves all."""
+_Paths = Annotated[tuple[str | None, ...], Meta(max_length=100)]
+_UPDATES: Final = ("RS-EDA-MAJ", "RS-SR")
+_CANCELLED: Final = ("ANNULE", "ANNULEE", "CANCEL", "cancelled")
+"""The codes by which a use case says that something is called off."""
+
+
+class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overridden": "idOverrideProperties"}):
+    """One message of a case, named from the editor's side. The published book has null for an empty cell."""
+
+    id: str | int
+    type: Literal["send", "receive"]
+    file: str
+    label: str | None = ""
+    description: str | None = ""
+    model: str | None = ""
+    ignored: _Paths | None = ()
+    overridden: _Paths | None = ()
+    # The next four are hubex's own.
+    kind: Literal["", "Report", "Update", "Cancel"] = ""
+    status: Literal["Actual", "Exercise"] = "Actual"
+    copies: Annotated[int, Meta(ge=1, le=3)] = 1
+    checks: Annotated[tuple[str, ...], Meta(max_length=100)] = ()
+    content: dict[str, Any] = {}
+    """What its file holds: a use case under its root."""
+    validity: dict[str, bool] = {}
+    """What each pack said of it when the book was read."""
+
+    def is_valid_in(self, pack: Pack) -> bool:
+        """Return what was found when the book was read. Check only for a pack that was not there."""
+        known = self.validity.get(_name_of(pack))
+        return not judge(pack, orjson.dumps(self.content)).faults if known is None else known
+
+    @property
+    def root(self) -> str:
+        return next(iter(self.content))
+
+    @property
+    def distribution_kind(self) -> str:
+        return KIND_OF_ROOT.get(self.root) or self.kind or ("Update" if self.model in _UPDATES else "Report")
+
+    @property
+    def right_kinds(self) -> tuple[str, ...]:
+        """The distributionKinds that the editor may use (docs/reference/acceptance-book.md#what-is-compared)."""
+        if self.distribution_kind not in ("Report", "Update"):
+            return (self.distribution_kind,)
+        cancels = any(value in _CANCELLED for _, value in leaves(self.content))
+        return ("Report", "Update", "Cancel") if cancels else ("Report", "Update")
+
+    @property
+    def is_answer(self) -> bool:
+        """Whether it is about the message of the step before it, and gets no acknowledgement itself."""
+        return self.model in ("RC-REF", "RS-ERROR")
+
+
+class Case(Struct, frozen=True):
+    category: str
+    label: str
+    description: str
+    steps: tuple[Step, ...]
+
+    @property
+    def is_strict(self) -> bool:
+        """Whether texts must be the same character by character."""
+        return self.category == "Robustesse"
+
+
+class Edition(Struct, frozen=True):
+    """Which book it is. `sha256` is that of the book's own file, `files_sha256` that of its steps' contents."""
+
+    name: str
+    sha256: str
+    files_sha256: str
+    supplier: Literal["", "hubex", "operator", "guest"] = ""
+    """Told by where the book is kept, never by the book. A run of 1.0.0 has none."""
+    guest: str = ""
+    """Who uploaded it."""
+
+    @property
+    def key(self) -> str:
+        return self.sha256[:12] + self.files_sha256[:12]
+
+
+class Book(Struct, frozen=True):
+    edition: Edition
+    cases: tuple[Case, ...]
+
+
+class Shelved(Struct, frozen=True):
+    """A book as it is offered. Its cases stay JSON until one is needed, because there may be thousands."""
+
+    edition: Edition
+    cases: tuple[msgspec.Raw, ...]
+
+    def case(self, number: int) -> Case:
+        return msgspec.json.decode(self.cases[number], type=Case)
+
+
+def shelved(book_json: bytes, supplier: str) -> Shelved:
+    book = msgspec.json.decode(book_json, type=Shelved)
+    return replace(book, edition=replace(book.edition, supplier=supplier))
+
+
+class Finding(Struct, frozen=True):
+    """Something that is wrong with a book. `place` names the case and the step."""
+
+    place: str
+    text: str
+    is_error: bool = True
+
+
+class _RawCase(Struct):
+    label: str
+    steps: Annotated[list[dict[str, Any]], Meta(min_length=1, max_length=200)]
+    description: str | None = ""
+
+
+class _RawCategory(Struct, rename="camel"):
+    category_label: Annotated[str, Meta(max_length=200)]  # each of its cases repeats it
+    test_cases: Annotated[list[_RawCase], Meta(max_length=200)]
+
+
+_Raw = Annotated[list[_RawCategory], Meta(max_length=20)]
+
+
+def read_book(
+    name: str, text: bytes, files: Mapping[str, bytes], packs: Sequence[Pack]
+) -> tuple[Book | None, list[Finding]]:
+    """Return the book, or None if it has errors, and all findings. Each file must be valid in one of `packs`."""
+    try:
+        categories = msgspec.json.decode(strip_bom(text), type=_Raw)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+        return None, [Finding(name, f"this is no book in the public format: {error}")]
+    raws = [(category.category_label, case) for category in categories for case in category.test_cases]
+    if not raws:
+        return None, [Finding(name, "it has no case")]
+    if sum(len(files.get(str(step.get("file")), b"")) for _, case in raws for step in case.steps) > MOST_BYTES:
+        return None, [Finding(name, f"the files of its steps have more than {MOST_BYTES} bytes")]
+
+    @cache
+    def judged(file: str) -> dict[str, Document]:
+        return {_name_of(pack): judge(pack, strip_bom(files[file])) for pack in packs if file in files}
+
+    findings: list[Finding] = []
+    cases = []
+    for category, raw in raws:
+        steps: list[Step] = []
+        for number, fields in enumerate(raw.steps, 1):
+            step, found = _read_step(fields, judged)
+            place = f"{category}, {raw.label:.200}, step {fields.get('id', number)!s:.200}"
+            findings += (Finding(place, said, is_error=step is None) for said in found)
+            steps += [] if step is None else [step]
+        size_bytes, held = sum(len(files[step.file]) for step in steps), [step.content for step in steps]
+        if size_bytes > MOST_CASE_BYTES or size_of(held) > MOST_SIZE or len([*leaves(held)]) > MOST_CASE_VALUES:
+            said = f"its files have more than {MOST_CASE_BYTES} bytes or {MOST_CASE_VALUES} values"
+            findings.append(Finding(f"{category}, {raw.label}", said))
+        cases.append(Case(category, raw.label, raw.description or "", tuple(steps)))
+    if any(finding.is_error for finding in findings):
+        return None, findings
+    contents = orjson.dumps([step.content for case in cases for step in case.steps])
+    return Book(Edition(name, sha256(text).hexdigest(), sha256(contents).hexdigest()), tuple(cases)), findings
+
+
+def _name_of(pack: Pack) -> str:
+    return f"{pack.name} {pack.version}"
+
+
+def _read_step(
+    fields: dict[str, Any], judge_file: Callable[[str], dict[str, Document]]
+) -> tuple[Step | None, list[str]]:
+    """Return a step with its warnings, or None with its errors."""
+    try:
+        step = msgspec.convert(fields, Step)
+    except msgspec.ValidationError as error:
+        return None, [str(error)]
+    if not (by_pack := judge_file(step.file)):
+        return None, [f"{step.file} is missing"]
+    judged = min(by_pack.values(), key=lambda each: len(each.faults))
+    if judged.faults:
+        errors = verdict(judged, "en")["errors"]
+        return None, [f"{step.file} is not valid: {each['path']}: {each['message']}" for each in errors]
+    content = orjson.loads(judged.json or b"")
+    if judged.whole or next(iter(content)) not in USE_CASES:
+        return None, [f'{step.file} is not the body of a use case, such as {{"createCase": …}}']
+    if _is_too_deep(content):
+        return None, [f"{step.file} is nested too deeply, or has a path of more than {MOST_PATH_CHARACTERS} characters"]
+    if not is_searchable((*(step.ignored or ()), *(step.overridden or ())), content):
+        return None, [f"too many of its paths have a wildcard, for a file as large as {step.file}"]
+    validity = {name: not each.faults for name, each in by_pack.items()}
+    read = replace(step, id=str(step.id), content=content, validity=validity, model=USE_CASES[next(iter(content))])
+    others = [f"the step says {step.model}, and its file is {read.model}"] * (step.model not in (read.model, "", None))
+    return read, [*others, *_unused_paths(read)]
+
+
+def _is_too_deep(content: dict[str, Any]) -> bool:
+    try:
+        orjson.dumps([content])
+    except orjson.JSONEncodeError:
+        return True
+    return any(len(place) > MOST_DEPTH or len(path_of(place)) > MOST_PATH_CHARACTERS for place, _ in leaves(content))
+
+
+def _unused_paths(step: Step) -> Iterator[str]:
+    for key, paths in (("ignored", step.ignored), ("overridden", step.overridden)):
+        for path in filter(None, paths or ()):
+            if not is_supported(path):
+                yield f"the {key} path {path} is no JSONPath, or has a filter"
+            elif not select([path], step.content):
+                yield f"the {key} path {path} is not in {step.file}"
+
+
+def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
+    """Read the files that a book names: by their path in `folder`, else by their name anywhere below it.
+
+    Leave out what is missing, or lies outside of the folder. Raises OSError."""
+    try:
+        categories = msgspec.json.decode(strip_bom(text), type=_Raw)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError):
+        return {}
+    named = {str(step.get("file")) for each in categories for case in each.test_cases for step in case.steps}
+    paths = {name: folder / name for name in named if "\0" not in name}
+    if not all(path.is_file() for path in paths.values()):
+        below = {path.name: path for path in sorted(folder.rglob("*.json"))}
+        paths = {name: path if path.is_file() else below.get(path.name, path) for name, path in paths.items()}
+    return {
+        name: path.read_bytes()
+        for name, path in paths.items()
+        if path.is_file() and path.resolve().is_relative_to(folder.resolve())
+    }
+
+
+@cache
+def own_book(pack: Pack) -> Book | None:
+    """Return the book that hubex ships; None if a site has replaced v3 by models that refuse its files."""
+    text = OWN_BOOK.read_bytes()
+    return read_book("hubex", text, find_files(text, OWN_BOOK.parent), [pack])[0]

@@ -1,0 +1,76 @@
+"""Finds where and with which robot a client can play a case."""
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from msgspec import Struct
+
+from router.core.directory.vhosts import FIRE, Perimeter
+from router.core.message.perimeter import MAY_LEAVE
+from validators import Pack
+from web.sandbox.recette.book import Case
+from web.sandbox.robot.partner import Robots
+from web.shared.parties import Parties, Party
+
+_ABOUT_FIRE: Final = re.compile(r"15.?18|nexsis|cisu", re.IGNORECASE)
+
+
+class Stage(Struct, frozen=True):
+    """A vhost on which the client receives, and the robots there."""
+
+    party: Party
+    perimeter: Perimeter
+    pack: Pack
+    robots: list[Party]
+
+
+class Offer(Struct, frozen=True):
+    """Where a case is played. Without a `partner` it cannot be, and `why` says so in French and English."""
+
+    vhost: str = ""
+    pack: str = ""
+    partner: str = ""
+    why: tuple[str, str] = ("", "")
+    health_side: tuple[str, ...] = ()
+    """Those of the client and its partner that are of the health force."""
+
+
+async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stage]:
+    """Return the client's stages, that of `party` first. Raises ClientError, SettingsError."""
+    return [
+        Stage(each, (await parties.directory(each.vhost)).perimeter, parties.packs[each.vhost], partners)
+        for each in sorted(await parties.of(party.client.id), key=lambda each: each.vhost != party.vhost)
+        if each.playable and each.client.receives_on(each.vhost) and (partners := await robots.partners_of(each))
+    ]
+
+
+def offer(case: Case, stages: Sequence[Stage]) -> Offer:
+    """Choose the perimeter that the case's category names; else the first that can carry the case, 15-18 last."""
+    is_about_fire = bool(_ABOUT_FIRE.search(case.category))
+
+    def rank(stage: Stage) -> tuple[bool, bool]:
+        is_named = stage.perimeter.name.lower() in case.category.lower()
+        fits_force = (stage.perimeter.name == FIRE) == is_about_fire
+        return not is_named, not fits_force
+
+    offers = [_offer_on(case, stage, is_about_fire) for stage in sorted(stages, key=rank)]
+    nobody = Offer(why=("Aucun robot là où ce client reçoit.", "There is no robot where this client receives."))
+    return next((each for each in offers if each.partner), offers[0] if offers else nobody)
+
+
+def _offer_on(case: Case, stage: Stage, is_about_fire: bool) -> Offer:
+    party = stage.party
+    robots = stage.robots if is_about_fire or stage.perimeter.name == FIRE else stage.robots[::-1]
+    for step in case.steps:
+        if not stage.perimeter.carries(model := step.model or ""):
+            return Offer(why=(f"{party.vhost} ne porte pas {model}.", f"{party.vhost} does not carry {model}."))
+        if not step.is_valid_in(stage.pack):
+            french = f"L'étape {step.id} n'est pas valide en {party.pack}, les modèles de {party.vhost}."
+            return Offer(why=(french, f"Step {step.id} is not valid in {party.pack}, the models of {party.vhost}."))
+        if model not in MAY_LEAVE:
+            robots = [robot for robot in robots if robot.client.is_health and party.client.is_health]
+        if not robots:
+            return Offer(why=(f"{model} reste entre acteurs de santé.", f"{model} stays among health actors."))
+    health_side = tuple(each.client.id for each in (party, robots[0]) if each.client.is_health)
+    return Offer(party.vhost, party.pack, robots[0].client.id, health_side=health_side)

@@ -1,0 +1,120 @@
+"""The client of the acceptance book's API, and the loop of `hubex recette run`. Every call blocks."""
+
+import time
+from collections.abc import Callable
+from http.client import HTTPException
+from typing import Any, Final
+from urllib.error import HTTPError
+from urllib.parse import quote, urlsplit
+from urllib.request import Request
+
+import msgspec
+import orjson
+
+from router.settings.http_client import opener
+from web.sandbox.recette.view import View
+
+ANSWER_SECONDS: Final = 40.0
+AWAY_SECONDS: Final = 300.0
+"""For how long a hub may be away before a command gives up."""
+AGAIN_SECONDS: Final = 1.0
+
+
+class Refused(Exception):
+    """The test interface refuses a request, or has never answered. The text is for the user."""
+
+
+class HubAway(Exception):
+    """The hub has answered before, and has been away for `AWAY_SECONDS`."""
+
+
+class Remote:
+    """The API for one client, by an invitation's link. `tell` gets a line when the hub is away."""
+
+    def __init__(self, link: str, client: str, tell: Callable[[str], None]) -> None:
+        parts = urlsplit(link.strip())
+        if parts.scheme not in ("http", "https") or not parts.fragment.isascii() or not parts.fragment:
+            raise Refused("an invitation is a link such as https://hub.example/#TOKEN")
+        self.address, self._token, self._tell = f"{parts.scheme}://{parts.netloc}", parts.fragment, tell
+        self._prefix = f"{self.address}/api/c/{quote(client, safe='@')}"
+        self._has_answered = False
+
+    def ask(self, path: str, body: object = None) -> Any:
+        """GET a path, or POST `body` to it, and decode the answer. Raises Refused, HubAway."""
+        try:
+            return orjson.loads(self.fetch(f"{path}{'&' if '?' in path else '?'}lang=en", body))
+        except orjson.JSONDecodeError:
+            raise Refused(f"what answers at {self.address} is not `hubex ihm`") from None
+
+    def fetch(self, path: str, body: object = None) -> bytes:
+        return self._call(f"/recette{path}", None if body is None else msgspec.json.encode(body))
+
+    def take_from_page(self) -> None:
+        """Have the page leave the client's inboxes to software."""
+        self._call("/player", b"software")
+
+    def _call(self, path: str, data: bytes | None) -> bytes:
+        request = Request(self._prefix + path, data, {"Authorization": f"Bearer {self._token}"})  # noqa: S310
+        away_since = None
+        while True:
+            try:
+                with opener().open(request, timeout=ANSWER_SECONDS) as answer:
+                    found: bytes = answer.read()
+                self._has_answered = True
+                return found
+            except HTTPError as error:
+                with error:
+                    why = _reason(error)
+                if error.code < 500:
+                    raise Refused(why) from None
+            except (OSError, HTTPException) as error:
+                why = f"`hubex ihm` does not answer at {self.address} ({getattr(error, 'reason', error)})"
+                if not self._has_answered:
+                    raise Refused(why) from None
+            if away_since is None:
+                away_since = time.monotonic()
+                self._tell(f"waiting: {why}")
+            elif time.monotonic() - away_since > AWAY_SECONDS:
+                raise HubAway(why)
+            time.sleep(AGAIN_SECONDS)
+
+    def wait_for_software(self, vhost: str, seconds: float) -> bool:
+        """Return whether the client's software is connected, or may be. If not, say so and wait for it."""
+        until, is_told = time.monotonic() + seconds, False
+        while (connected := self.ask("/software")["connected"]) is not None and vhost not in connected:
+            if time.monotonic() > until:
+                return False
+            if not is_told:
+                self._tell(f"your software is not connected to {vhost}: waiting up to {seconds:g} s")
+                is_told = True
+            time.sleep(AGAIN_SECONDS)
+        return True
+
+    def follow(self, run: View, show: Callable[[View], None]) -> View:
+        """Show each step when it is judged, and again if its verdict changes. Return the run as it ended.
+
+        Raises Refused, HubAway."""
+        told: dict[int, str] = {}
+        away_since = None
+        while True:
+            for at, step in enumerate(run["steps"]):
+                if (at < run["at"] or run["is_closed"]) and told.get(at) != step["verdict"]:
+                    told[at] = step["verdict"]
+                    show(step)
+            if run["is_closed"]:
+                return run
+            run = self.ask(f"/runs/{run['id']}?after={run['changed_at']!r}")
+            if not run["hub_away"]:
+                away_since = None
+            elif away_since is None:
+                away_since = time.monotonic()
+                self._tell(f"waiting for the hub: {run['hub_away']}")
+            elif time.monotonic() - away_since > AWAY_SECONDS:
+                raise HubAway(run["hub_away"])
+
+
+def _reason(error: HTTPError) -> str:
+    try:
+        return str(orjson.loads(error.read())["error"]["en"])
+    except (ValueError, LookupError, TypeError, OSError, HTTPException):
+        return f"the test interface answers {error.code}"

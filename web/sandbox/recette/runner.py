@@ -1,0 +1,272 @@
+"""Plays the runs of all editors through the robot, on the event loop of `hubex ihm`.
+
+Each change of a run is read, made and stored without an `await` between. A message is stored before it is published and
+until it is confirmed, so a run goes on after a restart of anything.
+"""
+
+import asyncio
+import sqlite3
+import time
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, suppress
+from typing import Any, Final
+
+from admin.health import fetch_health
+from admin.trace.story import describe
+from clientlib.connect import ClientError
+from clientlib.inboxes import Received
+from clientlib.messages import Summary, summary, use_case_of
+from router.settings.strict import SettingsError
+from router.status.health import Health
+from watch.state import State
+from web.sandbox import stories
+from web.sandbox.history import History
+from web.sandbox.recette import run as rules
+from web.sandbox.recette.run import Run
+from web.sandbox.recette.store import Store
+from web.sandbox.recette.story import MESSAGE_PATH
+from web.sandbox.recette.values import CASE, case_of
+from web.sandbox.robot.partner import Claim, Robots, surviving
+from web.shared.fairness import resting
+from web.shared.parties import Parties, Party
+
+TICK_SECONDS: Final = 1.0
+IDLE_SECONDS: Final = 3600.0
+"""A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
+LATE_SECONDS: Final = 600.0
+"""For so long, a run that has ended takes late answers, second copies and further messages of its case."""
+
+
+class Runner:
+    """`more` is set, and replaced, whenever a run has changed. Methods raise sqlite3.Error."""
+
+    def __init__(self, store: Store, parties: Parties, robots: Robots, history: History) -> None:
+        self.store, self._parties, self._robots, self._history = store, parties, robots, history
+        self.more = asyncio.Event()
+        self.why_away = ""
+        """Why no step's time is running; "" while the hub passes messages."""
+        self._started_at, self._heard = time.time(), history.last_change
+        self._back_at: dict[str, float] = {}
+        """By robot: when it was last unable to pass messages."""
+        self._maybe_busy = store.open_ids()
+        """The client and the id of each run that may have a message to publish, or a step whose time is running."""
+        robots.script = self._take
+
+    async def run(self) -> None:
+        """Publish the robot's messages and keep the time, until cancelled."""
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(self._publish_often())
+            tasks.create_task(self._keep_time())
+
+    def start(self, run: Run) -> None:
+        """Begin a new run. It ends the client's earlier one of this case, and any other that goes on by itself."""
+        for other in self.store.open_runs(run.client):
+            is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
+            if is_same or not other.is_attended and not run.is_attended:
+                other.is_closed = True
+                self.save(other)
+        if not run.is_closed:
+            self.go_to(run, 0)
+        self.save(run)
+        self.store.trim(run.client)
+
+    def go_to(self, run: Run, at: int) -> None:
+        if (content := rules.begin(run, at, time.time())) is not None:
+            self._enqueue(run, at, content)
+
+    def send_again(self, run: Run, at: int) -> None:
+        run.at = at
+        self._enqueue(run, at, rules.reopen(run, at, time.time()))
+
+    def save(self, run: Run) -> None:
+        """Store a run. One without a person first goes on to the next step that is not judged, or ends."""
+        while not run.is_attended and not run.is_closed and run.attempts[run.at].ended_at:
+            if run.at + 1 == len(run.attempts):
+                run.is_closed = True
+            else:
+                self.go_to(run, run.at + 1)
+        run.changed_at = max(time.time(), run.changed_at + 0.001)
+        self.store.save(run)
+        self._maybe_busy.add((run.client, run.id))
+        self._wake()
+
+    def keep_alive(self, run: Run) -> None:
+        """Record that somebody has a run open, so that it does not count as idle."""
+        if not run.is_closed and time.time() - run.changed_at > IDLE_SECONDS / 2:
+            self.save(run)
+
+    def why_waiting(self, run: Run) -> str:
+        """Return why the time of a run's steps is stopped, or ""."""
+        return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or (self.why_away if _has_waited(run) else "")
+
+    def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
+        """Return a block in which an unexpected error ends this run, unfinished, and no other."""
+
+        def close(why: str) -> None:
+            if (stored := self.store.run(run.client, run.id)) is not None:
+                texts = f"Le hub ne peut pas jouer cette étape ({why}).", f"The hub cannot play this step ({why})."
+                stored.attempts[stored.at].remark(time.time(), *texts)
+                stored.is_closed = True
+                self.save(stored)
+
+        return surviving(close)
+
+    def _busy_runs(self) -> list[Run]:
+        """Return the runs that wait for the broker or the clock. Any other is not read again until it is saved."""
+        runs = [run for key in self._maybe_busy if (run := self.store.run(*key)) is not None and _is_busy(run)]
+        self._maybe_busy = {(run.client, run.id) for run in runs}
+        return runs
+
+    def _wake(self) -> None:
+        self.more.set()
+        self.more = asyncio.Event()
+
+    def _enqueue(self, run: Run, at: int, content: dict[str, Any]) -> None:
+        step, attempt, pack = run.case.steps[at], run.attempts[at], self._parties.packs[run.vhost]
+        body = stories.wrap(content, pack, run.partner, run.client, step.distribution_kind, step.status)
+        attempt.unconfirmed = body.decode()
+        attempt.message_ids = [*attempt.message_ids[-20:], summary(body).distribution_id]
+
+    # ---- what the robot receives -----------------------------------------------------------------
+
+    def _take(self, robot: Party, received: Received, read: Summary, envelope: dict[str, Any]) -> Claim:
+        content, pack = use_case_of(envelope), self._parties.packs[robot.vhost]
+        now, about = time.time(), rules.reference_in(content)
+        if not received.publisher:  # the hub's own report
+            for run in self.store.open_since(now - IDLE_SECONDS) if "error" in content else ():
+                if run.partner == robot.client.id and rules.step_that_sent(run, about) is not None:
+                    with self._closing_on_error(run):
+                        rules.take_report(run, content["error"], now)
+                        self.save(run)
+            return Claim.NONE
+        is_the_pages = self._history.is_sent_by_page(received.publisher, read.distribution_id)
+        supplier: rules.Supplier = "page" if is_the_pages else "software"
+        # A second copy, or a late answer, of a case that has just ended must not count for the next one.
+        for run in self.store.closed_with(received.publisher, now - LATE_SECONDS, about or read.distribution_id):
+            if rules.step_that_sent(run, about or read.distribution_id) is not None:
+                if about and not run.is_attended and run.awaited is None:  # it may be a refusal after the receipt
+                    rules.take(run, read, envelope, pack, now, supplier)
+                    self.save(run)
+                return Claim.ACKNOWLEDGE
+        runs = [run for run in self.store.open_runs(received.publisher) if run.partner == robot.client.id]
+        ended = self.store.ended_in_case(received.publisher, now - LATE_SECONDS, case_of(content))
+        ended = [run for run in ended if run.partner == robot.client.id]
+        if not content or (found := _choose(runs, ended, read.distribution_id, content, now)) is None:
+            return Claim.NONE
+        at = None
+        with self._closing_on_error(found):
+            at = rules.take(found, read, envelope, pack, now, supplier)
+            self.save(found)
+        following = () if at is None else found.case.steps[at + 1 : at + 2]
+        is_refused_next = any((step.type, step.model) == ("receive", "RS-ERROR") for step in following)
+        return Claim.SILENCE if is_refused_next else Claim.ACKNOWLEDGE
+
+    # ---- what the robot sends --------------------------------------------------------------------
+
+    async def _publish_often(self) -> None:
+        while True:
+            more = self.more
+            with suppress(sqlite3.Error), surviving():
+                for run in self._busy_runs():
+                    for at in (at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed):
+                        # It is sent again, with the same id.
+                        with suppress(ClientError, SettingsError), self._closing_on_error(run):
+                            await self._publish(run, at)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(TICK_SECONDS):
+                    await more.wait()
+
+    async def _publish(self, run: Run, at: int) -> None:
+        body, began_at = run.attempts[at].unconfirmed, time.time()
+        if (robot := await self._parties.named(f"{run.partner}@{run.vhost}")) is None:
+            return
+        await self._robots.send(robot, body.encode(), run.case.steps[at].copies)
+        if (stored := self.store.run(run.client, run.id)) is not None and stored.attempts[at].unconfirmed == body:
+            rules.confirm(stored, at, began_at)
+            async with resting():  # saving may write the next message, and so on for the whole case
+                self.save(stored)
+
+    # ---- time, and what the hub has refused ------------------------------------------------------
+
+    async def _keep_time(self) -> None:
+        while True:
+            await asyncio.sleep(TICK_SECONDS)
+            with suppress(sqlite3.Error, ClientError, SettingsError), surviving():
+                self._note_refusals()
+                if waiting := [run for run in self._busy_runs() if _has_waited(run)]:
+                    await self._expire(waiting)
+
+    async def _expire(self, runs: list[Run]) -> None:
+        asked_at = time.time()
+        health = await asyncio.to_thread(fetch_health, self._parties.config.http)
+        why = next((part.why for part in health.parts if part.health is Health.DOWN), "down")
+        why = why if health.health is Health.DOWN else ""
+        if why != self.why_away:
+            self.why_away = why
+            self._wake()
+        for old in runs:
+            if self.why_waiting(old):
+                self._back_at[old.partner] = time.time()
+            elif (run := self.store.run(old.client, old.id)) is not None and not run.is_closed:
+                with self._closing_on_error(run):
+                    if rules.expire(run, asked_at, self._back_at.get(run.partner, self._started_at)):
+                        self.save(run)
+
+    def _note_refusals(self) -> None:
+        """Show the editor's messages that the hub has refused, with their cause. The robot never sees them."""
+        if self._heard == self._history.last_change:
+            return
+        runs = self.store.open_since(time.time() - IDLE_SECONDS)
+        heard, self._heard = self._heard, self._history.last_change
+        refusals = {party: [*self._refusals(heard, *party)] for party in {(run.vhost, run.client) for run in runs}}
+        for run in runs:
+            attempt = run.attempts[run.at if run.awaited is None else run.awaited]
+            before = attempt.remarks
+            for each in refusals[run.vhost, run.client]:
+                if each.at >= run.started_at:
+                    attempt.remark(each.at, *each.text, each.distribution_id)
+            if attempt.remarks is not before:
+                self.save(run)
+
+    def _refusals(self, heard: int, vhost: str, client: str) -> Iterator[rules.Remark]:
+        changed = self._history.changed_since(heard, vhost, client)
+        refused = [each for each in changed if each.publisher == client and each.state == State.REFUSED]
+        for message in refused[-rules.MOST_REMARKS :]:
+            if status := self._history.status(message, client):
+                french, _, english = (
+                    (describe(status).cause or message.reason).replace(MESSAGE_PATH, "$").partition(" / ")
+                )
+                texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
+                yield rules.Remark(message.at, texts, message.id)
+
+
+def _is_live(run: Run, now: float) -> bool:
+    return not run.is_closed and (not run.is_attended or now - run.changed_at < IDLE_SECONDS)
+
+
+def _is_busy(run: Run) -> bool:
+    return _is_live(run, time.time()) and (bool(run.timed) or any(attempt.unconfirmed for attempt in run.attempts))
+
+
+def _has_waited(run: Run) -> bool:
+    """Return whether a step with a time limit takes longer than steps usually do."""
+    return any(time.time() - attempt.began_at > TICK_SECONDS for _, attempt in run.timed)
+
+
+def _choose(runs: list[Run], ended: list[Run], distribution_id: str, content: dict[str, Any], now: float) -> Run | None:
+    """Return the run that an editor's message belongs to.
+
+    `runs` are the open ones, the one that changed last first. `ended` are those of the message's case that
+    have just ended.
+    """
+    ids, case_id = {distribution_id, rules.reference_in(content)} - {""}, case_of(content)
+    live = [run for run in runs if _is_live(run, now)]
+    of_case = [run for run in runs if case_id and run.ids.get(CASE) == case_id]
+    choices = (
+        *(run for run in runs if any(rules.step_that_sent(run, each) is not None for each in ids)),
+        *(run for run in (*of_case, *live) if rules.wants(run, content)),
+        *of_case,
+        *ended,
+        *(run for run in live if not run.attempts[run.at].ended_at),
+    )
+    return next(iter(choices), None)

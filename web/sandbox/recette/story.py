@@ -1,0 +1,237 @@
+"""Judges a message of the editor by what the partner believes after it. Pure.
+
+The comparison with a step's file sees one message. Here the message is read after the earlier ones of its run: it must
+contradict neither itself nor them (docs/reference/acceptance-book.md#the-story).
+"""
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import Any, Final
+
+from msgspec import Struct
+
+from clientlib.messages import use_case_of
+from validators import Pack
+from web.sandbox.case import Case, Contradiction, Position, fold_case
+from web.sandbox.case.checks import CLOCK_TOLERANCE_SECONDS
+from web.sandbox.case.fields import Field
+from web.sandbox.recette.texts import as_seen
+from web.sandbox.recette.values import Kind, Place, Value, changed, family_of, leaves, moment_of, path_of
+
+Content = dict[str, Any]
+"""A use case under its root."""
+
+MESSAGE_PATH: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
+_KEPT_CHARACTERS: Final = 300
+_COMPARED_CHARACTERS: Final = 200
+"""Fewer than are kept, because blanks that do not count move the place where a text was cut."""
+_SAME_PLACE_DEGREES: Final = 0.01
+"""About a kilometre: software may round a position, or find it again from the address."""
+_THIS_MESSAGE: Final = "this message"
+_SUBJECTS: Final = {
+    **dict.fromkeys(("createCase", "createCaseHealth", "createCaseHealthUpdate"), "case"),
+    **dict.fromkeys(("resourcesInfo", "resourcesInfoCisu"), "vehicles"),
+    "resourcesRequest": "request",
+}
+"""The use cases that speak of the same things, at the same places."""
+_IDS_OF_ELEMENTS: Final = {
+    "patient": ("patientId", "idPat"),
+    "medicalNote": ("medicalNoteId", "idObs"),
+    **dict.fromkeys(("resource", "mobilizedResource"), ("resourceId",)),
+}
+_EXPECTED_TO_CHANGE: Final = frozenset(("freetext", "state", "position", "coord"))
+_STATUS_ROOTS: Final = ("resourcesInfo", "resourcesInfoCisu", "resourcesStatus")
+
+
+class Story(Struct, frozen=True):
+    """The earlier steps of a run. `told` has each use case that was sent, and whether the editor sent it.
+
+    `in_book` has the book's files of the same steps, and last that of the step that is judged.
+    """
+
+    told: Sequence[tuple[Content, bool]]
+    in_book: Sequence[Content]
+    pack: Pack
+    now_seconds: float
+
+    def believed_after(self, content: Content) -> Case:
+        # The robot's statuses may be dated a little ahead, so `times` compares those with a tolerance.
+        earlier = [each for each, is_editors in self.told if is_editors or next(iter(each)) not in _STATUS_ROOTS]
+        return fold_case([*earlier, {"distributionID": _THIS_MESSAGE} | content], self.now_seconds, [self.pack])
+
+
+def abridged(content: Content) -> Content:
+    """Return a use case as a run keeps it for its story: without the ends of long texts."""
+    texts = {place: value[:_KEPT_CHARACTERS] for place, value in leaves(content) if isinstance(value, str)}
+    shorter: Content = changed(content, texts)
+    return shorter
+
+
+def envelope_faults(envelope: dict[str, Any], run_started_at: float, now_seconds: float) -> list[Value]:
+    """Return a difference for each contradiction in an envelope, with its header, or with the run."""
+    found = fold_case([envelope], now_seconds, packs=()).contradictions  # without a pack, no use case is read
+    faults = _differences(found, envelope)
+
+    sent = Field(envelope).get("dateTimeSent")
+    sent_seconds = sent.seconds()
+    if sent_seconds is not None and sent_seconds < run_started_at - CLOCK_TOLERANCE_SECONDS:
+        why = (
+            "Ce message est daté d'avant le début du cas : vérifiez l'horloge et le fuseau horaire.",
+            "This message is dated before the case began: check the clock and the time zone.",
+        )
+        faults.append(Value(sent.path, Kind.CONTRADICTION, received=sent.value, why=why))
+
+    # A step is compared with the first use case alone, but the partner may read them all.
+    for block in Field(envelope).each("content")[1:]:
+        why = "Aucune étape ne demande ce contenu de plus.", "No step asks for this further content."
+        for root in use_case_of({"content": [block.value]}):
+            faults.append(Value(block.path, Kind.CONTRADICTION, received=root, why=why))
+    return faults
+
+
+def story_faults(story: Story, content: Content, extras: Sequence[Place]) -> list[Value]:
+    """Return a difference for each contradiction that a use case brings into the story.
+
+    `extras` are the places in `content` of the fields that the step does not ask for.
+    """
+    content = abridged(content)
+    believed = story.believed_after(content)
+    faults = [*_new_contradictions(story, content, believed), *_contradicting_extras(story, content, extras)]
+    if extras:
+        asked_for = story.believed_after(_without(content, set(extras)))
+        faults += _changes_of_state(next(iter(content)), asked_for, believed)
+    return faults
+
+
+def _without(value: Any, fields: set[Place], place: Place = ()) -> Any:
+    if isinstance(value, dict):
+        kept = (name for name in value if (*place, name) not in fields)
+        return {name: _without(value[name], fields, (*place, name)) for name in kept}
+    if isinstance(value, list):
+        return [_without(inner, fields, (*place, at)) for at, inner in enumerate(value)]
+    return value
+
+
+def _differences(contradictions: Sequence[Contradiction], message: dict[str, Any]) -> list[Value]:
+    return [
+        Value(
+            each.path.replace(MESSAGE_PATH, "$"),
+            Kind.CONTRADICTION,
+            received=_value_at(each.path, message),
+            why=(_as_sentence(each.fr), _as_sentence(each.en)),
+        )
+        for each in contradictions
+    ]
+
+
+def _as_sentence(text: str) -> str:
+    return f"{text[0].upper()}{text[1:]}."
+
+
+def _value_at(path: str, value: Any) -> Any:
+    for name, index in re.findall(r"\.(\w+)|\[(\d+)\]", path):
+        value = value[int(index)] if isinstance(value, list) else value.get(name) if isinstance(value, dict) else None
+    return value
+
+
+def _new_contradictions(story: Story, content: Content, believed: Case) -> list[Value]:
+    """Return the contradictions of this message, except those that the book's own file has."""
+    *earlier, due = story.in_book
+    by_the_book = fold_case([*earlier, {"distributionID": _THIS_MESSAGE} | due], float("inf"), [story.pack])
+    excused = {_without_indices(each) for each in by_the_book.contradictions if each.message_id == _THIS_MESSAGE}
+    times_of_the_book = [value for place, value in leaves(due) if moment_of(place, value)]
+    found = [
+        each
+        for each in believed.contradictions
+        if each.message_id == _THIS_MESSAGE and _without_indices(each) not in excused
+    ]
+    return [each for each in _differences(found, content) if each.received not in times_of_the_book]
+
+
+def _without_indices(contradiction: Contradiction) -> tuple[str, str]:
+    return contradiction.rule, re.sub(r"\[\d+\]", "", contradiction.path)
+
+
+def _contradicting_extras(story: Story, content: Content, extras: Sequence[Place]) -> Iterator[Value]:
+    said: dict[Place, list[Any]] = {}
+    for earlier, _ in story.told:
+        # One message may give a fact several values: a published file gives one id to two notes.
+        in_message: dict[Place, list[Any]] = {}
+        for fact, _, value in _facts(earlier):
+            in_message.setdefault(fact, []).append(value)
+        said |= in_message
+    extra_places = set(extras)
+    why = (
+        "L'étape ne demande pas ce champ, et il contredit un message précédent.",
+        "The step does not ask for this field, and it contradicts an earlier message.",
+    )
+    for fact, place, value in _facts(content):
+        is_extra = any(place[:length] in extra_places for length in range(len(place) + 1))
+        if is_extra and fact in said and _plain(value) not in map(_plain, said[fact]):
+            yield Value(path_of(place), Kind.CONTRADICTION, said[fact][-1], value, why)
+
+
+def _plain(value: Any) -> Any:
+    return as_seen(value)[:_COMPARED_CHARACTERS] if isinstance(value, str) else value
+
+
+def _facts(content: Content) -> Iterator[tuple[Place, Place, Any]]:
+    """Yield the name, the place and the value of each lasting fact. The name is the same in every message.
+
+    In a name, an element of a list is known by its id. Elements without one are additions, and replace nothing.
+    """
+    ((root, body),) = content.items()
+    if root not in _SUBJECTS:
+        return
+    subject = _SUBJECTS[root], Field(body).text("request.requestId")
+    waiting: list[tuple[Place, Place, Any]] = [(subject, (root,), body)]
+    while waiting:
+        fact, place, value = waiting.pop()
+        if isinstance(value, dict):
+            # A code says what its label says, and each side words its labels.
+            names = value.keys() - _EXPECTED_TO_CHANGE - ({"label"} if "code" in value else set())
+            if "medicalNote" in place:  # another text under a note's id replaces that note
+                names |= value.keys() & {"freetext"}
+            waiting += [((*fact, name), (*place, name), value[name]) for name in sorted(names, reverse=True)]
+        elif isinstance(value, list):
+            for at, element in enumerate(value):
+                ids = [element.get(name) for name in _IDS_OF_ELEMENTS.get(str(place[-1]), ())]
+                waiting += [((*fact, str(each)), (*place, at), element) for each in ids if each]
+        elif not moment_of(place, value) and family_of(place) not in ("local", "free"):
+            yield fact, place, value
+
+
+def _are_apart(one: Position, other: Position) -> bool:
+    return max(abs(one.lat - other.lat), abs(one.lon - other.lon)) > _SAME_PLACE_DEGREES
+
+
+def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Value]:
+    """Yield what the extra fields change in the state of the case, although no earlier message names that field."""
+
+    def change(field: str, due: Any, received: Any, french: str, english: str) -> Value:
+        why = (
+            f"L'étape ne demande pas ce champ, et il {french}.",
+            f"The step does not ask for this field, and it {english}.",
+        )
+        return Value(f"$.{root}.{field}", Kind.CONTRADICTION, due, received, why)
+
+    if believed.is_closed and not asked_for.is_closed:
+        status = asked_for.status or None
+        yield change("qualification.details.status", status, believed.status, "clôt le dossier", "closes the case")
+    if 0 < len(asked_for.victims) < len(believed.victims):
+        counts = len(asked_for.victims), len(believed.victims)
+        yield change("patient", *counts, "ajoute un patient au dossier", "adds a patient to the case")
+    due_position, position = asked_for.place.position, believed.place.position
+    if due_position and position and _are_apart(due_position, position):
+        due_text, text = (f"{each.lat}, {each.lon}" for each in (due_position, position))
+        yield change("location.geometry.point.coord", due_text, text, "déplace le dossier", "moves the case")
+    cancelled = {request.id for request in asked_for.requests if request.is_cancelled}
+    if any(request.is_cancelled and request.id not in cancelled for request in believed.requests):
+        yield change("status", None, "ANNULEE", "annule la demande", "cancels the request")
+    statuses = {vehicle.id: vehicle.status for vehicle in asked_for.vehicles}
+    for vehicle in believed.vehicles:
+        due = statuses.get(vehicle.id) or None
+        if vehicle.status != (due or "") and (due or vehicle.status == "ANNULE"):
+            yield change(
+                "resource", due, vehicle.status, "change le statut d'un véhicule", "changes a vehicle's status"
+            )

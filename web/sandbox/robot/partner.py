@@ -1,0 +1,264 @@
+"""Plays the clients of `ihm.robots` on the broker (docs/how-to/editors/test-with-the-robot.md).
+
+A robot is an ordinary test client. It serves all guests at once, and tells them apart by the publisher that the broker
+vouches for: how it treats one guest changes nothing for another.
+"""
+
+import asyncio
+import sqlite3
+import time
+from collections import OrderedDict
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from enum import Enum, StrEnum, auto
+from typing import Any, Final
+
+import orjson
+from aiormq.abc import AbstractChannel
+
+from clientlib.acknowledge import answer_to
+from clientlib.connect import (
+    RPC_TIMEOUT_SECONDS,
+    BrokerRefusal,
+    ClientError,
+    Login,
+    as_in_force,
+    client_login,
+    connected,
+    refusals,
+)
+from clientlib.inboxes import Inboxes, LongSilence, Received
+from clientlib.messages import Summary, summary, use_case_of
+from clientlib.send import kind_of, publish
+from router import names
+from router.broker.connection import cancel_all
+from router.observe.crash_output import traceback_of
+from router.observe.logs import complain_on_stderr
+from router.settings.strict import SettingsError
+from validators.documents import judge
+from web.sandbox.contents import message_of
+from web.sandbox.history import History
+from web.sandbox.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, too_large_to_answer, vehicles_for
+from web.sandbox.robot.turns import MOST_WAITING, Turns
+from web.shared.fairness import resting
+from web.shared.parties import Parties, Party
+
+AGAIN_SECONDS: Final = 2.0
+VEHICLE_SECONDS: Final = 3.0
+"""Between a case and the departure of its vehicles, and between that and their arrival."""
+MOST_RESCUES: Final = 5
+"""For one guest at a time, so that a load test is not answered by three times its messages."""
+MOST_REMEMBERED: Final = 10_000
+PREFETCH: Final = 2 * MOST_WAITING
+"""More than may wait, so that the robot sees what lies behind a flood."""
+
+
+class Behaviour(StrEnum):
+    """How the robots treat one client."""
+
+    ANSWERS = "answers"
+    REFUSES = "refuses"
+    SILENT = "silent"
+    TWICE = "twice"
+
+
+class Claim(Enum):
+    """What a script, such as a case of the acceptance book, makes of a message that a robot has received."""
+
+    NONE = auto()
+    """It is none of the script's: the robot behaves as usual."""
+    ACKNOWLEDGE = auto()
+    SILENCE = auto()
+
+
+Script = Callable[[Party, Received, Summary, dict[str, Any]], Claim]
+"""Gets the robot, its delivery, and the message's summary and parsed JSON. An sqlite3.Error causes a redelivery."""
+
+
+class MessageTooLarge(ValueError):
+    """The broker would close the robot's channel, which serves all guests."""
+
+
+@contextmanager
+def surviving(then: Callable[[str], None] = lambda _: None) -> Iterator[None]:
+    """Log an error that a second try would meet again, and give its name to `then`. One guest's message or book must
+    not stop what serves all. Raises ClientError, SettingsError, sqlite3.Error."""
+    try:
+        yield
+    except (ClientError, SettingsError, sqlite3.Error):
+        raise
+    except Exception as error:
+        complain_on_stderr(f"the robot gives up on a message: {type(error).__name__} in {traceback_of(error)}")
+        then(type(error).__name__)
+
+
+class Robots:
+    """The robots of one `hubex ihm`, on its event loop. `behaviours` is by client id, and ends with the process."""
+
+    def __init__(self, parties: Parties, history: History) -> None:
+        self._parties, self._history = parties, history
+        self.behaviours: dict[str, Behaviour] = {}
+        self.script: Script = lambda *_: Claim.NONE
+        self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
+        self._troubles: dict[str, str] = {}
+        self._rescues: dict[str, set[asyncio.Task[None]]] = {}
+        self._answered: OrderedDict[tuple[str, str], None] = OrderedDict()
+
+    async def run(self) -> None:
+        """Play each robot on each vhost where it receives, until cancelled. Follow changes of the directory."""
+        playing: dict[Party, asyncio.Task[None]] = {}
+        try:
+            while self._parties.config.ihm.robots:
+                with suppress(
+                    ClientError, SettingsError
+                ):  # the broker is away: the robots that already run keep reconnecting
+                    wanted = await self._all()
+                    await cancel_all(*(playing.pop(robot) for robot in playing.keys() - set(wanted)))
+                    for robot in (each for each in wanted if each not in playing or playing[each].done()):
+                        playing[robot] = asyncio.create_task(self._play(robot))
+                await asyncio.sleep(AGAIN_SECONDS)
+        finally:
+            await cancel_all(*playing.values(), *(task for tasks in self._rescues.values() for task in tasks))
+
+    async def partners_of(self, party: Party) -> list[Party]:
+        """Return the robots that a client can talk to on its vhost, those of another force first.
+
+        Raises ClientError, SettingsError."""
+        return sorted(
+            (
+                robot
+                for robot in await self._all()
+                if robot.vhost == party.vhost and (robot.client.is_health or party.client.is_health)
+            ),
+            key=lambda robot: robot.client.is_health == party.client.is_health,
+        )
+
+    def trouble_of(self, robot_name: str) -> str:
+        """Return why a robot (`CLIENT@VHOST`) cannot send now, or ""."""
+        return "" if robot_name in self._channels else self._troubles.get(robot_name, "it is connecting")
+
+    async def send(self, robot: Party, body: bytes, copies: int = 1) -> None:
+        """Publish a JSON message as a robot, and wait for the confirm. Raises ClientError, MessageTooLarge."""
+        if len(body) > self._parties.config.delivery.max_message_bytes:
+            raise MessageTooLarge
+        read = summary(body)
+        self._keep_copy(robot, read.recipient, robot.client.id, body)
+        for _ in range(copies):
+            if why := self.trouble_of(robot.name):
+                raise BrokerRefusal(f"the robot {robot.client.id} is not connected: {why}")
+            await publish(*self._channels[robot.name], robot.client, kind_of(read), body)
+
+    def copies_for(self, client_id: str) -> int:
+        return 2 if self.behaviours.get(client_id) is Behaviour.TWICE else 1
+
+    def _keep_copy(self, robot: Party, guest: str, publisher: str, body: bytes) -> None:
+        """Keep a body for the pages of `guest`, unless that may be a real client (docs/concepts/data-protection.md)."""
+        # Without real peers the router lets only test clients through, also one that these pages do not know yet.
+        if not robot.client.real_peers or any(each.test and each.id == guest for each in self._parties.content.clients):
+            message = message_of(body, self._parties.packs[robot.vhost], robot.vhost, publisher)
+            with suppress(sqlite3.Error):  # on a full disk the robot still answers
+                self._history.keep_robot_copy(message, guest, body)
+
+    async def _all(self) -> list[Party]:
+        ihm = self._parties.config.ihm
+        return [
+            robot
+            for robot_id in ihm.robots
+            for robot in await self._parties.of(robot_id)
+            if robot.client.test and robot.vhost in ihm.vhosts and robot.client.receives_on(robot.vhost)
+        ]
+
+    async def _play(self, robot: Party) -> None:
+        config = self._parties.config
+        while True:
+            try:
+                login = client_login(config, robot.client, robot.vhost)
+                async with (
+                    connected(login) as connection,
+                    Inboxes(connection, login, await as_in_force(config, robot.client), PREFETCH) as inboxes,
+                ):
+                    async with refusals(login):
+                        self._channels[robot.name] = await connection.channel(timeout=RPC_TIMEOUT_SECONDS), login
+                    await self._serve(robot, inboxes)
+            except LongSilence:
+                continue
+            except (ClientError, SettingsError, sqlite3.Error) as error:
+                self._troubles[robot.name] = str(error)
+            finally:
+                self._channels.pop(robot.name, None)
+            await asyncio.sleep(AGAIN_SECONDS)
+
+    async def _serve(self, robot: Party, inboxes: Inboxes) -> None:
+        """Treat the guests' messages in turn, until an error. Those that still wait are then delivered again."""
+        turns = Turns()
+        while True:
+            for _ in range(max(inboxes.arrived, 0 if turns else 1)):
+                for surplus in turns.add(await inboxes.next()):
+                    await inboxes.done(surplus)
+            received = turns.take()
+            async with resting():
+                with surviving():
+                    try:
+                        await self._react(robot, received)
+                    except MessageTooLarge:
+                        await self._give_up(robot, received.read)
+                await inboxes.done(received)
+
+    async def _give_up(self, robot: Party, read: Summary) -> None:
+        limit_bytes = self._parties.config.delivery.max_message_bytes
+        await self.send(robot, too_large_to_answer(robot.client, self._parties.packs[robot.vhost], read, limit_bytes))
+
+    async def _react(self, robot: Party, received: Received) -> None:
+        pack, guest = self._parties.packs[robot.vhost], received.publisher
+        if received.first_seen_at < self._parties.removed_at.get(guest, 0):
+            return  # its copy and the answers would go to the id's next holder
+        if guest:
+            self._keep_copy(robot, guest, guest, received.body)
+        text = judge(pack, received.body).json or b"{}"
+        envelope = orjson.loads(text)
+        read, content = summary(text), use_case_of(envelope)
+        claim = self.script(robot, received, read, envelope)
+        behaviour = self.behaviours.get(guest, Behaviour.ANSWERS) if claim is Claim.NONE else Behaviour.ANSWERS
+        if received.kind != names.MESSAGE or claim is Claim.SILENCE or behaviour is Behaviour.SILENT:
+            return
+        if not read.sender or not read.distribution_id:
+            return
+        refuses, copies = behaviour is Behaviour.REFUSES, 2 if behaviour is Behaviour.TWICE else 1
+        await self.send(robot, answer_to(read, robot.client.id, pack, refused=refuses), copies)
+        if claim is not Claim.NONE or refuses or read.use_case not in CALLS_FOR_VEHICLES:
+            return
+        (case,) = content.values()
+        if (guest, read.distribution_id) in self._answered:
+            return
+        if read.use_case == "RS-DR" and (answer := answer_to_request(robot.client, pack, read, case)):
+            await self.send(robot, answer, copies)
+        self._remember(guest, read.distribution_id)
+        rescues, rescue = self._rescues.setdefault(guest, set()), f"{robot.name} {case['caseId']}"
+        # Each start of a kit's client opens the same case again, and should get vehicles again.
+        opens_case = read.use_case != "RS-DR" and read.distribution_kind == "Report"
+        if (opens_case or (guest, rescue) not in self._answered) and len(rescues) < MOST_RESCUES:
+            self._remember(guest, rescue)
+            vehicles = vehicles_for(robot.client, await self._parties.directory(robot.vhost), pack, read, case)
+            task = asyncio.create_task(self._send_slowly(robot, read, vehicles, copies))
+            rescues.add(task)
+            task.add_done_callback(rescues.discard)
+
+    def _remember(self, guest: str, what: str) -> None:
+        self._answered[guest, what[:512]] = None
+        if len(self._answered) > MOST_REMEMBERED:
+            self._answered.popitem(last=False)
+
+    async def _send_slowly(self, robot: Party, about: Summary, bodies: Iterable[bytes], copies: int) -> None:
+        """Send one message every few seconds. Each is tried for a minute, so that a broker may restart."""
+        await asyncio.sleep(VEHICLE_SECONDS)
+        for body in bodies:
+            until = time.monotonic() + 60
+            while time.monotonic() < until:
+                with suppress(ClientError):
+                    try:
+                        await self.send(robot, body, copies)
+                    except MessageTooLarge:
+                        await self._give_up(robot, about)
+                        return
+                    until = 0
+                await asyncio.sleep(VEHICLE_SECONDS)

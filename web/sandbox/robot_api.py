@@ -1,0 +1,99 @@
+"""The robot's API, for its page and for scripts (docs/how-to/editors/test-with-the-robot.md)."""
+
+from typing import Any, Final
+
+import orjson
+from msgspec import Struct
+from starlette.requests import Request
+from starlette.responses import Response
+from starlette.routing import Route
+
+from clientlib.connect import ClientError
+from clientlib.messages import summary, use_case_of
+from router.observe.audit import Audit
+from web.sandbox import stories
+from web.sandbox.robot.partner import Behaviour
+from web.shared.hub import Hub
+from web.shared.parties import Party
+from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, playable_of
+
+
+class _Wish(Struct, forbid_unknown_fields=True):
+    behaviour: Behaviour
+
+
+class _Order(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
+    story: str
+    robot: str = ""
+    """By default the first that can tell the story."""
+    case: str = ""
+    """The id of the case that the story continues; by default a new one."""
+
+
+async def describe(request: Request) -> Response:
+    """Return how the robots treat this client, and each robot with the stories that it can tell it."""
+    party, hub = await playable_of(request), hub_of(request)
+    robots = [
+        {
+            "id": robot.client.id,
+            "is_health": robot.client.is_health,
+            "trouble": hub.robots.trouble_of(robot.name),
+            "stories": await _stories(hub, robot, party),
+        }
+        for robot in await hub.robots.partners_of(party)
+    ]
+    return answer({"behaviour": hub.robots.behaviours.get(party.client.id, Behaviour.ANSWERS), "robots": robots})
+
+
+async def behave(request: Request) -> Response:
+    """Set how the robots treat this client."""
+    party = await playable_of(request)
+    hub_of(request).robots.behaviours[party.client.id] = (await body_of(request, _Wish)).behaviour
+    return await describe(request)
+
+
+async def tell(request: Request) -> Response:
+    """Have a robot send a story to this client, and answer once the broker has confirmed it."""
+    party, hub, order = await playable_of(request), hub_of(request), await body_of(request, _Order)
+    partners = [each for each in await hub.robots.partners_of(party) if order.robot in ("", each.client.id)]
+    told = {robot: await _stories(hub, robot, party) for robot in partners}
+    robot = next((robot for robot, names in told.items() if order.story in names), None)
+    if robot is None:
+        known = ", ".join(dict.fromkeys(name for names in told.values() for name in names)) or "–"
+        raise ApiError(
+            404,
+            f"Ce robot ne peut pas envoyer cette histoire à ce client. Possibles : {known}.",
+            f"This robot cannot send this story to this client. Possible: {known}.",
+        )
+    pack = hub.parties.packs[party.vhost]
+    body = stories.message(order.story, pack, robot.client.id, party.client.id, order.case)
+    if body is None or pack.check_message(body):
+        raise ApiError(400, "`case` n'est pas un identifiant de dossier.", "`case` is not the id of a case.")
+    identifier = summary(body).distribution_id
+    guest = guest_of(request)
+    Audit.of(hub.parties.config, guest.person).note(
+        "ihm robot", guest=guest.name, client=party.client.id, id=identifier
+    )
+    try:
+        await hub.robots.send(robot, body, hub.robots.copies_for(party.client.id))
+    except ClientError as error:
+        raise ApiError(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
+    content: dict[str, Any] = next(iter(use_case_of(orjson.loads(body)).values()))
+    return answer({"id": identifier, "from": robot.client.id, "case": content.get("caseId", order.case)})
+
+
+async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
+    perimeter = (await hub.parties.directory(party.vhost)).perimeter
+    both_health = robot.client.is_health and party.client.is_health
+    return [
+        card["name"]
+        for card in stories.cards().values()
+        if party.pack in card["packs"] and perimeter.carries(card["model"]) and (both_health or not card["health_only"])
+    ]
+
+
+ROUTES: Final = [
+    Route("/api/c/{client}/robot", describe),
+    Route("/api/c/{client}/robot", behave, methods=["POST"]),
+    Route("/api/c/{client}/robot/send", tell, methods=["POST"]),
+]

@@ -1,0 +1,38 @@
+"""Asks the broker whether a client's own software is connected: whatever has one of its logins, and is not the page."""
+
+from typing import Final
+
+from msgspec import Struct
+
+from router.broker.management import ManagementError, monitor_api
+from router.core.directory.clients import Client
+from router.settings.config import Config
+
+PAGE_CONNECTION_NAME: Final = "hubex ihm page"
+"""The name of each connection by which the page reads or sends as a client."""
+
+
+class Connection(Struct, frozen=True):
+    """`name` is the broker's name for it, and `software` how the software names itself."""
+
+    name: str
+    vhost: str
+    software: str
+    has_tls: bool
+
+
+def software_connections(config: Config, client: Client) -> list[Connection] | None:
+    """Return the connections of a client's software, or None if the broker cannot be asked. Blocks."""
+    if (api := monitor_api(config)) is None:
+        return None
+    try:
+        listed = api.get("connections", columns="name,user,vhost,ssl,client_properties")
+    except ManagementError:
+        return None
+    found = []
+    for each in listed:
+        said = each.get("client_properties") or {}
+        if each.get("user") in client.users and said.get("connection_name") != PAGE_CONNECTION_NAME:
+            words = " ".join(str(said[key])[:80] for key in ("connection_name", "product", "version") if said.get(key))
+            found.append(Connection(each.get("name", ""), each.get("vhost", ""), words or "?", bool(each.get("ssl"))))
+    return found

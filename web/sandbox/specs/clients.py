@@ -1,0 +1,45 @@
+"""Fills in the clients of `examples/`. `@NAME@` in them is a fact of one client (`facts`)."""
+
+import re
+from collections.abc import Mapping
+from importlib.resources import files
+from typing import Final
+
+from clientlib.send import publish_key
+from router import names
+from router.core.directory.clients import Client
+
+NAMES: Final = ("client.py", "client.js", "Client.java", "pom.xml")
+OLDEST: Final = {"PIKA": "1.2.0", "AMQPLIB": "0.10.7", "XMLDOM": "0.8.10", "AMQP_CLIENT": "5.7.3", "GSON": "2.8.9"}
+"""The oldest version of each library with which the clients pass their conformance test."""
+_FACT: Final = re.compile("@([A-Z_]+)@")
+
+
+def template(name: str) -> str:
+    """Return a client's source, with the versions of its libraries filled in."""
+    source = (files("examples") / name).read_text("utf-8")
+    return _FACT.sub(lambda found: OLDEST.get(found[1], found[0]), source)
+
+
+def filled(name: str, facts: Mapping[str, str]) -> str:
+    return _FACT.sub(lambda found: facts[found[1]], template(name))
+
+
+def facts(client: Client, has_step: Mapping[str, bool], address: str, sample: str, max_bytes: int) -> dict[str, str]:
+    """Return the values for a client's templates. `address` is `host:port`; `sample` is the first file to send.
+
+    `has_step` has the vhosts to read, and says whether the RC-REF of each has a `step`. The client sends on the first.
+    """
+    host, _, port = address.rpartition(":")
+    return {
+        "HOST": host.strip("[]"),
+        "PORT": port,
+        "VHOST": next(iter(has_step)),
+        "VHOSTS": ", ".join(has_step),
+        "VHOSTS_WITH_STEP": ", ".join(vhost for vhost in has_step if has_step[vhost]),
+        "CLIENT": client.id,
+        "SAMPLE": sample,
+        "MAX_BYTES": str(max_bytes),
+        **{f"KEY_{kind.upper()}": publish_key(client, kind) for kind in names.KINDS},
+        **{f"QUEUE_{kind.upper()}": client.inbox(kind) for kind in names.KINDS},
+    }

@@ -1,0 +1,123 @@
+"""Generates an example of each model with all its fields, using values from the stories where they fit."""
+
+from collections.abc import Iterator
+from datetime import datetime
+from functools import cache
+from typing import Any, Final
+
+import orjson
+
+from clientlib.messages import MessageIdentity, new_id, new_message
+from examples import MESSAGES
+from validators.limits import admit
+from validators.manifest import UseCase
+from validators.pattern_words import DATE_TIME, example_of
+from validators.patterns import matcher
+from web.sandbox.specs.fields import Field, Models
+
+_UNIQUE: Final = "4f0c"
+_NUMBER: Final = 1
+_FREE: Final = {"note": "contenu libre"}
+
+
+def example(models: Models, root: str) -> Any:
+    """Return an example body for the model with this root element."""
+    fields = models.by_name[models.entries[root].model]
+    inside: dict[str, list[Field]] = {}
+    for field in fields.values():
+        if field.path:
+            inside.setdefault(".".join(field.path[:-1]), []).append(field)
+    return _group("", inside, models)
+
+
+def whole(models: Models, case: UseCase, sender: str, recipient: str) -> bytes:
+    """Return an example as a whole message. Its id and date are always the same."""
+    fresh = MessageIdentity(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE_TIME))
+    kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(case.model, "Report")
+    content = {case.root: example(models, case.root)}
+    return new_message(fresh, recipient, kind, "Exercise", content, has_header=case.header)
+
+
+def text_for(field: Field) -> str:
+    """Return a text that is valid for the field."""
+    if field.is_date:
+        return DATE_TIME
+    if field.codes:
+        codes = [code for code in field.codes if admit(field.limits, len(code))] or field.codes
+        return next((text for text in _told_of(field) if text in codes), codes[0])
+    matches = matcher(field.pattern) if field.pattern else lambda _: True
+    fitting = (text for text in _texts(field) if text and admit(field.limits, len(text)) and matches(text))
+    return next(fitting, "")
+
+
+def _texts(field: Field) -> Iterator[str]:
+    """Yield texts that may suit the field, the most telling first."""
+    if field.is_day:
+        moment = datetime.fromisoformat(DATE_TIME)
+        yield from (moment.replace(year).date().isoformat() for year in range(moment.year, 1900, -1))
+    yield from (text for text in _told_of(field) if isinstance(text, str))
+    yield (plain := example_of(field.pattern) if field.pattern else field.french)
+    for limit in field.limits:
+        length = int(limit.number)
+        if limit.is_lower:  # a pattern may let any of the characters repeat
+            start = plain or "x"
+            yield from (start[:at] + start[at] * (length - len(start)) + start[at:] for at in range(len(start))[::-1])
+        else:
+            yield plain[:length]
+
+
+def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[str, Any]:
+    made: dict[str, Any] = {} if path in inside else dict(_FREE)
+    for field in inside.get(path, ()):
+        value = _group(field.name, inside, models) if field.kind == "group" else value_for(field, models)
+        made[field.path[-1]] = [value] * max(1, field.fewest) if field.is_list else value
+        if field.path[-1] == "label":
+            code = next((each for each in inside[path] if each.path[-1] == "code" and each.nomenclature), None)
+            made["label"] = models.codes_of(code.nomenclature).get(made["code"], value) if code else value
+    return made
+
+
+def value_for(field: Field, models: Models) -> Any:
+    """Return a valid value for a field that is not a group."""
+    if field.kind == "text":
+        listed = models.codes_of(field.nomenclature) if field.nomenclature and field.codes is None else {}
+        text = text_for(field)
+        return text if text in listed or not listed else next(iter(listed))
+    if field.kind == "boolean":
+        return next((each for each in _told_of(field) if isinstance(each, bool)), False)
+    told = next((each for each in _told_of(field) if type(each) in (int, float)), _NUMBER)
+    return _within(int(told) if field.kind == "integer" else told, field)
+
+
+def _within(wanted: float, field: Field) -> float:
+    """Return `wanted` if the field's limits admit it, else a number at or near them."""
+    ends = [limit.number for limit in field.limits]
+    near = (wanted, *ends, *(end + step for end in ends for step in (1, -1)), sum(ends) / 2)
+    return next((number for number in near if admit(field.limits, number)), wanted)
+
+
+def _told_of(field: Field) -> tuple[Any, ...]:
+    return _told().get(field.path[-2:], ())
+
+
+@cache
+def _told() -> dict[tuple[str, ...], tuple[Any, ...]]:
+    """Collect the values in all stories, keyed by the last two names of their path and by the last one alone."""
+    found: dict[tuple[str, ...], dict[Any, None]] = {}
+    for file in sorted(MESSAGES.glob("stories/*.json")):
+        if file.name != "index.json":
+            for way, value in _leaves((), orjson.loads(file.read_bytes())):
+                found.setdefault(way, {})[value] = None
+                found.setdefault(way[-1:], {})[value] = None
+    return {way: tuple(values) for way, values in found.items()}
+
+
+def _leaves(way: tuple[str, ...], value: Any) -> Iterator[tuple[tuple[str, ...], Any]]:
+    if isinstance(value, dict):
+        for inner, each in value.items():
+            yield from _leaves((*way[-1:], inner), each)
+    elif isinstance(value, list):
+        for each in value:
+            yield from _leaves(way, each)
+    else:
+        yield way, value

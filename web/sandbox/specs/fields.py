@@ -1,0 +1,141 @@
+"""A pack's models as fields with their labels: what people read, compare and search. Read from the pack's own schemas,
+so it says what the hub enforces."""
+
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+from pathlib import Path
+from typing import Any, Final
+
+import orjson
+from msgspec import Struct
+
+from validators.limits import Limit, limits_of
+from validators.manifest import MANIFEST, Manifest, ModelEntry, UseCase, read_manifest
+from validators.schema import DEFINITION, NOMENCLATURE, NOTE
+from web.sandbox.specs.notes import note_of
+
+KINDS: Final = {"string": "text", "object": "group"}
+
+
+class Field(Struct, frozen=True):
+    """One field. `path` leads to it from the model's root, without indices. It occurs at least `low` times and at most
+    `high` (None: without limit). `is_list` when JSON has an array, which has `fewest` items at least where it is there.
+    `codes` is a closed list, None where every text passes; `nomenclature` names the list that the codes are of, open or
+    closed."""
+
+    path: tuple[str, ...]
+    french: str
+    english: str
+    kind: str
+    low: int
+    high: int | None
+    is_list: bool
+    fewest: int = 0
+    is_date: bool = False
+    pattern: str = ""
+    codes: tuple[str, ...] | None = None
+    nomenclature: str = ""
+    is_open: bool = False
+    """For a group, whether it allows fields that it does not list."""
+    note: tuple[str, str] = ("", "")
+    """What goes into it, in French and English, where its label is not enough."""
+    is_day: bool = False
+    """Whether it is a date without a time; `is_date` says that it has one."""
+    limits: tuple[Limit, ...] = ()
+
+    @property
+    def name(self) -> str:
+        return ".".join(self.path)
+
+    @property
+    def cardinality(self) -> str:
+        """How often the field occurs: "1", "0..1" or "1..*"."""
+        high = "*" if self.high is None else str(self.high)
+        return high if str(self.low) == high else f"{self.low}..{high}"
+
+
+class Models:
+    """The models of one pack's folder, which `load_pack` has found whole."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.manifest: Manifest = read_manifest((folder / MANIFEST).read_bytes())
+
+    @cached_property
+    def entries(self) -> dict[str, ModelEntry | UseCase]:
+        """By root element: the envelope, the header, and each use case."""
+        manifest = self.manifest
+        entries: tuple[ModelEntry | UseCase, ...] = (manifest.envelope, manifest.header, *manifest.use_cases)
+        return {entry.root: entry for entry in entries}
+
+    @cached_property
+    def by_name(self) -> dict[str, dict[str, Field]]:
+        """Model -> its fields by name, in their order."""
+        return {
+            entry.model: {field.name: field for field in self._fields(entry.file)} for entry in self.entries.values()
+        }
+
+    def codes_of(self, nomenclature: str) -> dict[str, str]:
+        """Return a nomenclature's labels by code, or {} if the pack lacks it."""
+        path = self.folder / "nomenclatures" / f"{nomenclature}.json"
+        if not path.is_file():
+            return {}
+        return {code["code"]: code.get("label", "") for code in orjson.loads(path.read_bytes())["codes"]}
+
+    def _fields(self, file: str) -> Iterator[Field]:
+        schema = orjson.loads((self.folder / file).read_bytes())
+        yield self._field((), {**schema, "title": schema.get("title", "")}, schema, True)
+        yield from self._inner((), schema, schema, frozenset())
+
+    def _inner(self, path: tuple[str, ...], node: Any, schema: Any, seen: frozenset[str]) -> Iterator[Field]:
+        required = node.get("required", ())
+        for name, raw in node.get("properties", {}).items():
+            inner = self._resolved(raw, schema)
+            yield self._field((*path, name), inner, schema, name in required)
+            item = self._resolved(inner["items"], schema) if inner["type"] == "array" else inner
+            classes = {each.get("$ref", "") for each in (raw, raw.get("items", {}))} - {""}
+            if item["type"] == "object" and not classes & seen:  # the envelope holds a message, which holds no envelope
+                yield from self._inner((*path, name), item, schema, seen | classes)
+
+    def _field(self, path: tuple[str, ...], node: Any, schema: Any, is_required: bool) -> Field:
+        is_list = node["type"] == "array"
+        item = self._resolved(node["items"], schema) if is_list else node
+        codes = item.get("enum")
+        title = node.get("title") or item.get("title") or (path[-1] if path else "")
+        return Field(
+            path,
+            title,
+            node.get("description") or item.get("description") or title,
+            KINDS.get(item["type"], item["type"]),
+            max(1, node.get("minItems", 1)) if is_required else 0,
+            node.get("maxItems") if is_list else 1,
+            is_list,
+            node.get("minItems", 0),
+            item.get("format") == "date-time",
+            item.get("pattern", ""),
+            None if codes is None else tuple(codes),
+            item.get(NOMENCLATURE, ""),
+            item["type"] == "object" and item.get("additionalProperties", True) is not False,
+            (own, own) if (own := node.get(NOTE) or item.get(NOTE)) else note_of(schema.get("$id", ""), path),
+            item.get("format") == "date",
+            limits_of(item),
+        )
+
+    def _resolved(self, node: Any, schema: Any) -> Any:
+        reference = node.get("$ref")
+        if reference is None:
+            return node
+        if reference.startswith(DEFINITION):
+            return self._resolved(schema["definitions"][reference.removeprefix(DEFINITION)], schema)
+        return orjson.loads((self.folder / reference).read_bytes())
+
+
+def parents(code: str, labels: Mapping[str, str]) -> list[str]:
+    """Return the labels above a code, the highest first: of C04.00.00 and C04.02.00 for C04.02.01, of SMUR for
+    SMUR.PED."""
+    steps = code.split(".")
+    found = []
+    for depth in range(1, len(steps)):
+        short, padded = ".".join(steps[:depth]), ".".join(steps[:depth] + ["00"] * (len(steps) - depth))
+        found.append(labels.get(short) or ("" if padded == code else labels.get(padded, "")))
+    return [label for label in found if label]

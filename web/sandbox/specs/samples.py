@@ -1,0 +1,114 @@
+"""The sample messages of a kit: the stories of `web/sandbox/stories.py`, cut to fit the models of the client's vhost.
+
+A sample reads like a real exercise. For a message with every field of a model, see `web/sandbox/specs/examples.py`.
+"""
+
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Any, Final
+from uuid import uuid4
+
+import orjson
+
+from clientlib.messages import date_time, new_id
+from validators import Pack
+from validators.limits import admit
+from validators.manifest import UseCase
+from validators.patterns import matcher
+from web.sandbox import stories
+from web.sandbox.specs.examples import value_for
+from web.sandbox.specs.fields import Field, Models
+
+_NAMES_IN_STORIES: Final = {
+    "id": "resourceId",
+    "idObs": "medicalNoteId",
+    "idPat": "patientId",
+    "mobilizedResource": "resource",
+    "obsDatime": "datetime",
+}
+"""The stories are in the newest models, which have renamed these fields of v1."""
+_TEXTS_OF_V1: Final = {
+    "fileId": "EX2601200118",
+    "ressourceFinessGeo": "500000001",
+    "ressourceFinessLegal": "500000000",
+    "ressourceStructure": "SMUR de l'exercice",
+}
+"""Only v1 requires these fields, so no story has them."""
+_TYPES: Final = {"text": (str,), "boolean": (bool,), "integer": (int,), "number": (int, float), "group": (dict,)}
+
+
+def sample_message(models: Models, pack: Pack, case: UseCase, sender: str, recipient: str, case_number: str) -> bytes:
+    """Return a new JSON message of a use case. Samples with one `case_number` share the case of their story."""
+    if case.root == models.manifest.header.root:
+        return _header_alone(case, pack, sender, recipient)
+    name, body = _story(case, sender, recipient, case_number)
+    kind = stories.kind_of(name) if name else stories.KIND_OF_ROOT.get(case.root, "Report")
+    return stories.wrap({case.root: _fit_group(body, (), models, case)}, pack, sender, recipient, kind)
+
+
+def _header_alone(case: UseCase, pack: Pack, sender: str, recipient: str) -> bytes:
+    """Return a message whose use case is a header, which agrees with its envelope."""
+    message = orjson.loads(stories.wrap({}, pack, sender, recipient, "Report"))
+    embedded = message["content"][0]["jsonContent"]["embeddedJsonContent"]
+    header = embedded["message"]
+    embedded["message"] = (header if case.header else {}) | {case.root: header}
+    return orjson.dumps(message)
+
+
+def _story(case: UseCase, sender: str, recipient: str, case_number: str) -> tuple[str, Mapping[str, Any]]:
+    """Return the name and the body of a use case's first story. The name is "" if no story has this use case."""
+    for index, group in enumerate(stories.groups(), 1):
+        for card in group["stories"]:
+            content = stories.content(card["name"], sender, f"{sender}.EX{case_number}{index}")
+            if case.root in content:
+                return card["name"], content[case.root]
+    received_id = new_id(recipient, str(uuid4()))
+    bodies: dict[str, Mapping[str, Any]] = {
+        "reference": {"distributionID": received_id, "step": "RECU"},
+        "error": {
+            "errorCode": {"statusCode": 702, "statusString": "WRONG_MESSAGE_SEQUENCE"},
+            "errorCause": "EXERCICE. Cette mise à jour concerne un dossier que nous n'avons pas reçu.",
+            "referencedDistributionID": received_id,
+        },
+        "info": {"info": "EXERCICE. Notre logiciel sera arrêté cette nuit de 2 h à 3 h : téléphonez."},
+    }
+    return "", bodies.get(case.root, {})
+
+
+def _fit_group(told: Mapping[str, Any], path: tuple[str, ...], models: Models, case: UseCase) -> dict[str, Any]:
+    """Keep what the model admits of a story's group, and add the required fields that are then missing."""
+    fields = [field for field in models.by_name[case.model].values() if field.path and field.path[:-1] == path]
+    if not fields:  # free content
+        return dict(told)
+    fitted: dict[str, Any] = {}
+    for field in fields:
+        name = field.path[-1]
+        value = told.get(name, told.get(_NAMES_IN_STORIES.get(name, name)))
+        items = [item for item in (value if isinstance(value, list) else [value]) if _is_admitted(item, field)]
+        if len(items) < max(1, field.fewest):
+            if not field.low:
+                continue
+            items = [_required_value(field, models)] * max(1, field.fewest)
+        if field.kind == "group":
+            items = [_fit_group(item, field.path, models, case) for item in items]
+        fitted[name] = items[: field.high] if field.is_list else items[0]
+    return fitted
+
+
+def _required_value(field: Field, models: Models) -> Any:
+    if field.kind == "group":
+        return {}
+    if field.is_date:
+        return date_time(datetime.now().astimezone())
+    text = _TEXTS_OF_V1.get(field.path[-1])
+    return text if _is_admitted(text, field) else value_for(field, models)
+
+
+def _is_admitted(value: Any, field: Field) -> bool:
+    if type(value) not in _TYPES[field.kind]:
+        return False
+    if isinstance(value, str):
+        is_listed = field.codes is None or value in field.codes
+        has_form = not field.pattern or matcher(field.pattern)(value)
+        return bool(is_listed and has_form and admit(field.limits, len(value)))
+    return isinstance(value, dict | bool) or admit(field.limits, value)

@@ -1,0 +1,81 @@
+"""The JSON Schemas of a pack in one file, for editors' tools: every `$ref` leads to a definition in it."""
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Final
+
+import orjson
+
+from validators.manifest import ModelEntry, UseCase
+from validators.schema import DEFINITION
+from web.sandbox.specs import words
+from web.sandbox.specs.fields import Models
+
+DRAFT: Final = "http://json-schema.org/draft-07/schema#"
+
+
+class Bundle:
+    """Collects schemas and all that they refer to into `definitions`, rewriting each `$ref` to `place` plus a name."""
+
+    def __init__(self, folder: Path, place: str = DEFINITION) -> None:
+        self.definitions: dict[str, Any] = {}
+        self._folder = folder
+        self._place = place
+
+    def add(self, file: str) -> str:
+        """Add a file's schema and return its name in `definitions`."""
+        name = file.removesuffix(".json").removesuffix(".schema").replace("/", ".")
+        if name not in self.definitions:
+            schema = orjson.loads((self._folder / file).read_bytes())
+            self.definitions[name] = None  # it may lead to itself
+            own = {key: value for key, value in schema.items() if key not in ("$schema", "$id", "definitions")}
+            self.definitions[name] = self._moved(own, name)
+            for inner, definition in schema.get("definitions", {}).items():
+                self.definitions[f"{name}.{inner}"] = self._moved(definition, name)
+        return name
+
+    def reference(self, file: str) -> dict[str, str]:
+        return {"$ref": f"{self._place}{self.add(file)}"}
+
+    def case(self, entry: ModelEntry | UseCase) -> dict[str, Any]:
+        """Return the schema of a use case under its root element."""
+        return {"type": "object", "required": [entry.root], "properties": {entry.root: self.reference(entry.file)}}
+
+    def _moved(self, value: Any, name: str) -> Any:
+        if isinstance(value, list):
+            return [self._moved(each, name) for each in value]
+        if not isinstance(value, dict):
+            return value
+        target = value.get("$ref")
+        if isinstance(target, str):
+            if target.startswith(DEFINITION):
+                return {"$ref": f"{self._place}{name}.{target.removeprefix(DEFINITION)}"}
+            return self.reference(target)
+        moved = {key: self._moved(each, name) for key, each in value.items()}
+        if isinstance(moved.get("enum"), list):
+            moved["enum"] = list(dict.fromkeys(moved["enum"]))  # a list of v1 has codes twice, which tools refuse
+        return moved
+
+
+def one_file(models: Models, root: str) -> dict[str, Any]:
+    """Return a self-contained schema of a use case, or of whole messages if `root` is the envelope's."""
+    bundle, entry = Bundle(models.folder), models.entries[root]
+    is_message = root == models.manifest.envelope.root
+    own = bundle.definitions.pop(bundle.add(entry.file)) if is_message else bundle.case(entry)
+    return {"$schema": DRAFT, **own, "definitions": bundle.definitions}
+
+
+def table(models: Models, root: str) -> Iterator[tuple[str, ...]]:
+    """Yield a heading, then a row for each field of the model."""
+    yield ("champ", "libellé", "label", "cardinalité", "type", "forme", "codes", "nomenclature", "autres codes")
+    for field in models.by_name[models.entries[root].model].values():
+        if field.path:
+            codes = field.codes if field.codes is not None else models.codes_of(field.nomenclature)
+            strict = "" if not codes else "refusés" if field.codes is not None else "avertissement"
+            listed = " ".join(codes)
+            kind = "date-time" if field.is_date else "date" if field.is_day else field.kind
+            form = " ; ".join(filter(None, (field.pattern, words.limits(field, "fr"))))
+            yield (
+                *(field.name, field.french, field.english, field.cardinality, kind),
+                *(form, listed, field.nomenclature, strict),
+            )

@@ -1,0 +1,92 @@
+"""The specifications within `hubex ihm`: their pages for everybody, and a client's kit for whoever is invited as it."""
+
+import asyncio
+from collections.abc import Sequence
+from mimetypes import guess_type
+from typing import Final
+
+from starlette.concurrency import run_in_threadpool
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import RedirectResponse, Response
+from starlette.routing import Route
+
+from router.core.directory.clients import Client, clients_of_login
+from router.observe.audit import Audit
+from router.settings.config import Config
+from router.settings.tls import PkiError, certificate_file
+from web.sandbox.downloads import note_download
+from web.sandbox.players import Player
+from web.sandbox.specs.kit import kit, zipped
+from web.sandbox.specs.site import Site
+from web.shared.fairness import turn
+from web.shared.parties import Party
+from web.shared.requests import ApiError, find_guest, guest_of, hub_of, off_loop, party_of
+
+
+async def _to_folder(_: Request) -> Response:
+    """Redirect to `/specs/`, since the pages' links are relative."""
+    return RedirectResponse("/specs/")
+
+
+async def _file(request: Request) -> Response:
+    """Serve a file of the site, in turns of their own: some files take a second to make, once."""
+    async with turn((_file, find_guest(request))):
+        return await run_in_threadpool(_read, request)
+
+
+def _read(request: Request) -> Response:
+    site: Site = request.app.state.specifications
+    parties = hub_of(request).parties
+    if site.vhosts != parties.vhosts:
+        site = request.app.state.specifications = Site(parties.config, parties.vhosts)
+    name = request.path_params["name"] or "index.html"
+    try:
+        content = site.read(name)
+    except KeyError:
+        raise HTTPException(404) from None
+    if name == "index.html":  # here the pages have a hub to ask who the guest is
+        content = content.replace(b" data-exported", b"")
+    return Response(content, media_type=guess_type(name)[0] or "application/octet-stream")
+
+
+async def _kit(request: Request) -> Response:
+    """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the client."""
+    party, hub = await party_of(request), hub_of(request)
+    config = hub.parties.config
+    all_rules = {name: rules for name in await hub.parties.directories() if (rules := await hub.parties.rules(name))}
+    if party.vhost not in all_rules:
+        raise HTTPException(404)
+    try:
+        identity = await asyncio.to_thread(_identity, config, party, hub.parties.content.clients)
+        content = await off_loop(request, lambda: zipped(kit(config, all_rules, party.vhost, party.client, identity)))
+    except (OSError, PkiError) as error:
+        raise ApiError(
+            500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}"
+        ) from None
+    if party.playable:
+        await hub.mailboxes.set_player(party, Player.SOFTWARE)
+    guest = guest_of(request)
+    note_download(Audit.of(config, guest.person), guest.name, party.client.id, identity)
+    # `revoke` ends the invitation and then reads the log: either it finds this line, or this check refuses the kit.
+    guest_of(request, party)
+    told = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
+    return Response(content, media_type="application/zip", headers=told)
+
+
+def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:
+    """Return the certificate and key of a test client, whose guest may act as it anyway; else b"".
+
+    The key of a shared login is never given: it would open the inboxes of the others.
+    """
+    folder = config.directory.clients_certificates
+    own = (login for login in party.client.users if clients_of_login(login, clients) == [party.client.id])
+    files = (certificate_file(folder, login) for login in own if folder and party.playable)
+    return next((file.read_bytes() for file in files if file.is_file()), b"")
+
+
+ROUTES: Final = [
+    Route("/specs", _to_folder),
+    Route("/specs/{name:path}", _file),
+    Route("/api/c/{client}/kit", _kit),
+]

@@ -1,0 +1,38 @@
+"""Types in words, French and English: the same on the pages and in a terminal."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from validators import Lang
+from validators.limits import LENGTHS
+from web.sandbox.specs.fields import Field
+
+KINDS: Final[Mapping[str, tuple[str, str]]] = {
+    "text": ("texte", "text"),
+    "date": ("date et heure", "date and time"),
+    "day": ("date", "date"),
+    "number": ("nombre", "number"),
+    "integer": ("nombre entier", "whole number"),
+    "boolean": ("oui ou non", "yes or no"),
+    "group": ("groupe", "group"),
+}
+_SIGNS: Final = {">=": "≥", "<=": "≤"}
+
+
+def shape_of(field: Field) -> str:
+    """Return a field's type as `KINDS` names it, followed by `[]` for a list."""
+    kind = "date" if field.is_date else "day" if field.is_day else field.kind
+    return f"{kind}[]" if field.is_list else kind
+
+
+def limits(field: Field, lang: Lang) -> str:
+    """Describe a field's limits: "≥ 0, < 100" or "length ≥ 1"; "" if it has none."""
+    told = ", ".join(f"{_SIGNS.get(each.kind.sign, each.kind.sign)} {each.number}" for each in field.limits)
+    is_length = any(each.keyword in LENGTHS for each in field.limits)
+    return f"{'length' if lang == 'en' else 'longueur'} {told}" if is_length else told
+
+
+def shape(of: str, lang: Lang) -> str:
+    """Translate a result of `shape_of` into words."""
+    kind = KINDS[of.removesuffix("[]")][lang == "en"]
+    return f"{'list' if lang == 'en' else 'liste'} ({kind})" if of.endswith("[]") else kind

@@ -1,0 +1,94 @@
+"""Makes messages of `examples/messages/stories/`. `index.json` lists their cards; each group tells one case.
+
+A story's file is the valid body of its use case. When it becomes a message, its times are shifted from 15:00 on 12
+January 2026 to now, and the ids in `_MARKS` are replaced.
+"""
+
+import re
+from collections.abc import Mapping
+from datetime import datetime
+from functools import cache
+from typing import Any, Final
+from uuid import uuid4
+
+import orjson
+
+from clientlib.messages import USE_CASES, MessageIdentity, date_time, new_id, new_message
+from examples import MESSAGES
+from router.core.message.perimeter import MAY_LEAVE
+from validators import Pack
+
+_FOLDER: Final = MESSAGES / "stories"
+_SENT_AT: Final = datetime.fromisoformat("2026-01-12T15:00:00+01:00")
+KIND_OF_ROOT: Final = {"reference": "Ack", "error": "Error"}
+_CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE = _MARKS = (
+    "fr.exemple.dossier.EX0",
+    "fr.exemple.dossier",  # who opened the case
+    "fr.exemple.auteur",  # who sends this message
+    "EX0",  # the case's number
+    "00000000-0000-4000-8000-000000000000",  # of this message alone
+)
+_MADE_NEW: Final = re.compile(rf"{'|'.join(map(re.escape, _MARKS))}|\d{{4}}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d")
+
+
+@cache
+def groups() -> list[dict[str, Any]]:
+    """Return the story cards in groups, with titles in both languages. `health_only` ones may not leave the force."""
+    found: list[dict[str, Any]] = orjson.loads((_FOLDER / "index.json").read_bytes())
+    for card in (card for group in found for card in group["stories"]):
+        card["model"] = USE_CASES[next(iter(orjson.loads(_text(card["name"]))))]
+        card["health_only"] = card["model"] not in MAY_LEAVE
+    return found
+
+
+@cache
+def cards() -> dict[str, dict[str, Any]]:
+    """Return the story cards by name."""
+    return {card["name"]: card for group in groups() for card in group["stories"]}
+
+
+def kind_of(name: str) -> str:
+    """Return a story's `distributionKind`."""
+    return str(cards()[name].get("kind", "Report"))
+
+
+def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "") -> bytes | None:
+    """Build a new message from a story, in a new case or in `case_id`; return None for an unknown name."""
+    return wrap(content(name, sender, case_id), pack, sender, recipient, kind_of(name)) if name in cards() else None
+
+
+def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
+    """Return a story's use case under its root, with new ids and times, in a new case or in `case_id`."""
+    unique = str(uuid4())
+    case_id = case_id or f"{sender}.EX{unique[:8]}"
+    owner, _, number = case_id.rpartition(".")
+    made = {_CASE: case_id, _OWNER: owner or sender, _AUTHOR: sender, _NUMBER: number, _UNIQUE: unique}
+    found: dict[str, Any] = orjson.loads(_renewed(_text(name), made, datetime.now().astimezone()))
+    return found
+
+
+def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
+    """Build a new message with an empty use case."""
+    return wrap({root: {}}, pack, sender, recipient, KIND_OF_ROOT.get(root, "Report"))
+
+
+def wrap(
+    use_case: dict[str, Any], pack: Pack, sender: str, recipient: str, kind: str, status: str = "Exercise"
+) -> bytes:
+    """Put a use case into an envelope with a new id, and a header if its model has one."""
+    fresh = MessageIdentity(new_id(sender, str(uuid4())), sender, datetime.now().astimezone())
+    has_header = all(case.header for case in pack.manifest.use_cases if case.root in use_case)
+    return new_message(fresh, recipient, kind, status, use_case, has_header=has_header)
+
+
+def _renewed(text: str, made: Mapping[str, str], now: datetime) -> str:
+    def new(old: re.Match[str]) -> str:
+        if old[0] in made:
+            return orjson.dumps(made[old[0]]).decode()[1:-1]
+        return date_time(now + (datetime.fromisoformat(old[0]) - _SENT_AT))
+
+    return _MADE_NEW.sub(new, text)
+
+
+def _text(name: str) -> str:
+    return (_FOLDER / f"{name}.json").read_text(encoding="utf-8")

@@ -1,0 +1,208 @@
+"""`hubex ihm`: the web server of the operators' pages, of the test interface, and of the annuaire and /health."""
+
+import asyncio
+import sqlite3
+import sys
+import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from functools import partial
+from importlib.resources import files
+from pathlib import Path
+from typing import Any, Final
+from urllib.parse import urlsplit
+
+import uvicorn
+from starlette.applications import Starlette
+from starlette.exceptions import HTTPException
+from starlette.middleware import Middleware
+from starlette.middleware.gzip import GZipMiddleware
+from starlette.requests import Request
+from starlette.responses import FileResponse, Response
+from starlette.routing import Mount, Route
+from starlette.types import ASGIApp, Message, Receive, Scope, Send
+from yarl import URL
+
+from clientlib.connect import ClientError
+from router.broker.connection import cancel_all
+from router.broker.monitor import monitor_of
+from router.core.directory.version import ChangeKind, Version
+from router.settings.config import Config
+from router.settings.pack_folders import pack_folders
+from router.settings.packs import Packs
+from web.operators.overview import Overview
+from web.public.serving import Public, is_public
+from web.sandbox import api, robot_api
+from web.sandbox.following import Following
+from web.sandbox.history import History
+from web.sandbox.mailboxes import Mailboxes
+from web.sandbox.players import Players
+from web.sandbox.recette import api as recette_api
+from web.sandbox.recette.runner import Runner
+from web.sandbox.recette.store import Store
+from web.sandbox.robot.partner import Robots
+from web.sandbox.sent_copies import SentCopies
+from web.sandbox.specs import serving
+from web.sandbox.specs.site import Site
+from web.shared.access import Access
+from web.shared.body_limit import BodyLimit
+from web.shared.fairness import SWITCH_SECONDS
+from web.shared.hub import Hub
+from web.shared.login import CALLBACK, Login
+from web.shared.parties import Parties
+from web.shared.requests import ApiError
+from web.shared.signed_invitations import signing_key
+from web.shared.static_files import CompressedFiles
+
+PAGES: Final = Path(str(files("web") / "pages"))
+VENDOR: Final = Path(str(files("web") / "vendor"))
+TRIM_SECONDS: Final = 60.0
+STOP_SECONDS: Final = 3
+HEADERS: Final = {
+    b"content-security-policy": b"default-src 'self'; img-src 'self' data:; frame-ancestors 'none'; base-uri 'none'",
+    b"x-content-type-options": b"nosniff",
+    b"referrer-policy": b"no-referrer",
+    b"cache-control": b"no-cache",
+}
+
+
+class SecurityMiddleware:
+    """Middleware that adds security headers and refuses cross-site requests."""
+
+    def __init__(self, app: ASGIApp, address: str) -> None:
+        # As a browser writes it: in lower case, and without the scheme's own port.
+        self._app, self._origin = app, str(URL(address))
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        async def guarded(message: Message) -> None:
+            if message["type"] == "http.response.start":
+                own = dict(message["headers"])  # a report has a policy of its own
+                message["headers"] = [*message["headers"], *(each for each in HEADERS.items() if each[0] not in own)]
+            await send(message)
+
+        if scope["type"] == "http" and _is_foreign(Request(scope), self._origin):
+            await Response("This page belongs to another site.\n", 403)(scope, receive, guarded)
+        else:
+            await self._app(scope, receive, guarded)
+
+
+def _is_foreign(request: Request, own_origin: str) -> bool:
+    """Return whether the request's Origin is another site. Browsers omit that header only for reads."""
+    if request.scope["path"] == CALLBACK:  # it comes from the identity provider's site; its state protects it
+        return False
+    if is_public(request.scope["path"]):
+        return False
+    origin = request.headers.get("origin")
+    # A proxy may put its upstream's address into Host.
+    return origin not in (None, own_origin) and urlsplit(origin).netloc != request.headers.get("host")
+
+
+async def _wrong(request: Request, error: Exception) -> Response:
+    assert isinstance(error, HTTPException)
+    known = isinstance(error, ApiError)
+    text = error.detail if known else '{"fr": "Rien ici.", "en": "Nothing here."}'
+    return Response(f'{{"error": {text}}}', error.status_code, media_type="application/json")
+
+
+async def _broker_away(request: Request, error: Exception) -> Response:
+    french = "Le broker ne répond pas, ou refuse ces pages. Réessayez dans un instant."
+    return await _wrong(request, ApiError(503, french, f"The broker cannot be used: {error}"))
+
+
+async def _page(request: Request) -> Response:
+    """Serve the single-page application, which renders whatever its URL names."""
+    return FileResponse(PAGES / "index.html")
+
+
+def application(config: Config) -> Starlette:
+    """Build the web application. Raises SettingsError if the configuration, its packs or its file are unusable."""
+    access = Access(config.ihm.file, signing_key(config))
+    history, parties = History(config.ihm.file), Parties(config)
+    players = Players(config.ihm.file)
+    following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
+    robots = Robots(parties, history)
+    recette = Runner(Store(config.ihm.file), parties, robots, history)
+    parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
+    packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
+    by_name = {name: packs.load(name)[1] for name in folders}
+
+    @asynccontextmanager
+    async def living(_: Starlette) -> AsyncIterator[None]:
+        jobs = following.run(), SentCopies(parties, history).run(), robots.run(), recette.run(), _trim_often(history)
+        tasks = [asyncio.create_task(job) for job in jobs]
+        try:
+            yield
+        finally:
+            await cancel_all(*tasks)
+            await mailboxes.close()
+            players.close()
+            recette.store.close()
+            history.close()
+            access.close()
+
+    app = Starlette(
+        routes=[
+            *api.ROUTES,
+            *robot_api.ROUTES,
+            *Login(config).routes(),
+            *Public(parties).routes(),
+            *recette_api.ROUTES,
+            *serving.ROUTES,
+            Mount("/pages", CompressedFiles(directory=PAGES)),
+            Mount("/vendor", CompressedFiles(directory=VENDOR)),
+            *(Mount(f"/packs/{name}", CompressedFiles(directory=folder)) for name, folder in folders.items()),
+            *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/exploitation")),
+            *(Route(path, _page) for path in ("/exploitation/messages", "/recette/{rest:path}")),
+        ],
+        middleware=[
+            Middleware(SecurityMiddleware, config.ihm.address),
+            Middleware(BodyLimit, config.delivery.max_message_bytes),
+            Middleware(GZipMiddleware, minimum_size=1000),
+        ],
+        exception_handlers={HTTPException: _wrong, ClientError: _broker_away},
+        lifespan=living,
+    )
+    app.state.recette = recette
+    app.state.specifications = Site(config, parties.vhosts)
+    app.state.hub = Hub(
+        parties, history, access, mailboxes, robots, following, Overview(config, monitor_of(config)), by_name
+    )
+    return app
+
+
+def _forget_former_holders(config: Config, access: Access, history: History, store: Store, version: Version) -> None:
+    """Drop the guests and contents of each id's former holder, and the contents of clients outside the sandbox."""
+    access.withdraw(removed_at := version.removed_at)
+    ended = {
+        change.name: change.at.timestamp()
+        for change in version.changes
+        if change.did is not ChangeKind.CHANGED and change.name in removed_at
+    }
+    store.forget(ended)
+    outside = (
+        each.id for each in version.content.clients if not (each.test and any(map(each.is_on, config.ihm.vhosts)))
+    )
+    history.forget_contents(ended | dict.fromkeys(outside, float("inf")))
+
+
+async def _trim_often(history: History) -> None:
+    while True:
+        try:
+            history.trim(time.time())
+        except sqlite3.Error:
+            pass  # busy, or a full disk: whoever sends is told
+        await asyncio.sleep(TRIM_SECONDS)
+
+
+def serve(config: Config) -> None:
+    """Serve until SIGTERM or SIGINT. Raises SettingsError."""
+    options: dict[str, Any] = {"log_level": "warning", "access_log": False, "server_header": False}
+    settings = uvicorn.Config(
+        application(config),
+        host=config.ihm.host,
+        port=config.ihm.port,
+        timeout_graceful_shutdown=STOP_SECONDS,
+        **options,
+    )
+    sys.setswitchinterval(SWITCH_SECONDS)
+    uvicorn.Server(settings).run()

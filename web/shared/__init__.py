@@ -1,0 +1,1 @@
+"""What all pages need: who may enter, the hub's clients, and the limits of a request."""

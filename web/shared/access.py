@@ -1,0 +1,189 @@
+"""Who may enter: invitations, the browsers that accepted one, and those that logged in (`web.shared.login`).
+
+An invitation is a link with a token behind `#`, which no server log and no proxy sees. The page asks for one click
+before it enters, so that a mail scanner that opens links uses nothing up. Tokens and cookies are kept as digests only.
+
+A browser's session names its invitation by the token, which no later invitation can have. SQLite reuses row numbers.
+
+An operator's invitation is signed, so the other machines of a hub accept it too. It is its own cookie, so the browser
+stays in when its machine is lost.
+"""
+
+import secrets
+import time
+from collections.abc import Mapping
+from hashlib import sha256
+from pathlib import Path
+from typing import Final
+
+from msgspec import Struct, json
+from msgspec.structs import replace
+
+from router.observe.person import Person, Source
+from watch.database import transaction
+from web.shared.database import IHM_STEPS, open_database
+from web.shared.signed_invitations import SignedInvitation, sign, verify
+
+VALID_SECONDS: Final = 7 * 86_400
+TOKEN_BYTES: Final = 24
+
+_GUEST: Final = "SELECT name, clients, is_operator, ends_at FROM invitation"
+_LOGIN: Final = "SELECT name, ends_at FROM login WHERE ends_at > ?"
+
+
+class Guest(Struct, frozen=True):
+    """A person who may act as or look at `clients`. `ends_at` is epoch seconds.
+
+    An operator sees the state of every message, but no body.
+    """
+
+    name: str
+    clients: tuple[str, ...]
+    is_operator: bool
+    ends_at: float
+    source: Source = Source.INVITATION
+
+    @property
+    def person(self) -> Person:
+        """Who this is, for the audit log."""
+        return Person(self.name, self.source)
+
+
+class Access:
+    """The invitations of one `hubex ihm`. For one thread; a command in another process may use the same file."""
+
+    def __init__(self, file: Path, key: bytes = b"") -> None:
+        """Open the file. Without a `key`, no invitation is signed. Raises SettingsError if the file cannot be used."""
+        self._key = key
+        self._database = open_database(file, IHM_STEPS)
+
+    def close(self) -> None:
+        self._database.close()
+
+    def invite(
+        self, name: str, clients: tuple[str, ...], is_operator: bool, valid_seconds: float = VALID_SECONDS
+    ) -> str:
+        """Create an invitation and return its token, of which only a digest is stored."""
+        now = time.time()
+        ends_at = now + valid_seconds
+        if self._key and is_operator and not clients:
+            token = sign(SignedInvitation(name, now, ends_at), self._key)
+        else:
+            token = secrets.token_urlsafe(TOKEN_BYTES)
+        self._store(token, Guest(name, clients, is_operator, ends_at), now)
+        return token
+
+    def _store(self, token: str, guest: Guest, made_at: float) -> None:
+        clients = json.encode(guest.clients).decode()
+        self._database.execute(
+            "INSERT OR IGNORE INTO invitation (token, name, clients, is_operator, ends_at, made_at)"
+            " VALUES (?, ?, ?, ?, ?, ?)",
+            (_digest(token), guest.name, clients, guest.is_operator, guest.ends_at, made_at),
+        )
+
+    def _accept_signed(self, token: str) -> bool:
+        """Store an invitation that another machine has signed, unless it may have been revoked. Return if it did.
+
+        A new file, as on a replaced machine, does not know earlier revocations. So it accepts no earlier invitation.
+        """
+        signed = verify(token, self._key)
+        if signed is None or signed.ends_at <= time.time():
+            return False
+        (refused_until,) = self._database.execute(
+            "SELECT max(since, coalesce((SELECT at FROM revocation WHERE name = ?), 0)) FROM revocations_known",
+            (signed.name,),
+        ).fetchone()
+        if signed.made_at <= refused_until:
+            return False
+        self._store(token, Guest(signed.name, (), True, signed.ends_at), signed.made_at)
+        return True
+
+    def revoke(self, name: str) -> int:
+        """End the invitations of this name with their sessions, and its logins. Return how many this file had."""
+        self._database.execute("INSERT OR REPLACE INTO revocation VALUES (?, ?)", (name, time.time()))
+        logins = self._database.execute("DELETE FROM login WHERE name = ?", (name,)).rowcount
+        return logins + self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
+
+    def withdraw(self, before: Mapping[str, float]) -> None:
+        """Remove each client from the invitations made before `before[client]`, in epoch seconds.
+
+        Delete an invitation that has no client left, unless it is an operator's.
+        """
+        with transaction(self._database) as database:
+            for token, clients, made_at in database.execute(
+                "SELECT token, clients, made_at FROM invitation"
+            ).fetchall():
+                kept = json.encode([each for each in json.decode(clients) if made_at >= before.get(each, 0)]).decode()
+                database.execute("UPDATE invitation SET clients = ? WHERE token = ?", (kept, token))
+            database.execute("DELETE FROM invitation WHERE clients = '[]' AND NOT is_operator")
+
+    def guests(self) -> list[Guest]:
+        """Return who is logged in, then the current guests, newest first, after deleting expired invitations."""
+        self._database.execute("DELETE FROM invitation WHERE ends_at < ?", (time.time(),))
+        logins = self._database.execute(f"{_LOGIN} ORDER BY ends_at DESC", (time.time(),)).fetchall()
+        return [*map(_operator, logins), *map(_guest, self._database.execute(f"{_GUEST} ORDER BY ends_at DESC"))]
+
+    def log_in(self, name: str, seconds: float) -> str:
+        """Begin the session of an operator whom the identity provider knows, and return its cookie."""
+        cookie, now = secrets.token_urlsafe(TOKEN_BYTES), time.time()
+        self._database.execute("DELETE FROM login WHERE ends_at <= ?", (now,))
+        self._database.execute("INSERT INTO login VALUES (?, ?, ?)", (_digest(cookie), name, now + seconds))
+        return cookie
+
+    def enter(self, token: str) -> str | None:
+        """Exchange an invitation's token for a session cookie; return None if it is unknown, revoked or expired."""
+        if verify(token, self._key) is not None:
+            return token if self.bearer(token) else None
+        cookie = secrets.token_urlsafe(TOKEN_BYTES)
+        added = self._database.execute(
+            "INSERT INTO session SELECT ?, token FROM invitation WHERE token = ? AND ends_at > ?",
+            (_digest(cookie), _digest(token), time.time()),
+        )
+        return cookie if added.rowcount else None
+
+    def guest(self, cookie: str) -> Guest | None:
+        """Return the guest that a cookie belongs to, or None if the invitation or the login has ended."""
+        if verify(cookie, self._key) is not None:
+            return self.bearer(cookie)
+        if login := self._database.execute(f"{_LOGIN} AND cookie = ?", (time.time(), _digest(cookie))).fetchone():
+            return _operator(login)
+        row = self._database.execute(
+            f"{_GUEST} JOIN session USING (token) WHERE cookie = ? AND ends_at > ?",
+            (_digest(cookie), time.time()),
+        ).fetchone()
+        return None if row is None else _guest(row)
+
+    def bearer(self, token: str) -> Guest | None:
+        """Return the guest whose invitation has this token, for scripts; None if it has ended."""
+        row = self._database.execute(
+            f"{_GUEST} WHERE token = ? AND ends_at > ?", (_digest(token), time.time())
+        ).fetchone()
+        if row is None and self._accept_signed(token):
+            return self.bearer(token)
+        return None if row is None else _guest(row)
+
+    def leave(self, cookie: str) -> None:
+        """End a session. The invitation's link still works."""
+        self._database.execute("DELETE FROM session WHERE cookie = ?", (_digest(cookie),))
+        self._database.execute("DELETE FROM login WHERE cookie = ?", (_digest(cookie),))
+
+
+def in_force(guest: Guest | None, has_provider: bool) -> Guest | None:
+    """Return a guest with the rights that count now: operators come from the provider if there is one, else from
+    invitations. Return None if no right is left."""
+    if guest is None or not guest.is_operator or (guest.source is Source.PROVIDER) == has_provider:
+        return guest
+    return replace(guest, is_operator=False) if guest.clients else None
+
+
+def _operator(row: tuple[str, float]) -> Guest:
+    return Guest(row[0], (), True, row[1], Source.PROVIDER)
+
+
+def _guest(row: tuple[str, str, int, float]) -> Guest:
+    name, clients, is_operator, ends_at = row
+    return Guest(name, json.decode(clients, type=tuple[str, ...]), bool(is_operator), ends_at)
+
+
+def _digest(secret: str) -> str:
+    return sha256(secret.encode("utf-8", "replace")).hexdigest()

@@ -1,0 +1,192 @@
+"""Says whether messages pass, what is wrong with the hub, and which senders to call. Pure.
+
+One cause is one row. A part of the health report that is bad only because another one is gets no row of its own.
+"""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from enum import StrEnum
+from typing import Final
+
+from msgspec import Struct
+
+from router.broker.monitor import QueueDepth
+from router.core.directory.version import Content
+from router.names import DISPATCH_PREFIX, INFO
+from router.status.health import STREAMS, Health, HealthReport, Part, PartKind
+from router.status.members import NOT_REPORTED
+from router.status.nodes import BLOCKED
+from watch.api import ClientDay
+from watch.daily import BY_QUOTA, UNREAD_ANSWERS
+
+NOT_KNOWN: Final = "not known: "
+ASK_THE_BROKER: Final = frozenset(
+    {PartKind.REPLICA, PartKind.NODE, PartKind.QUEUES, PartKind.POLICIES, PartKind.LINK, PartKind.WATCH}
+    | {PartKind.CLOCK}
+)
+"""These parts are "not known" while the management API fails."""
+NEED_THE_BROKER: Final = ASK_THE_BROKER | {PartKind.HUB, PartKind.DIRECTORY, PartKind.MEMBERS, PartKind.BALANCER}
+HOLD_UP: Final = frozenset({PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCATION_LIST, PartKind.LINK})
+"""Some messages do not pass while one of these parts is bad."""
+BROKER, ALARM, MANAGEMENT = "broker", "alarm", "management"
+"""The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be asked."""
+OVER_QUOTA, NOT_LISTENING = "over_quota", "not_listening"
+"""With `UNREAD_ANSWERS`, the reasons for a call about what a client sends."""
+OVER_QUOTA_SECONDS: Final = 60.0
+NOT_LISTENING_SECONDS: Final = 900.0
+"""Each of them lasts so long after its last event, as its alert does."""
+
+
+class Passing(StrEnum):
+    ALL = "all"
+    SOME = "some"
+    NONE = "none"
+    UNPROVEN = "unproven"
+    """This machine's router does not work, and no other router is seen to forward."""
+
+
+class BrokerView(Struct, frozen=True):
+    """What the management API says. `connected` has (vhost, user). If it cannot be asked, `error` says why."""
+
+    connected: frozenset[tuple[str, str]] = frozenset()
+    queues: tuple[QueueDepth, ...] = ()
+    error: str = ""
+    is_unreachable: bool = False
+
+
+class Cause(Struct, frozen=True):
+    """One row. `kind` is that of its parts, `names` are theirs, and `details` their reasons in English."""
+
+    kind: str
+    health: Health
+    names: tuple[str, ...] = ()
+    details: tuple[str, ...] = ()
+
+
+class SenderCall(Struct, frozen=True):
+    """A client whose messages are refused for quota, or that does not read its answers or its error reports.
+
+    `count` is of the last day: the refused messages or answers, or the reports that it did not get. The last one was at
+    `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient` is the client that did not read the last one."""
+
+    client: str
+    phone: str
+    is_test: bool
+    reason: str
+    count: int
+    last_at: float
+    recipient: str = ""
+    recipient_phone: str = ""
+
+
+def find_causes(
+    report: HealthReport,
+    broker: BrokerView,
+    watch_error: str,
+    called_links: Collection[str] = (),
+    *,
+    others_forward: bool = False,
+) -> tuple[Passing, list[Cause]]:
+    """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the watch is up to date.
+    `called_links` names the links whose partners are among the calls. `others_forward` says that a message was
+    forwarded lately, although this machine's router was already down."""
+    bad = [part for part in report.parts if part.health is not Health.UP]
+    unknown = [part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)]
+    # A node that has just started, or lacks the hub's files, cannot tell of its members either.
+    nodes = {part.name for part in _of(bad, PartKind.NODE)}
+    bad = [part for part in bad if part not in unknown and not (part.why == NOT_REPORTED and part.name in nodes)]
+    # A broker without a valid revocation list runs, and refuses the probe of its port and any worker that connects.
+    is_refusing = _is_down(bad, PartKind.REVOCATION_LIST) and not broker.is_unreachable
+    if _is_broker_down(report, broker) and not is_refusing:
+        first = _cause(BROKER, Health.DOWN, _of(bad, PartKind.BALANCER) or _of(bad, PartKind.NODE))
+        return Passing.NONE, [first, *_by_kind(part for part in bad if part.kind not in NEED_THE_BROKER)]
+    causes, explained = [], {PartKind.BALANCER} if is_refusing else set[PartKind]()
+    if alarms := [part for part in _of(bad, PartKind.NODE) if BLOCKED in part.why]:  # one node's blocks all nodes
+        causes.append(_cause(ALARM, Health.DOWN, alarms))
+        bad = [part for part in bad if part not in alarms]
+        explained |= {PartKind.QUEUES, PartKind.WATCH}
+    is_stopped = _is_down(bad, PartKind.HUB) and not _is_dispatched(broker)
+    if _is_down(bad, PartKind.HUB):
+        reasons = _of(bad, PartKind.REPLICA) or _of(bad, PartKind.HUB)
+        health = Health.DOWN if is_stopped else Health.DEGRADED
+        if not (is_refusing and _of(bad, PartKind.REPLICA)):
+            causes.append(Cause(PartKind.HUB, health, (), _cause("", health, reasons).details))
+        explained |= {PartKind.REPLICA, PartKind.QUEUES} if is_stopped else {PartKind.REPLICA}
+    if any(part.name == STREAMS for part in _of(bad, PartKind.QUEUES)):
+        explained.add(PartKind.WATCH)  # it reads a stream
+    elif watch_error and not (alarms or is_stopped):
+        causes.append(Cause(PartKind.WATCH, Health.DEGRADED, (), (watch_error,)))
+        explained.add(PartKind.WATCH)
+    if broker.error or unknown:
+        causes.append(Cause(MANAGEMENT, Health.DEGRADED, (), (broker.error or unknown[0].why.removeprefix(NOT_KNOWN),)))
+    # The hub's own part only counts its workers, and a link that does not send is among the calls.
+    explained.add(PartKind.HUB)
+    bad = [part for part in bad if part.kind is not PartKind.LINK or part.name not in called_links]
+    causes += _by_kind(part for part in bad if part.kind not in explained)
+    if alarms or is_stopped:
+        return Passing.NONE, causes
+    if any(cause.kind in HOLD_UP for cause in causes):
+        return Passing.SOME, causes
+    # A consumer is no proof: the broker keeps a frozen router as one until its heartbeats are missed.
+    if is_router_down(report) and not others_forward:
+        return Passing.UNPROVEN, causes
+    return Passing.ALL, causes
+
+
+def is_router_down(report: HealthReport) -> bool:
+    """Return whether this machine's router does not answer, or has no worker that is ready."""
+    return _is_down(report.parts, PartKind.HUB)
+
+
+def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:
+    """Return whether all nodes are down, or two witnesses say so: the broker's port, the workers, its API."""
+    nodes, workers = _of(report.parts, PartKind.NODE), _of(report.parts, PartKind.REPLICA)
+    if nodes and all(node.health is Health.DOWN for node in nodes):
+        return True
+    has_no_worker = bool(workers) and _is_down(report.parts, PartKind.HUB)
+    return _is_down(report.parts, PartKind.BALANCER) + has_no_worker + broker.is_unreachable >= 2
+
+
+def _is_dispatched(broker: BrokerView) -> bool:
+    """Return whether every dispatch queue has a consumer, as it has while a router runs on any machine."""
+    consumers = [queue.consumers for queue in broker.queues if queue.name.startswith(DISPATCH_PREFIX)]
+    return bool(consumers) and all(consumers)
+
+
+def _of(parts: Iterable[Part], kind: PartKind) -> list[Part]:
+    return [part for part in parts if part.kind is kind]
+
+
+def _is_down(parts: Iterable[Part], kind: PartKind) -> bool:
+    return any(part.health is Health.DOWN for part in _of(parts, kind))
+
+
+def _by_kind(parts: Iterable[Part]) -> list[Cause]:
+    bad = list(parts)
+    return [_cause(kind, Health.DEGRADED, _of(bad, kind)) for kind in dict.fromkeys(part.kind for part in bad)]
+
+
+def _cause(kind: str, health: Health, parts: Sequence[Part]) -> Cause:
+    names, details = dict.fromkeys(part.name for part in parts), dict.fromkeys(part.why for part in parts)
+    return Cause(kind, health, tuple(names), tuple(details))
+
+
+def find_sender_calls(
+    content: Content, broker: BrokerView, days: Mapping[str, ClientDay], now: float
+) -> list[SenderCall]:
+    """Return the clients that are over a quota now, or do not read what comes back; the highest count first."""
+    # Reports lie where the client's route leads, so any vhost counts.
+    emptied = {queue.name for queue in broker.queues} - {queue.name for queue in broker.queues if queue.messages}
+    phones = {client.id: client.phone for client in content.clients}
+    calls = []
+    for client in content.clients:
+        if (day := days.get(client.id)) is None:
+            continue
+        who = client.id, client.phone, client.test
+        if (at := day.over_quota_at) and now - at < OVER_QUOTA_SECONDS:
+            recipient = day.over_quota_recipient, phones.get(day.over_quota_recipient, "")
+            calls.append(SenderCall(*who, OVER_QUOTA, day.refused.get(BY_QUOTA, 0), at, *recipient))
+        if (at := day.unread_answers_at) and now - at < OVER_QUOTA_SECONDS:
+            calls.append(SenderCall(*who, UNREAD_ANSWERS, day.refused.get(UNREAD_ANSWERS, 0), at))
+        if (at := day.not_listening_at) and now - at < NOT_LISTENING_SECONDS and client.inbox(INFO) not in emptied:
+            calls.append(SenderCall(*who, NOT_LISTENING, day.unreported, at))
+    return sorted(calls, key=lambda call: -call.count)

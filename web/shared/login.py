@@ -1,0 +1,255 @@
+"""The ways in and out: an invitation, or for operators the team's identity provider (docs/login.md).
+
+The server keeps nothing for a login that has only begun, so strangers cannot fill it up. The browser holds a random
+seed in a cookie, and state, nonce and PKCE verifier follow from that seed and a key of this process.
+"""
+
+import asyncio
+import hmac
+import secrets
+import sqlite3
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from html import escape
+from typing import Final, TypeVar
+
+from starlette.requests import Request
+from starlette.responses import HTMLResponse, RedirectResponse, Response
+from starlette.routing import Route
+
+from router.observe.audit import Audit, AuditError
+from router.observe.logs import complain_on_stderr
+from router.observe.person import UNKNOWN, Person, Source
+from router.settings.config import Config
+from web.shared.access import in_force
+from web.shared.provider import BY_ERROR, Attempt, Identity, LoginError, Provider, Refusal
+from web.shared.requests import COOKIE, ApiError, answer, find_guest, has_provider, hub_of, plain_page, set_cookie
+
+CALLBACK: Final = "/login/callback"
+SEED_COOKIE: Final = "hubex-login"
+ATTEMPT_SECONDS: Final = 600
+PROVIDER_SECONDS: Final = 20.0
+THREADS: Final = 4
+FIRST_PAGE: Final = "/exploitation"
+
+_T = TypeVar("_T")
+
+_TELL_ADMINISTRATOR: Final = "Prévenez l'administrateur du hub.", "Tell the hub's administrator."
+_SENTENCES: Final = {
+    Refusal.UNREACHABLE: (
+        "Le fournisseur d'identité ne répond pas. Les messages n'en dépendent pas, ni les commandes hubex.",
+        "The identity provider does not answer. Messages do not depend on it, nor do the hubex commands.",
+    ),
+    Refusal.SETTINGS: (
+        "Le hub et le fournisseur d'identité ne sont pas réglés l'un pour l'autre.",
+        "The hub and the identity provider are not set up for each other.",
+    ),
+    Refusal.CLIENT: (
+        "Le fournisseur d'identité n'accepte pas le nom ou le secret du hub.",
+        "The identity provider does not accept the hub's name or secret.",
+    ),
+    Refusal.STATE: (
+        "Cette connexion n'a pas commencé dans ce navigateur, ou elle date de plus de dix minutes.",
+        "This login did not begin in this browser, or it is more than ten minutes old.",
+    ),
+    Refusal.DENIED: (
+        "Le fournisseur d'identité a refusé la connexion, ou vous l'avez annulée.",
+        "The identity provider refused the login, or you cancelled it.",
+    ),
+    Refusal.CODE: (
+        "Le code de cette connexion a déjà servi, ou n'est plus valable.",
+        "The code of this login was used already, or is no longer valid.",
+    ),
+    Refusal.SIGNATURE: (
+        "Le jeton ne porte pas la signature du fournisseur d'identité.",
+        "The token does not bear the identity provider's signature.",
+    ),
+    Refusal.ISSUER: (
+        "La réponse vient d'un autre fournisseur d'identité que celui du hub.",
+        "The answer comes from another identity provider than the hub's.",
+    ),
+    Refusal.AUDIENCE: ("Le jeton est destiné à une autre application.", "The token is meant for another application."),
+    Refusal.EXPIRED: (
+        "Le jeton a expiré, ou les horloges du hub et du fournisseur d'identité diffèrent.",
+        "The token has expired, or the clocks of the hub and the identity provider differ.",
+    ),
+    Refusal.NONCE: ("Le jeton appartient à une autre connexion.", "The token belongs to another login."),
+    Refusal.CLAIMS: ("Le jeton ne dit pas clairement qui vous êtes.", "The token does not say clearly who you are."),
+    Refusal.LEVEL: (
+        "Le fournisseur d'identité n'atteste pas le niveau d'authentification exigé, par exemple un second facteur.",
+        "The identity provider does not attest the required level of authentication, such as a second factor.",
+    ),
+    Refusal.NO_GROUPS_CLAIM: (
+        "Le fournisseur d'identité n'a pas transmis vos groupes au hub.",
+        "The identity provider did not tell the hub your groups.",
+    ),
+    Refusal.GROUP: (
+        "Votre compte n'est pas dans un groupe d'exploitants. Demandez à y être ajouté, ou prenez un autre compte.",
+        "Your account is in no group of the hub's operators. Ask to be added, or use another account.",
+    ),
+    Refusal.NOT_RECORDED: ("Le hub ne peut pas enregistrer cette connexion.", "The hub cannot record this login."),
+}
+_OF_THE_TOKEN: Final = (
+    Refusal.SIGNATURE,
+    Refusal.ISSUER,
+    Refusal.AUDIENCE,
+    Refusal.EXPIRED,
+    Refusal.NONCE,
+    Refusal.CLAIMS,
+    Refusal.LEVEL,
+)
+_FOR_ADMINISTRATOR: Final = (
+    *_OF_THE_TOKEN,
+    Refusal.SETTINGS,
+    Refusal.CLIENT,
+    Refusal.NO_GROUPS_CLAIM,
+    Refusal.NOT_RECORDED,
+)
+_ASK_AGAIN: Final = Refusal.LEVEL, Refusal.NO_GROUPS_CLAIM, Refusal.GROUP
+"""Another account, or another way to log in, may help."""
+_STATUS: Final = {Refusal.UNREACHABLE: 502, Refusal.SETTINGS: 502, Refusal.CLIENT: 502, Refusal.NOT_RECORDED: 503}
+"""Faults of the installation. All other refusals are 403."""
+
+
+async def enter(request: Request) -> Response:
+    """Accept an invitation: exchange its token for a cookie."""
+    hub = hub_of(request)
+    cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
+    if cookie is None or (guest := in_force(hub.access.guest(cookie), has_provider(request))) is None:
+        raise ApiError(401, "Cette invitation n'est plus valable.", "This invitation is no longer valid.")
+    Audit.of(hub.parties.config, guest.person).note("ihm enter", guest=guest.name, clients=guest.clients)
+    entered = answer({"clients": guest.clients})
+    set_cookie(request, entered, COOKIE, cookie, int(guest.ends_at - time.time()))
+    return entered
+
+
+async def leave(request: Request) -> Response:
+    """End the browser's session, even if that cannot be audited."""
+    hub, cookie = hub_of(request), request.cookies.get(COOKIE, "")
+    if (guest := hub.access.guest(cookie)) is not None:
+        hub.access.leave(cookie)
+        with suppress(AuditError):
+            Audit.of(hub.parties.config, guest.person).note("ihm leave")
+    left = answer({})
+    left.delete_cookie(COOKIE)
+    return left
+
+
+class Login:
+    """The pages of the login. Belongs to the event loop's thread."""
+
+    def __init__(self, config: Config) -> None:
+        """Raise SettingsError if the client's secret cannot be read. The provider need not be there yet."""
+        config.login.secret()
+        self._config, self._key = config, secrets.token_bytes(32)
+        self._provider = Provider(config.login, config.ihm.address + CALLBACK)
+        # Threads of its own: a provider that hangs must not hold up the other pages.
+        self._threads = ThreadPoolExecutor(THREADS, "hubex-login")
+
+    def routes(self) -> list[Route]:
+        pages = [Route("/login", self._begin), Route(CALLBACK, self._finish)] if self._config.login.issuer else []
+        posts = [Route("/api/enter", enter, methods=["POST"]), Route("/api/leave", leave, methods=["POST"])]
+        return [Route("/api/login", self._state), *posts, *pages]
+
+    async def _state(self, request: Request) -> Response:
+        """Tell the pages whether to offer a login, and who is logged in."""
+        guest = find_guest(request)
+        name = guest.name if guest is not None and guest.source is Source.PROVIDER else None
+        return answer({"is_offered": has_provider(request), "name": name})
+
+    async def _begin(self, request: Request) -> Response:
+        seed = f"{int(time.time())}.{secrets.token_urlsafe(24)}"
+        attempt, ask_again = self._attempt(seed), "again" in request.query_params
+        try:
+            url = await self._ask(lambda: self._provider.login_url(attempt, ask_again=ask_again))
+        except LoginError as error:
+            return self._refuse(error)
+        response = RedirectResponse(url, 303)
+        # Lax: the browser comes back from the provider's site, and would hold back a strict cookie.
+        set_cookie(request, response, SEED_COOKIE, seed, ATTEMPT_SECONDS, samesite="lax")
+        return response
+
+    async def _finish(self, request: Request) -> Response:
+        try:
+            attempt = self._attempt_of(request)
+            cookie = self._admit(request, await self._identify(request, attempt))
+        except LoginError as error:
+            return self._refuse(error)
+        # A page and no redirect: what follows a redirect still counts as coming from the provider's site.
+        link = f'<p><a href="{FIRST_PAGE}">Exploitation</a></p>'
+        response = HTMLResponse(plain_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"})
+        set_cookie(request, response, COOKIE, cookie, self._config.login.session_seconds)
+        response.delete_cookie(SEED_COOKIE)
+        return response
+
+    def _attempt(self, seed: str) -> Attempt:
+        digests = (hmac.digest(self._key, f"{use} {seed}".encode(), "sha256") for use in Attempt.__struct_fields__)
+        return Attempt(*(digest.hex() for digest in digests))
+
+    def _attempt_of(self, request: Request) -> Attempt:
+        """Return the attempt that this browser began. Raises LoginError if the answer is to another one."""
+        seed = request.cookies.get(SEED_COOKIE, "")
+        attempt = self._attempt(seed)
+        is_ours = hmac.compare_digest(attempt.state.encode(), request.query_params.get("state", "").encode())
+        if not is_ours or time.time() - int(seed.partition(".")[0]) > ATTEMPT_SECONDS:
+            raise LoginError(Refusal.STATE)
+        return attempt
+
+    async def _identify(self, request: Request, attempt: Attempt) -> Identity:
+        code, word = request.query_params.get("code", ""), request.query_params.get("error", "")
+        if word or not code:
+            raise LoginError(BY_ERROR.get(word, Refusal.DENIED), f"the provider says {word!r:.60}")
+        try:
+            return await self._ask(lambda: self._provider.identify(code, attempt))
+        except LoginError as error:
+            # What any stranger can bring about is not audited: they could fill the disk with it.
+            if error.refusal in _OF_THE_TOKEN:
+                self._audit_refusal(UNKNOWN, error.refusal)
+            raise
+
+    def _admit(self, request: Request, identity: Identity) -> str:
+        """Begin an operator's session, and return its cookie. Raises LoginError."""
+        person, access = Person(identity.name, Source.PROVIDER), hub_of(request).access
+        settings = self._config.login
+        if identity.groups is None:
+            self._audit_refusal(person, Refusal.NO_GROUPS_CLAIM, subject=identity.subject)
+            advice = "let the provider send it, or change login.groups_claim or login.scopes"
+            raise LoginError(Refusal.NO_GROUPS_CLAIM, f"no claim {settings.groups_claim} came: {advice}")
+        if not any(group in settings.operator_groups for group in identity.groups):
+            self._audit_refusal(person, Refusal.GROUP, subject=identity.subject)
+            raise LoginError(Refusal.GROUP, f"the claim {settings.groups_claim} has none of login.operator_groups")
+        try:
+            Audit.of(self._config, person).note("ihm login", subject=identity.subject, issuer=settings.issuer)
+            access.leave(request.cookies.get(COOKIE, ""))
+            return access.log_in(identity.name, settings.session_seconds)
+        except (AuditError, sqlite3.Error) as error:
+            raise LoginError(Refusal.NOT_RECORDED, str(error)) from None
+
+    def _audit_refusal(self, person: Person, refusal: Refusal, **facts: str) -> None:
+        with suppress(AuditError):  # refused either way
+            Audit.of(self._config, person).note("ihm login refused", reason=refusal.name.lower(), **facts)
+
+    async def _ask(self, question: Callable[[], _T]) -> _T:
+        asked = asyncio.get_running_loop().run_in_executor(self._threads, question)
+        try:
+            return await asyncio.wait_for(asked, PROVIDER_SECONDS)
+        except TimeoutError:
+            raise LoginError(Refusal.UNREACHABLE, "the provider is too slow") from None
+
+    def _refuse(self, error: LoginError) -> Response:
+        """Return the page that says why, in French and in English. The details go to the server's log."""
+        refusal = error.refusal
+        if error.detail:
+            complain_on_stderr(f"login refused ({refusal.name.lower()}): {error.detail}")
+        french, english = _SENTENCES[refusal]
+        if refusal in _FOR_ADMINISTRATOR:
+            french, english = f"{french} {_TELL_ADMINISTRATOR[0]}", f"{english} {_TELL_ADMINISTRATOR[1]}"
+        # The whole address: who came by another name of this server has the cookie where the provider does not return.
+        again = escape(f"{self._config.ihm.address}/login{'?again' * (refusal in _ASK_AGAIN)}")
+        content = f"""<h1>Connexion impossible</h1><p role="alert">{escape(french)}</p>
+<p><a href="{again}">Se connecter à nouveau</a></p>
+<div class="stack" lang="en"><h2>You are not logged in</h2><p>{escape(english)}</p>
+<p><a href="{again}">Log in again</a></p></div>"""
+        return HTMLResponse(plain_page("Connexion impossible", content), _STATUS.get(refusal, 403))

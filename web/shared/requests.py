@@ -1,0 +1,133 @@
+"""Finds the guest and the client of a request. Errors are JSON, with a sentence in French and in English.
+
+Whoever is not invited for a client gets the same 404 as for one that does not exist.
+"""
+
+from collections.abc import Callable
+from typing import Any, Final, Literal, TypeVar
+
+import msgspec
+import orjson
+from starlette.concurrency import run_in_threadpool
+from starlette.exceptions import HTTPException
+from starlette.requests import Request
+from starlette.responses import Response
+
+from web.shared.access import Guest, in_force
+from web.shared.fairness import turn
+from web.shared.hub import Hub
+from web.shared.parties import Party
+
+COOKIE: Final = "hubex"
+
+_T = TypeVar("_T")
+
+
+class ApiError(HTTPException):
+    """A request failed. It carries the reason in French and in English."""
+
+    def __init__(self, status: int, french: str, english: str) -> None:
+        super().__init__(status, orjson.dumps({"fr": french, "en": english}).decode())
+
+
+def answer(value: Any, status: int = 200) -> Response:
+    return Response(msgspec.json.encode(value), status, media_type="application/json")
+
+
+def plain_page(title: str, content: str) -> str:
+    """Return a page without scripts. `content` is HTML."""
+    return f"""<!doctype html>
+<html lang="fr"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
+<meta name="color-scheme" content="light dark"><title>{title} · hubex</title>
+<link rel="stylesheet" href="/pages/look.css"><link rel="stylesheet" href="/pages/style.css">
+<link rel="icon" href="/pages/icon.svg" type="image/svg+xml"></head>
+<body><header><a class="brand" href="/">hubex</a></header>
+<main class="page"><div class="box stack narrow">{content}</div></main></body></html>
+"""
+
+
+def hub_of(request: Request) -> Hub:
+    hub: Hub = request.app.state.hub
+    return hub
+
+
+def find_guest(request: Request) -> Guest | None:
+    """Return who asks, or None without a valid invitation. Each call reads the file, so it sees a revocation."""
+    access, (scheme, _, token) = hub_of(request).access, request.headers.get("authorization", "").partition(" ")
+    found = (
+        access.bearer(token.strip()) if scheme.lower() == "bearer" else access.guest(request.cookies.get(COOKIE, ""))
+    )
+    return in_force(found, has_provider(request))
+
+
+def has_provider(request: Request) -> bool:
+    return bool(hub_of(request).parties.config.login.issuer)
+
+
+def set_cookie(
+    request: Request,
+    response: Response,
+    name: str,
+    value: str,
+    seconds: int,
+    samesite: Literal["strict", "lax"] = "strict",
+) -> None:
+    """Set a cookie that no script reads, and that needs TLS if the pages have it."""
+    is_secure = request.url.scheme == "https" or hub_of(request).parties.config.ihm.url.startswith("https:")
+    response.set_cookie(name, value, max_age=seconds, httponly=True, samesite=samesite, secure=is_secure)
+
+
+def guest_of(request: Request, party: Party | None = None) -> Guest:
+    """Return the guest who makes the request, who must still be invited for `party`. Raises ApiError (401)."""
+    guest = find_guest(request)
+    if guest is None or (party and party.client.id not in guest.clients):
+        raise ApiError(
+            401,
+            "Ouvrez le lien de votre invitation, ou connectez-vous.",
+            "Open the link of your invitation, or log in.",
+        )
+    return guest
+
+
+async def off_loop(request: Request, work: Callable[[], _T]) -> _T:
+    """Do costly work in a thread, in the guest's turn. All who have no invitation count as one guest."""
+    async with turn(find_guest(request)):
+        return await run_in_threadpool(work)
+
+
+async def body_of(request: Request, shape: type[_T]) -> _T:
+    """Decode the request's JSON body. Raises ApiError (400)."""
+    try:
+        return msgspec.json.decode(await request.body() or b"{}", type=shape)
+    except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
+        raise ApiError(400, f"La demande est mal formée : {error}", f"The request is malformed: {error}") from None
+
+
+def number_of(request: Request, name: str, default: float) -> float:
+    """Parse a numeric query parameter. Raises ApiError (400)."""
+    try:
+        return float(request.query_params.get(name) or default)
+    except ValueError:
+        raise ApiError(400, f"`{name}` n'est pas un nombre.", f"`{name}` is no number.") from None
+
+
+async def party_of(request: Request) -> Party:
+    """Return the client named in the URL, if the guest is invited for it. Raises ApiError (401, 404)."""
+    async with turn((party_of, guest_of(request))):  # a guest's requests begin one by one, with others' between them
+        party = await hub_of(request).parties.named(request.path_params["client"])
+    # Asked again, because a new version of the directory may have ended the invitation.
+    if party is None or party.client.id not in guest_of(request).clients:
+        raise ApiError(404, "Ce client n'existe pas, ou vous n'y êtes pas invité.", "No such client, or not yours.")
+    return party
+
+
+async def playable_of(request: Request) -> Party:
+    """Return the client named in the URL, if the guest may act as it. Raises ApiError (401, 403, 404)."""
+    party = await party_of(request)
+    if not party.playable:
+        raise ApiError(
+            403,
+            "Ce client a son propre logiciel : seuls ses états sont montrés.",
+            "This client has software of its own: only its states are shown.",
+        )
+    return party
