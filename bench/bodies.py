@@ -60,7 +60,7 @@ _TAIL_BYTES: Final = 7
 """`}}}}}]}` ends every body: use case, message, three wrappers, content, envelope."""
 
 
-class Message(Struct, frozen=True):
+class LoadMessage(Struct, frozen=True):
     """A message to publish. `kind` selects its key and inbox; `refusal` is the expected status code, 0 if it is
     valid."""
 
@@ -118,7 +118,7 @@ class Bodies:
         like: int | None = None,
         xml: bool = False,
         sent_at: float | None = None,
-    ) -> Message:
+    ) -> LoadMessage:
         """Return message `number` of the client with index `client`. For a resend, `like` is the original's number.
 
         `sent_at` is its dateTimeSent, in epoch seconds. Invalid messages are always JSON.
@@ -135,7 +135,7 @@ class Bodies:
             hours = template.offset_hours
             # The envelope's dateTimeSent, and the header's sentAt if it has one.
             body = body.replace(_date(self._started, hours).encode(), _date(int(sent_at), hours).encode(), 2)
-        message = Message(body, template.kind, XML_TYPE if in_xml else JSON_TYPE, 2, 0)
+        message = LoadMessage(body, template.kind, XML_TYPE if in_xml else JSON_TYPE, 2, 0)
         return spoil(message, way) if way else message
 
     def _way(self, client: int, number: int) -> str:
@@ -211,7 +211,7 @@ def _write(document: dict[str, Any], chance: Random) -> bytes:
     return orjson.dumps(document)
 
 
-def spoil(message: Message, way: str) -> Message:
+def spoil(message: LoadMessage, way: str) -> LoadMessage:
     """Make a valid message invalid in one of the ways of `INVALID`. Its id stays readable."""
     body, content_type, mode = message.body, message.content_type, message.delivery_mode
     if way == "content_type":
@@ -232,7 +232,7 @@ def spoil(message: Message, way: str) -> Message:
         mode = 1
     elif way == "expired":
         body = re.sub(rb'("dateTimeExpires": ?")20..', rb"\g<1>2020", body, count=1)
-    return Message(body, message.kind, content_type, mode, INVALID[way])
+    return LoadMessage(body, message.kind, content_type, mode, INVALID[way])
 
 
 def parse_mix(text: str) -> Mapping[str, float]:

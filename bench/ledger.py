@@ -19,7 +19,7 @@ REFUSED: Final = "(refused)"
 """The `inbox` of a publish that must be refused."""
 
 
-class Verdict(Struct, frozen=True, kw_only=True):
+class LedgerResult(Struct, frozen=True, kw_only=True):
     """The counts of one run. Duplicates are surplus copies."""
 
     published: int
@@ -165,7 +165,7 @@ class Ledger:
         """Count the confirmed publishes that have neither arrived nor been reported so far."""
         return sum(_is_lost(publish) for _, _, publish in self._all())
 
-    def verdict(self) -> Verdict:
+    def verdict(self) -> LedgerResult:
         """Return the counts so far. They are final once every inbox has been read to its end."""
         counts = Counter(self._counts)
         examples = {name: list(found) for name, found in self._examples.items()}
@@ -174,8 +174,8 @@ class Ledger:
                 counts[name] += amount
                 if name in FAULTS and len(found := examples.setdefault(name, [])) < EXAMPLES_MAX:
                     found.append(f"{client}_{number}")
-        fields = (name for name in Verdict.__struct_fields__ if name not in ("examples", "reports_by_code"))
-        return Verdict(
+        fields = (name for name in LedgerResult.__struct_fields__ if name not in ("examples", "reports_by_code"))
+        return LedgerResult(
             **{name: counts[name] for name in fields},
             reports_by_code=dict(sorted(self._codes.items())),
             examples={name: tuple(found) for name, found in sorted(examples.items())},

@@ -21,7 +21,7 @@ from typing import Final, NamedTuple, Self
 from bench.bodies import BODIES_MIN, HEADLINE
 from bench.job import ReadJob, SendJob, Target, inboxes_of, mailboxes_of, routes_of
 from bench.journal import RECORD_BYTES, feed, records
-from bench.ledger import Ledger, Verdict
+from bench.ledger import Ledger, LedgerResult
 from bench.processes import BURST, FENCE, STOP, ChildProcess, LoadError, wait_until
 from deploy.local.layout import BRIDGES
 from router.core.directory.clients import Client
@@ -198,7 +198,7 @@ class LoadRun:
         if not self._sender.wait_done(seconds):
             raise LoadError(f"not all messages were confirmed in {seconds:.0f} s: {self.progress().why or 'no reason'}")
 
-    def finish(self, is_idle: Callable[[], bool] | None = None, *, settle_seconds: float = 90.0) -> Verdict:
+    def finish(self, is_idle: Callable[[], bool] | None = None, *, settle_seconds: float = 90.0) -> LedgerResult:
         """Stop sending, wait until everything confirmed has arrived and the hub is idle, read every inbox to its end,
         and judge. A wait ends after `settle_seconds` without progress; the retry delays add up to 71 s.
 
@@ -219,7 +219,7 @@ class LoadRun:
         self._feed()
         return self._ledger.missing()
 
-    def read_to_the_end(self) -> Verdict:
+    def read_to_the_end(self) -> LedgerResult:
         """Read every inbox to its end and return the verdict."""
         reading = self._reading or self._start_reading()
         reading.send(FENCE)

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Struct
 
 from bench.latency import Latency
-from bench.ledger import Verdict
+from bench.ledger import LedgerResult
 from bench.procstat import Machine
 from router.settings.sections import WorkersConfig
 
@@ -92,7 +92,7 @@ class Round(Struct, frozen=True, kw_only=True):
     """CPU time of one JSON parse of one body: the mean of just before and just after."""
     workers_rss_bytes: tuple[int, ...]
     """The peak of each worker. The router has all shipped model packs loaded."""
-    verdict: Verdict
+    verdict: LedgerResult
     latencies: dict[str, Latency] = {}
     """For a load, the time from due to arrival: by the recipient's format, and for reports."""
     ready_seconds: float = 0.0

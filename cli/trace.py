@@ -10,7 +10,15 @@ import typer
 
 from admin.trace.live import Following, events_after
 from admin.trace.search import MOST_EVENTS, NOT_HEARING, by_filters, by_id, find_events
-from admin.trace.story import Message, describe_messages, list_text, message_text, stage_of, stage_text, verdict_text
+from admin.trace.story import (
+    TracedMessage,
+    describe_messages,
+    list_text,
+    message_text,
+    stage_of,
+    stage_text,
+    verdict_text,
+)
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
@@ -96,7 +104,7 @@ def _list_late(settings: Config, json: bool) -> None:
         raise typer.Exit(1)
 
 
-def _show(message: Message, json: bool) -> None:
+def _show(message: TracedMessage, json: bool) -> None:
     say(msgspec.json.encode(message).decode() if json else message_text(message) + "\n")
 
 

@@ -36,7 +36,7 @@ _Lines = dict[int, list[str]]
 """The cells of each line that is not empty, by its number."""
 
 
-class Reading(Struct):
+class ParsedCodeMap(Struct):
     """What one CSV file gave. `remarks` say what was done with odd lines; `faults` are lines to correct."""
 
     maps: CodeMaps = {}
@@ -44,24 +44,24 @@ class Reading(Struct):
     faults: list[str] = []
 
 
-def read_csv(name: str, content: bytes) -> Reading:
+def read_csv(name: str, content: bytes) -> ParsedCodeMap:
     """Read the map `name`, or all maps of the national file. Commas or semicolons separate the cells."""
     try:
         text = content.decode("utf-8-sig")
         delimiter = ";" if ";" in text.partition("\n")[0] else ","
         header, *rest = list(csv.reader(io.StringIO(text, newline=""), delimiter=delimiter)) or [[]]
     except (csv.Error, UnicodeDecodeError) as error:
-        return Reading(faults=[f"cannot be read: save it as CSV in UTF-8 ({error})"])
+        return ParsedCodeMap(faults=[f"cannot be read: save it as CSV in UTF-8 ({error})"])
     stripped = ([cell.strip() for cell in line] for line in rest)
     lines = {number: cells for number, cells in enumerate(stripped, 2) if any(cells)}
     if tuple(cell.strip() for cell in header) == COLUMNS:
         return _read_one_map(name, lines)
     if len(header) >= _NATIONAL_COLUMNS:
         return _read_national(lines)
-    return Reading(faults=[f"line 1 must be {','.join(COLUMNS)}, or the header of the national file"])
+    return ParsedCodeMap(faults=[f"line 1 must be {','.join(COLUMNS)}, or the header of the national file"])
 
 
-def _read_one_map(name: str, lines: _Lines) -> Reading:
+def _read_one_map(name: str, lines: _Lines) -> ParsedCodeMap:
     rows: Rows = {}
     faults = []
     for number, cells in lines.items():
@@ -69,20 +69,20 @@ def _read_one_map(name: str, lines: _Lines) -> Reading:
             faults.append(f"line {number} must have a code, a new code and its label")
         elif rows.setdefault(cells[0], (cells[1], cells[2]))[0] != cells[1]:
             faults.append(f"line {number} gives {cells[0]} a second new code: keep one")
-    return Reading({name: rows}, faults=faults)
+    return ParsedCodeMap({name: rows}, faults=faults)
 
 
-def _read_national(lines: _Lines) -> Reading:
+def _read_national(lines: _Lines) -> ParsedCodeMap:
     """Read the national file as the national converter does. Its columns 2 to 8 are the field's path, then version,
     code and label as received, then as passed on. The older of its two versions is the vhost's own."""
     table = {number: (cells + [""] * _NATIONAL_COLUMNS)[1:_NATIONAL_COLUMNS] for number, cells in lines.items()}
     pairs = Counter(frozenset((cells[1], cells[4])) - {""} for cells in table.values())
     versions = next((pair for pair, _ in pairs.most_common() if len(pair) == 2), None)
     if versions is None:
-        return Reading(faults=["no line has two versions in columns 3 and 6, as those of the national file have"])
+        return ParsedCodeMap(faults=["no line has two versions in columns 3 and 6, as those of the national file have"])
     own, other = sorted(versions, key=lambda version: ([*map(int, re.findall(r"\d{1,9}", version))], version))
     ways = {(own, other): LEAVING, (other, own): ENTERING}
-    read = Reading(remarks=[f"the vhost has the code lists {own}, the others have {other}"])
+    read = ParsedCodeMap(remarks=[f"the vhost has the code lists {own}, the others have {other}"])
     for number, (path, version, code, _, new_version, new, label) in table.items():
         name = ways.get((version, new_version), {}).get(path.rpartition(".")[2])
         if name is None or not code:

@@ -12,7 +12,7 @@ from validators.model import Array, Node, Object, Text
 from validators.nomenclatures import Code, Nomenclature
 from validators.packs import Model, Pack
 from validators.schema import Schema, SchemaReader
-from validators.verdict import Verdict
+from validators.verdict import ModelValidator
 
 CODES_FOLDER: Final = "codes"
 NOMENCLATURES_FOLDER: Final = "nomenclatures"
@@ -111,7 +111,7 @@ class _Loader:
             reader = SchemaReader(entry.file, schema, self._nomenclatures, self._lists, opaque)
             node = reader.root()
             self._faults += reader.faults
-        return Model(entry.model, node, Verdict(schema, self._codes, opaque))
+        return Model(entry.model, node, ModelValidator(schema, self._codes, opaque))
 
     def _check_way(self, envelope: Object, file: str) -> None:
         """Check that the envelope requires every field on the path to `message`; else a message could escape

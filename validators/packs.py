@@ -20,7 +20,7 @@ from validators.model import Object
 from validators.nomenclatures import Code, NomenclatureIndex
 from validators.reading import parse
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
-from validators.verdict import Verdict
+from validators.verdict import ModelValidator
 from validators.xml import XmlForm, XmlReading
 
 
@@ -29,7 +29,7 @@ class Model(NamedTuple):
 
     name: str
     node: Object
-    valid: Verdict
+    valid: ModelValidator
 
 
 class Pack:

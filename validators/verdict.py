@@ -17,7 +17,7 @@ from validators.schema import DEFINITION, Schema
 ANY_OBJECT: Final[Schema] = {"type": "object"}
 
 
-class Verdict:
+class ModelValidator:
     """A callable that validates a parsed value against one model.
 
     `codes` maps `$ref` names to code lists. The definitions in `opaque` accept any object.

@@ -113,7 +113,7 @@ class Minute(Struct, frozen=True, array_like=True):
     refused: int
 
 
-class Verdict(Struct, frozen=True):
+class ClientStatus(Struct, frozen=True):
     """Whether a client is served on `vhosts`, or why not, and what waits for it there (docs/delivery.md#the-verdict).
 
     `messages` lie in its inboxes for messages (None: not known). It has not acknowledged `cases` cases, and `overdue`
@@ -147,7 +147,7 @@ class Summary(Struct, frozen=True):
     last_forwarded_at: float | None
     minutes: list[Minute]
     clients: list[ClientDay]
-    verdicts: list[Verdict]
+    verdicts: list[ClientStatus]
     latency: list[tuple[str, int]] = []
 
 

@@ -16,8 +16,8 @@ from msgspec.structs import replace
 from router.core.directory.clients import Client
 from router.core.directory.version import Content
 from router.core.protocol.overdue import Overdue, Reason, deadline_seconds
-from watch.api import Verdict
-from watch.waiting import Waiting
+from watch.api import ClientStatus
+from watch.waiting import WaitingMessage
 
 UNREAD_SECONDS: Final = 10.0
 """The time for a message whose inbox nobody reads, or whose link is down. A client may reconnect within it."""
@@ -38,11 +38,11 @@ RECOVERED_SECONDS: Final = 900.0
 DUE_MAX: Final = 5000
 """A round holds only the oldest due messages of each sender and vhost, so that no flood takes the watch's memory."""
 
-Place = tuple[str, str]
+ClientKey = tuple[str, str]
 """A vhost and a client."""
 
 
-class Seen(Struct, frozen=True):
+class ClientObservation(Struct, frozen=True):
     """What the broker says of a client and its inbox for messages in one vhost, and for how long that has been so.
 
     `messages` is None if the broker has not counted them. `settled` changes when the client settles a delivery. A link
@@ -56,7 +56,7 @@ class Seen(Struct, frozen=True):
     unread_seconds: float = 0.0
     still_seconds: float = 0.0
 
-    def after(self, before: "Seen", seconds: float) -> "Seen":
+    def after(self, before: "ClientObservation", seconds: float) -> "ClientObservation":
         """Return this reading with the durations that go on from the one so many seconds before it."""
         is_still = 0 < (before.messages or 0) <= (self.messages or 0) and self.settled == before.settled
         return replace(
@@ -71,17 +71,17 @@ class Judgement(Struct):
     """`requests` are the reports that are due, oldest first. `late` and `gone` are row numbers of waiting messages;
     those that are gone expect no acknowledgement and are in no inbox."""
 
-    verdicts: list[Verdict] = []
+    verdicts: list[ClientStatus] = []
     late: list[int] = []
-    requests: list[tuple[Waiting, Overdue]] = []
+    requests: list[tuple[WaitingMessage, Overdue]] = []
     gone: list[int] = []
 
 
 def judge(
     content: Content,
-    waiting: Iterable[Waiting],
-    seen: Mapping[Place, Seen],
-    acknowledged_at: Mapping[Place, float],
+    waiting: Iterable[WaitingMessage],
+    seen: Mapping[ClientKey, ClientObservation],
+    acknowledged_at: Mapping[ClientKey, float],
     now: float,
     wall: float,
 ) -> Judgement:
@@ -97,7 +97,7 @@ def judge(
         is_linked = place in linked or bool(client.speaks_for)
         return _Inbox(client, seen.get(place), is_linked, acknowledged_at.get(place, -inf), now, wall)
 
-    due = defaultdict[Place, deque[Waiting]](partial(deque, maxlen=DUE_MAX))
+    due = defaultdict[ClientKey, deque[WaitingMessage]](partial(deque, maxlen=DUE_MAX))
     for message in waiting:
         if message.reader:
             seconds = deadline_of(message.use_case) if message.client in clients else 0  # removed: no answer can pass
@@ -116,7 +116,7 @@ def judge(
     return replace(found, verdicts=sorted(found.verdicts, key=_urgency))
 
 
-def _is_wanted(message: Waiting, clients: Mapping[str, Client]) -> bool:
+def _is_wanted(message: WaitingMessage, clients: Mapping[str, Client]) -> bool:
     """Return whether to ask a worker to send a report about an overdue or lost message.
 
     After a restore, the sender may not be in the directory yet. The report then waits.
@@ -136,7 +136,13 @@ class _Inbox:
     """Judges one client in one vhost. `is_linked`: the client is a partner hub."""
 
     def __init__(
-        self, client: Client, seen: Seen | None, is_linked: bool, acknowledged_at: float, now: float, wall: float
+        self,
+        client: Client,
+        seen: ClientObservation | None,
+        is_linked: bool,
+        acknowledged_at: float,
+        now: float,
+        wall: float,
     ) -> None:
         self._client, self._seen, self._is_linked, self._now, self._wall = client, seen, is_linked, now, wall
         self._is_stopped = seen is not None and (seen.still_seconds >= STILL_SECONDS or not seen.is_connected)
@@ -146,7 +152,7 @@ class _Inbox:
         self._earlier_until = acknowledged_at - RECOVERED_SECONDS
         self._overdue, self._earlier, self._late_seconds = 0, 0, 0.0
 
-    def add(self, message: Waiting, deadline_seconds: int, found: Judgement) -> bool:
+    def add(self, message: WaitingMessage, deadline_seconds: int, found: Judgement) -> bool:
         """Judge the next older message, and note in `found` if it is late or gone. Return whether it is late."""
         age_seconds = self._now - message.stamp
         # The broker tells how many messages an inbox holds, not which. A queue keeps their order: they are the newest.
@@ -191,13 +197,13 @@ class _Inbox:
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_READING, seen.still_seconds
         return Reason.NOT_ACKNOWLEDGING if late_seconds else Reason.SERVED, late_seconds
 
-    def verdict(self, vhost: str) -> Verdict:
+    def verdict(self, vhost: str) -> ClientStatus:
         (reason, seconds), client = self._cause(), self._client
         since = None if reason is Reason.SERVED else self._wall - seconds
         waits = self._seen.messages if self._seen else None, len(self._case_hashes), self._overdue
-        return Verdict(client.id, reason, (vhost,), since, *waits, client.phone, client.test, self._earlier)
+        return ClientStatus(client.id, reason, (vhost,), since, *waits, client.phone, client.test, self._earlier)
 
-    def request(self, message: Waiting) -> Overdue:
+    def request(self, message: WaitingMessage) -> Overdue:
         if message.ack_refusal_code:
             return replace(_request(message, Reason.ACK_REFUSED), ack_refusal_code=message.ack_refusal_code)
         (reason, seconds), age_seconds = self._cause(), self._now - message.stamp
@@ -209,15 +215,15 @@ class _Inbox:
         )
 
 
-def _request(message: Waiting, reason: Reason) -> Overdue:
+def _request(message: WaitingMessage, reason: Reason) -> Overdue:
     parties = message.id, message.sender, message.recipient
     return Overdue(*parties, reason, use_case=message.use_case, case_id=message.case_id, delivered_at=int(message.at))
 
 
-def _merge(own: Sequence[Verdict]) -> list[Verdict]:
+def _merge(own: Sequence[ClientStatus]) -> list[ClientStatus]:
     """Make one verdict of those on a client's vhosts; or one for each reason for which messages wait."""
     urgent = [each for each in own if each.waiting or each.overdue]
-    by_reason = defaultdict[Reason, list[Verdict]](list)
+    by_reason = defaultdict[Reason, list[ClientStatus]](list)
     for each in urgent or own:
         by_reason[each.reason].append(each)
     merged = [
@@ -235,7 +241,7 @@ def _merge(own: Sequence[Verdict]) -> list[Verdict]:
     return merged if urgent else sorted(merged, key=_urgency)[:1]
 
 
-def _urgency(verdict: Verdict) -> tuple[float, ...]:
+def _urgency(verdict: ClientStatus) -> tuple[float, ...]:
     """Order real clients first, then by what waits (what is unread comes first), then the latest first."""
     waits = not verdict.waiting, verdict.reason is Reason.NOT_ACKNOWLEDGING, -verdict.cases, -verdict.waiting
     return verdict.reason is Reason.SERVED, verdict.is_test, *waits, -(verdict.since or 0)

@@ -14,7 +14,7 @@ from typing import Final
 
 from router import names
 from router.core.protocol.message_ids import ABOUT_ANOTHER
-from router.core.routing.delivery import Untold
+from router.core.routing.delivery import UndeliverableReason
 from router.observe.catalogue import LATENCY_BOUNDS_SECONDS
 from router.observe.events import Action, MessageEvent
 from watch.api import ClientDay, Minute
@@ -141,7 +141,7 @@ class Daily:
                 p95_seconds=_percentile_seconds(counts[client, _WAITED], 95),
                 unreported=counts[client, _UNREPORTED].get("", 0),
                 over_quota_at=latest.get((client, BY_QUOTA)),
-                not_listening_at=latest.get((client, Untold.INBOX_FULL)),
+                not_listening_at=latest.get((client, UndeliverableReason.INBOX_FULL)),
                 over_quota_recipient=other_clients.get((client, BY_QUOTA), ""),
                 unread_answers_at=latest.get((client, UNREAD_ANSWERS)),
             )

@@ -44,7 +44,7 @@ class _Worker(Struct):
     unpaced_seconds: float = 0.0
 
 
-class HubTime(Struct):
+class EventTime(Struct):
     """`now` is the time of the last batch. The events of all workers are stored up to `known_until`."""
 
     now: float = 0.0

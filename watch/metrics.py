@@ -12,7 +12,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from router.core.directory.version import Content
 from router.core.protocol.overdue import Reason
 from router.observe.catalogue import METRICS, Home, Metric, MetricType
-from watch.api import ClientDay, Verdict
+from watch.api import ClientDay, ClientStatus
 from watch.client_status import Judgement
 from watch.listening import Listener
 
@@ -51,7 +51,7 @@ class Findings:
         return self.listener is not None and time.monotonic() - self.heard_at < BLIND_SECONDS
 
     @property
-    def verdicts(self) -> list[Verdict]:
+    def verdicts(self) -> list[ClientStatus]:
         return self.judgement.verdicts if self.hears else []
 
     def _samples(self) -> Iterator[Sample]:

@@ -14,14 +14,14 @@ from pamqp.commands import Basic
 from clientlib.connect import RPC_TIMEOUT_SECONDS, Login, connected, refusals
 from router import names
 from router.core.protocol.overdue import Overdue, Reason
-from watch.waiting import Waiting, WaitingTable
+from watch.waiting import WaitingMessage, WaitingTable
 
 TURN_MAX_REQUESTS: Final = 100
 PUBLISH_SECONDS: Final = 1.0
 """Clients take turns of so many requests, and no turn begins after this time. The rest are due in the next round: a
 watch that stores a flood publishes slowly, and another client's notice must not wait for all of the flooder's."""
 
-Request = tuple[Waiting, Overdue]
+Request = tuple[WaitingMessage, Overdue]
 
 
 async def publish_requests(login: Login, requests: list[Request], table: WaitingTable, sent: Counter[Reason]) -> None:
@@ -29,7 +29,7 @@ async def publish_requests(login: Login, requests: list[Request], table: Waiting
 
     A watch that ends before the confirm leaves the request to the next one. The notice then has the same id."""
 
-    async def ask(channel: AbstractChannel, message: Waiting, overdue: Overdue) -> None:
+    async def ask(channel: AbstractChannel, message: WaitingMessage, overdue: Overdue) -> None:
         properties = Basic.Properties(
             "application/json", headers={names.HEADER_CLIENT: message.client}, delivery_mode=2
         )

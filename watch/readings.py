@@ -7,13 +7,13 @@ from router import names
 from router.broker.monitor import Monitor, QueueFlow
 from router.core.directory.version import Content
 from router.status.links import link_states
-from watch.client_status import Place, Seen
+from watch.client_status import ClientKey, ClientObservation
 
 GAP_SECONDS: Final = 30.0
 """Two readings that are further apart tell nothing of the time between them."""
 
 
-def read_places(monitor: Monitor, content: Content) -> dict[Place, Seen]:
+def read_places(monitor: Monitor, content: Content) -> dict[ClientKey, ClientObservation]:
     """Return what the broker says of each client in each of its vhosts. Blocks. Raises ManagementError."""
     vhosts = [vhost.name for vhost in content.vhosts]
     inboxes = {(vhost, each.name): each for vhost in vhosts for each in monitor.inboxes(vhost)}
@@ -30,7 +30,7 @@ def read_places(monitor: Monitor, content: Content) -> dict[Place, Seen]:
         flow, has_consumer = inboxes.get(inbox) or QueueFlow(""), is_sending.get(place, inbox in read)
         has_login = any((place[0], login) in logged_in for login in client.users)
         is_connected = is_sending.get(place, has_consumer or has_login) and not client.blocked
-        found[place] = Seen(is_connected, has_consumer, flow.messages, flow.message_stats.ack)
+        found[place] = ClientObservation(is_connected, has_consumer, flow.messages, flow.message_stats.ack)
     return found
 
 
@@ -39,7 +39,7 @@ class Readings:
 
     def __init__(self, monitor: Monitor) -> None:
         self._monitor, self.read_at = monitor, float("-inf")
-        self.seen: dict[Place, Seen] = {}
+        self.seen: dict[ClientKey, ClientObservation] = {}
         self.clock_ahead_seconds = 0
 
     def renew(self, content: Content) -> float:

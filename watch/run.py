@@ -29,7 +29,7 @@ from router.settings.strict import SettingsError, SettingsFault
 from router.settings.tls import file_ends, next_context
 from router.status.http import HttpServer
 from router.status.watches import WatchState
-from watch.client_status import Judgement, Place, Seen, judge
+from watch.client_status import ClientKey, ClientObservation, Judgement, judge
 from watch.database import transaction
 from watch.listening import Entry, Listener, announce
 from watch.metrics import Findings
@@ -212,7 +212,7 @@ class Watch:
             rest_seconds = min(max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS)
             await asyncio.sleep(max(rest_seconds, _least_rest_seconds(content)))
 
-    async def _read_broker(self, content: Content) -> dict[Place, Seen] | None:
+    async def _read_broker(self, content: Content) -> dict[ClientKey, ClientObservation] | None:
         """Return what the broker says; nothing if it cannot be asked. None: wait for the next round."""
         if (readings := self._readings) is None:
             return {}
@@ -229,7 +229,7 @@ class Watch:
             self._store.daily.count_presence(is_connected, time.time(), seconds)
         return readings.seen
 
-    async def _judge(self, content: Content, seen: dict[Place, Seen], now: float) -> None:
+    async def _judge(self, content: Content, seen: dict[ClientKey, ClientObservation], now: float) -> None:
         findings, table = self.findings, self._store.waiting
         found = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())
         findings.judgement = Judgement(found.verdicts, found.late)  # all that the pages need

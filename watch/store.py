@@ -14,7 +14,7 @@ from msgspec import Struct
 from router.observe.events import MessageEvent, decode_events
 from watch import daily, index, waiting
 from watch.database import connect, transaction
-from watch.event_time import HubTime, Stamp
+from watch.event_time import EventTime, Stamp
 from watch.listening import MARK, Entry
 from watch.rate_limit import ClientOf, RateLimiter
 
@@ -44,7 +44,7 @@ class Position(Struct):
 
     offset: int = -1
     key: str = ""
-    time: HubTime = msgspec.field(default_factory=HubTime)
+    time: EventTime = msgspec.field(default_factory=EventTime)
     stored_at: float = 0.0
     """When that entry was stored, in epoch seconds."""
     directory_origin: int | None = None

@@ -70,7 +70,7 @@ _OF_REFUSALS: Final = (names.REASON_REPORT_REFUSED, names.REASON_REPORT_FAILED)
 _POSITIONS_FIRST: Final = "use_case NOT LIKE 'GEO-%', rowid"
 
 
-class Waiting(Struct, frozen=True, gc=False):
+class WaitingMessage(Struct, frozen=True, gc=False):
     """A message that `client` published in `vhost`. It was put into the inbox of `reader` in `inbox_vhost`; both are ""
     while it is retried or parked. Only `inbox_vhost` is "" if its recipient's error report did not reach its sender."""
 
@@ -261,16 +261,16 @@ class WaitingTable:
         for answer in () if refusal.dead_in else refusal.per_reference():
             self._execute(query, (answer.status_code, answer.references, answer.client))
 
-    def all(self) -> Iterator[Waiting]:
+    def all(self) -> Iterator[WaitingMessage]:
         """Yield the waiting messages, the newest first. A list of `ROWS_MAX` would take 200 MB."""
-        query = f"SELECT {', '.join(Waiting.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
-        return starmap(Waiting, self._execute(query))
+        query = f"SELECT {', '.join(WaitingMessage.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
+        return starmap(WaitingMessage, self._execute(query))
 
     def acknowledged_at(self) -> dict[tuple[str, str], float]:
         """Return the hub time of each client's last acknowledgement, by the vhost of its inbox and its id."""
         return {(vhost, reader): stamp for vhost, reader, stamp in self._execute("SELECT * FROM acknowledged")}
 
-    def set_told(self, message: Waiting) -> None:
+    def set_told(self, message: WaitingMessage) -> None:
         self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ?", (message.rowid,))
 
     def drop(self, rowids: list[int], now: float) -> None:

@@ -26,7 +26,7 @@ _MOST_CHARACTERS: Final = 40
 """The library's name is truncated, because the client chooses it."""
 
 
-class State(Struct, frozen=True):
+class ConnectionState(Struct, frozen=True):
     """One connection of a client, or a client without one (`address` ""). `waiting`: messages in its inboxes of this
     vhost, None where unknown; `days_left` of its certificate, None without one."""
 
@@ -50,7 +50,7 @@ class State(Struct, frozen=True):
         return (self.client_id, self.vhost, since, *(each or UNKNOWN for each in told), waiting, days)
 
 
-def read_states(api: Management, content: Content, now: datetime) -> list[State]:
+def read_states(api: Management, content: Content, now: datetime) -> list[ConnectionState]:
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
     links = tuple(link_states(content.shovels, Monitor(api)))
     # For all vhosts: the list of a single one is empty where the statistics are off (measured on 3.10).
@@ -69,7 +69,7 @@ def states_of(
     queues: Sequence[Mapping[str, Any]],
     now: datetime,
     links: Iterable[LinkState] = (),
-) -> list[State]:
+) -> list[ConnectionState]:
     """Build the states of one vhost from the management API's lists: a row for each connection, oldest first.
 
     A connection of a shared login has a row for each of its clients. A link's connections make one row.
@@ -93,16 +93,16 @@ def states_of(
             own = [each for each in own if each.get("type") != BY_THE_BROKER]
         found += [_state(client, vhost, connection, waiting, now) for connection in own]
         if not own:
-            found.append(State(client.id, vhost, waiting=waiting, blocked=client.blocked))
+            found.append(ConnectionState(client.id, vhost, waiting=waiting, blocked=client.blocked))
     return found
 
 
-def _state(client: Client, vhost: str, told: Mapping[str, Any], waiting: int | None, now: datetime) -> State:
+def _state(client: Client, vhost: str, told: Mapping[str, Any], waiting: int | None, now: datetime) -> ConnectionState:
     since, end = told.get("connected_at"), _end(str(told.get("peer_cert_validity") or ""))
     announced = told.get("client_properties")
     announced = announced if isinstance(announced, Mapping) else {}
     library = " ".join(str(announced[key]) for key in ("product", "version") if announced.get(key))
-    return State(
+    return ConnectionState(
         client.id,
         vhost,
         datetime.fromtimestamp(since / 1000, UTC) if isinstance(since, int) else None,
@@ -116,10 +116,10 @@ def _state(client: Client, vhost: str, told: Mapping[str, Any], waiting: int | N
     )
 
 
-def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], waiting: int | None) -> State:
+def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], waiting: int | None) -> ConnectionState:
     """Return the state of a partner hub that this hub links to."""
     link = state.link
-    partner = State(client.id, link.vhost, waiting=waiting)
+    partner = ConnectionState(client.id, link.vhost, waiting=waiting)
     if state.why:
         return replace(partner, blocked=client.blocked, library="broken link")
     times = (each.get("connected_at") for each in own if each.get("type") == BY_THE_BROKER)

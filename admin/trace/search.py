@@ -7,7 +7,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from admin.trace.files import LocalLogs
-from admin.trace.story import Message, describe_messages, find_related_events
+from admin.trace.story import TracedMessage, describe_messages, find_related_events
 from router.conversions.context import own_id
 from router.observe.events import Action, MessageEvent
 from router.observe.sink import STDOUT_TARGET
@@ -28,12 +28,14 @@ _BY_STATE: Final[dict[str, dict[str, Any]]] = {
 """The filter by which the watch finds the messages that may be in a state."""
 
 
-def by_id(settings: Config, identifier: str, tell: Callable[[str], None], log: Path | None = None) -> list[Message]:
+def by_id(
+    settings: Config, identifier: str, tell: Callable[[str], None], log: Path | None = None
+) -> list[TracedMessage]:
     """Return the messages with this id and their answers, oldest first. Raises EventsError."""
     return describe_messages(find_events(settings, identifier, tell, log))
 
 
-def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[Message], str]:
+def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[TracedMessage], str]:
     """Return the messages that match the query's filters, oldest first, and a warning if there are more.
 
     `state` is a `State`, `OVERDUE`, "unreported" for those with a recorded report, or "" for any.

@@ -12,9 +12,9 @@ from router import names
 from router.conversions.context import own_id
 from router.core.protocol.message_ids import ERROR_STEP, redact
 from router.core.protocol.overdue import Reason
-from router.core.routing.delivery import Untold
+from router.core.routing.delivery import UndeliverableReason
 from router.observe.events import Action, MessageEvent
-from watch.api import Verdict
+from watch.api import ClientStatus
 from watch.state import State, Status, statuses
 
 IN_INBOX: Final = "put into its inbox; no acknowledgement"
@@ -29,12 +29,12 @@ VERDICTS: Final[dict[str, str]] = {
 }
 _WITH_CAUSE: Final = (State.REFUSED, State.PARKED, State.LOST)
 WHY_UNTOLD: Final[dict[str, str]] = {
-    Untold.INBOX_FULL: "its info inbox was full",
-    Untold.READS_NO_REPORTS: "it reads no reports",
-    Untold.NO_INBOX: "its info inbox was missing",
-    Untold.INBOX_SILENT: "the broker did not store the report",
-    Untold.NOBODY: "nobody gets a report about such a message",
-    Untold.BUG: "the hub failed to make the report",
+    UndeliverableReason.INBOX_FULL: "its info inbox was full",
+    UndeliverableReason.READS_NO_REPORTS: "it reads no reports",
+    UndeliverableReason.NO_INBOX: "its info inbox was missing",
+    UndeliverableReason.INBOX_SILENT: "the broker did not store the report",
+    UndeliverableReason.NOBODY: "nobody gets a report about such a message",
+    UndeliverableReason.BUG: "the hub failed to make the report",
 }
 
 
@@ -49,7 +49,7 @@ class Stage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     detail: str = ""
 
 
-class Message(Struct, frozen=True, kw_only=True, omit_defaults=True):
+class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One message. `state` is in words, `outcome` for programs; `about` is the id that an acknowledgement or an error
     refers to."""
 
@@ -96,18 +96,18 @@ def find_related_events(find: Callable[[Collection[str]], list[MessageEvent]], i
     return [*events, *(event for event in find(ids | missing) if event.ids.isdisjoint(asked))]
 
 
-def describe_messages(events: Iterable[MessageEvent]) -> list[Message]:
+def describe_messages(events: Iterable[MessageEvent]) -> list[TracedMessage]:
     """Describe each message that the events are about, oldest first."""
     return [describe(status) for status in statuses(events)]
 
 
-def describe(status: Status) -> Message:
+def describe(status: Status) -> TracedMessage:
     subject, last = status.subject, status.last
     since_last = (*status.events[status.events.index(last) :], status.answer or last)
     recorded = next((event for event in reversed(since_last) if event.unreported), None)
     is_refused = last.action == Action.REFUSED and not last.dead_in  # another copy may be acknowledged
     has_cause = recorded or is_refused or last.action == Action.FORWARDED or status.state in _WITH_CAUSE
-    return Message(
+    return TracedMessage(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
         outcome=status.state,
@@ -241,7 +241,7 @@ def _how(event: MessageEvent) -> str:
 LIST_COLUMNS: Final = 80
 
 
-def message_text(message: Message) -> str:
+def message_text(message: TracedMessage) -> str:
     """Format a message: its state, the cause of a report, its parties, then its stages. Only a long id exceeds 80
     columns."""
     heading = [printable(message.distribution_id) or "(no distributionID)", *_filled(message.state.split(), " ", "  ")]
@@ -259,7 +259,7 @@ def message_text(message: Message) -> str:
     return "\n".join([*heading, *cause, *known, *map(stage_text, message.stages)])
 
 
-def list_text(message: Message) -> str:
+def list_text(message: TracedMessage) -> str:
     """Format a message for a list: its time and id, then its parties and state. Only a long id exceeds 80 columns."""
     state = message.state.partition(" (")[0]
     about = f"{message.sender} → {message.recipient}  {message.use_case or message.kind}: {state}"
@@ -294,7 +294,7 @@ def stage_text(stage: Stage) -> str:
     return "\n".join([*_filled((at, stage.what, took), "  ", "  "), *where, *how])
 
 
-def verdict_text(verdict: Verdict) -> str:
+def verdict_text(verdict: ClientStatus) -> str:
     """Format a verdict: who and why, where and since when, what waits, and whom to call."""
     who = (f"{verdict.client}{' (test client)' * verdict.is_test}:", VERDICTS[verdict.reason])
     since = verdict.since and f"at least since {datetime.fromtimestamp(verdict.since, UTC):%Y-%m-%d %H:%M:%S}Z"

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 
 from bench.chaos.faults import KINDS, FaultKind, victims_among
-from bench.ledger import Verdict
+from bench.ledger import LedgerResult
 from bench.procstat import Machine
 from bench.results import ResultFile
 
@@ -63,7 +63,7 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
     load_before: float
     kinds: tuple[FaultKind, ...]
     strikes: tuple[Strike, ...]
-    verdict: Verdict
+    verdict: LedgerResult
     untrue: tuple[str, ...] = ()
     """What the hub got wrong after a power cut."""
 

@@ -18,7 +18,7 @@ from bench.chaos.router import RouterUnderTest
 from bench.chaos.tail import FLUSH_SECONDS, NANOSECONDS, Tail
 from bench.chaos.victims import Victims
 from bench.hub import BenchHub, make_clients
-from bench.ledger import Verdict
+from bench.ledger import LedgerResult
 from bench.load import LoadRun
 from bench.processes import wait_until
 from bench.procstat import describe_machine, load_average
@@ -113,7 +113,7 @@ class ChaosRun:
 
     def _break_all(
         self, router: RouterUnderTest, power: PowerCuts, struck: Callable[[Strike], None]
-    ) -> tuple[tuple[Strike, ...], Verdict, float, float]:
+    ) -> tuple[tuple[Strike, ...], LedgerResult, float, float]:
         """Run the load under faults. Return the strikes, the verdict, the rate actually offered, and the duration."""
         rate, victims = self._options.rate, Victims(self._cluster, self._hub, router, power)
         burst = max(BURST_MIN, int(rate * BURST_OF_SECONDS))

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from bench.bodies import Bodies
 from router.conversions.convert import Conversion, Side
 from router.conversions.rules import load_rules
-from router.core.message.envelope import Reading, read_json
+from router.core.message.envelope import ValidMessage, read_json
 from router.settings.pack_folders import shipped_packs
 from validators import load_pack
 
@@ -26,5 +26,5 @@ def conversion(source: Side, target: Side, count: int) -> Callable[[], object]:
     def work() -> list[object]:
         return [read_json(convert(text).messages[0], pack) for text in texts]
 
-    assert all(isinstance(made, Reading) for made in work())
+    assert all(isinstance(made, ValidMessage) for made in work())
     return work

@@ -16,7 +16,7 @@ from typing import Final, NamedTuple, cast
 import msgspec
 from aiormq.abc import AbstractChannel
 
-from bench.bodies import HEADLINE, JSON_TYPE, XML_TYPE, Message, make_templates, spoil
+from bench.bodies import HEADLINE, JSON_TYPE, XML_TYPE, LoadMessage, make_templates, spoil
 from router.amqp.reader import BODY, HEADER, METHOD, OFFERED_FRAME_BYTES, Event, Inbound
 from router.broker.connection import Link
 from router.conversions.convert import Conversion, Side
@@ -31,7 +31,7 @@ from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import UnconfirmedOutputs
 from router.core.publishing.outcomes import CircuitBreaker, Outcome
 from router.core.publishing.outputs import Output
-from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.decisions import OtherVhost, Rules
 from router.core.routing.delivery import Role
 from router.observe.events import Action, decode_events
@@ -41,7 +41,7 @@ from router.observe.recorder import Recorder
 from router.observe.stream import EventStream
 from router.session.flow import Flow
 from router.session.pipeline import Pipeline
-from router.session.shared import Shared, Source
+from router.session.shared import SessionState, SourceQueue
 from router.settings.pack_folders import shipped_packs
 from validators import Pack, load_pack
 
@@ -132,10 +132,10 @@ def make_batches(scenario: Scenario, batches: int) -> list[bytes]:
         sender = scenario.senders[index]
         recipient = scenario.recipients[index - 1]
         body = template.filled(sender.id, recipient.id, number)
-        message = Message(body, template.kind, JSON_TYPE, 2, 0)
+        message = LoadMessage(body, template.kind, JSON_TYPE, 2, 0)
         if sender.format is Format.XML:
             body = _load_pack("v3").xml.write_message(body)
-            message = Message(body, template.kind, XML_TYPE, 2, 0)
+            message = LoadMessage(body, template.kind, XML_TYPE, 2, 0)
         if scenario.outcome == Action.REFUSED:
             message = spoil(message, "unknown_field")
         deliveries.append(_encode_delivery(message, sender, channel=index + 1, tag=earlier + 1))
@@ -151,7 +151,7 @@ def _encode_text(text: str) -> bytes:
     return bytes([len(text)]) + text.encode()
 
 
-def _encode_delivery(message: Message, sender: Client, channel: int, tag: int) -> bytes:
+def _encode_delivery(message: LoadMessage, sender: Client, channel: int, tag: int) -> bytes:
     """Encode `basic.deliver`, with the properties content_type, delivery_mode and timestamp."""
     method = struct.pack(">HH", 60, 60) + _encode_text("t") + struct.pack(">Q?", tag, False)
     method += _encode_text("hubsante") + _encode_text(f"{sender.id}.out.{message.kind}")
@@ -184,12 +184,12 @@ class DataPath:
         self._confirms = Inbound(OFFERED_FRAME_BYTES, _MAX_MESSAGE_BYTES)
 
         rules = _build_rules(scenario.senders[0].vhosts[0])
-        self._shared = Shared(
+        self._shared = SessionState(
             rules,
             CircuitBreaker(),
             Quotas(),
             Recorder(self._log, self._counts, 0, rules.vhost, _CLIENTS),
-            CrashMarks(),
+            CrashMarkers(),
             _MAX_BUFFER_BYTES,
             clock=count(1000.0, 20e-6).__next__,
             wall=count(_SENT_AT + 1.0, 60e-6).__next__,
@@ -201,7 +201,7 @@ class DataPath:
             self._open_pipeline(sender, number)
 
     def _open_pipeline(self, sender: Client, number: int) -> None:
-        source = Source(sender.dispatch_queue, Role.DISPATCH)
+        source = SourceQueue(sender.dispatch_queue, Role.DISPATCH)
         pipeline = Pipeline(source, self._shared, _PREFETCH, DuplicateWindow(_SENT_AT), alone=False)
         channel = cast(AbstractChannel, SimpleNamespace(number=number))
         pipeline.publish_on(channel)

@@ -22,7 +22,7 @@ Delivery = tuple[int, int]
 """Channel and tag."""
 
 
-class Source(Reader):
+class UnacknowledgingReader(Reader):
     """Takes deliveries whole and leaves it to its caller to acknowledge them."""
 
     def __init__(self, url: URL, on_contents: Callable[[list[Content]], None], on_lost: Callable[[str], None]) -> None:
@@ -58,7 +58,7 @@ class NullForwarder:
         self._job = job
         self.lost = ""
         url = URL(url_of(job), encoded=True)
-        self._source = Source(url, self._take, self._broken)
+        self._source = UnacknowledgingReader(url, self._take, self._broken)
         self._publisher: Publisher[Delivery] = Publisher(url, self._confirmed, self._broken)
         self._settled: dict[int, Settled] = {}
         self._acknowledged: dict[int, int] = {}

@@ -24,7 +24,7 @@ from urllib.parse import urljoin
 from cryptography import x509
 from msgspec.structs import replace
 
-from deploy.pki.revocation import URL, Listed, Point, Source, check_latest, parse_list, parse_source
+from deploy.pki.revocation import URL, Listed, Point, RevocationFile, check_latest, parse_list, parse_source
 from router.settings.chains import is_signed
 from router.settings.http_client import opener
 from router.settings.tls import PkiError, read_certificates
@@ -51,7 +51,7 @@ def fetch_lists(
     Each of `given` is a URL, a file of certificates, a file of URLs, or a folder of such files.
     """
     try:
-        trusted = Source(tuple(read_certificates(ca_file)))
+        trusted = RevocationFile(tuple(read_certificates(ca_file)))
     except PkiError as error:
         return {FAILED: str(error).encode()}
     sources, failures = _read_sources(given, files, trusted)
@@ -86,10 +86,15 @@ def fetch_lists(
 
 
 def _read_sources(
-    given: Iterable[str], files: Mapping[str, bytes], trusted: Source
-) -> tuple[dict[str, Source], list[str]]:
+    given: Iterable[str], files: Mapping[str, bytes], trusted: RevocationFile
+) -> tuple[dict[str, RevocationFile], list[str]]:
     """Return the sources by the names of their copies, and the failures. A source that fails is as it last was."""
-    before, sources, failures, is_any_lost = dict[str, Source](), dict[str, Source](), list[str](), False
+    before, sources, failures, is_any_lost = (
+        dict[str, RevocationFile](),
+        dict[str, RevocationFile](),
+        list[str](),
+        False,
+    )
     for name in (name for name in files if name.startswith(SOURCE)):
         with suppress(PkiError):
             before[name] = parse_source(files[name])

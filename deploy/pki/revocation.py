@@ -38,7 +38,7 @@ class Point(Struct, frozen=True):
     issuer: str = ""
 
 
-class Source(Struct, frozen=True):
+class RevocationFile(Struct, frozen=True):
     """What one of the operator's files holds."""
 
     certificates: tuple[x509.Certificate, ...] = ()
@@ -77,11 +77,11 @@ class Listed(Struct, frozen=True):
         return self.signer == other.signer and is_same_place
 
 
-def parse_source(content: bytes) -> Source:
+def parse_source(content: bytes) -> RevocationFile:
     """Read URLs, or certificates in PEM, DER or PKCS#7. Raises PkiError."""
     words = content.decode("utf-8-sig", errors="replace").split()
     if words and all(map(URL.fullmatch, words)):
-        return Source(urls=tuple(words))
+        return RevocationFile(urls=tuple(words))
     for load in (
         x509.load_pem_x509_certificates,
         _load_der,
@@ -89,7 +89,7 @@ def parse_source(content: bytes) -> Source:
         pkcs7.load_der_pkcs7_certificates,
     ):
         with suppress(*_MALFORMED):
-            source = Source(tuple(load(content)))
+            source = RevocationFile(tuple(load(content)))
             _ = source.points(), [each.subject for each in source.certificates]  # parsed when first asked for
             if source.certificates:
                 return source

@@ -58,7 +58,7 @@ class Properties(Struct, eq=False):
 
     def value(self, name: str) -> Any:
         """Decode a hub or broker header; None if it is absent or unreadable. Believe it only where
-        `Delivery.believed` says so."""
+        `Delivery.has_trusted_headers` says so."""
         return decode_value(self.headers.reserved.get(name, b""))
 
     def number(self, name: str) -> int:

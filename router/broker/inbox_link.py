@@ -13,7 +13,7 @@ from aiormq.abc import AbstractChannel
 from yarl import URL
 
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, ignore
-from router.core.limits.quota import Depth
+from router.core.limits.quota import QueueMeasurement
 from router.errors import BrokerError
 
 
@@ -26,7 +26,7 @@ class InboxLink:
         self._channel: AbstractChannel | None = None
         self._asking = asyncio.Lock()
 
-    async def depth(self, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS) -> Depth | None:
+    async def depth(self, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS) -> QueueMeasurement | None:
         """Return a queue's ready messages and its consumers, or None if the broker does not tell them in time."""
         try:
             async with broker_errors(), asyncio.timeout(timeout_seconds), self._asking:
@@ -34,7 +34,7 @@ class InboxLink:
         except BrokerError:
             return None
 
-    async def _ask(self, queue: str) -> Depth:
+    async def _ask(self, queue: str) -> QueueMeasurement:
         try:
             if self._channel is None or self._channel.is_closed:
                 self.abort()
@@ -42,7 +42,7 @@ class InboxLink:
                 await link.open()
                 self._channel = await link.plain_channel()
             answer = await self._channel.queue_declare(queue, passive=True)
-            return Depth(answer.message_count or 0, answer.consumer_count or 0)
+            return QueueMeasurement(answer.message_count or 0, answer.consumer_count or 0)
         except BaseException:
             self.abort()
             raise

@@ -35,7 +35,7 @@ NAME: Final = "hubex directory"
 T = TypeVar("T")
 
 
-class Depth(Struct, frozen=True):
+class QueueCounts(Struct, frozen=True):
     """The ready messages and the consumers of a queue."""
 
     ready: int
@@ -109,7 +109,7 @@ class Writer:
         """
         self._do(self._declare(vhost, queue))
 
-    def depth(self, vhost: str, queue: str) -> Depth | None:
+    def depth(self, vhost: str, queue: str) -> QueueCounts | None:
         """Return a queue's current figures, or None if it does not exist.
 
         A queue without a majority answers 0, so ask the management API too.
@@ -210,7 +210,7 @@ class Writer:
         async with broker_errors():
             await channel.queue_declare(queue.name, durable=True, arguments=queue.arguments, timeout=DECLARE_SECONDS)
 
-    async def _depth(self, vhost: str, queue: str) -> Depth | None:
+    async def _depth(self, vhost: str, queue: str) -> QueueCounts | None:
         channel = await self._channel(vhost)
         async with broker_errors():
             try:
@@ -218,7 +218,7 @@ class Writer:
             except ChannelNotFoundEntity:
                 self._channels[vhost] = await self._links[vhost].plain_channel()
                 return None
-            return Depth(found.message_count or 0, found.consumer_count or 0)
+            return QueueCounts(found.message_count or 0, found.consumer_count or 0)
 
     async def _reject_all(self, vhost: str, queue: str) -> int:
         channel = await self._channel(vhost)

@@ -206,7 +206,7 @@ class MessageEvent(Event):
     over_quota: bool = False
     """It was refused because its client has too much unread in the recipient's inbox."""
     unreported: str = ""
-    """Why the error report about it, or the one that it is, was recorded instead of sent: a value of `Untold`."""
+    """Why the error report about it, or the one that it is, was recorded instead of sent: a value of `UndeliverableReason`."""
     unreported_to: str = ""
     """The client that did not get this report."""
     more_references: tuple[Reference, ...] = ()

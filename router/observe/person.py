@@ -16,7 +16,7 @@ _NO_LOGIN: Final = 2**32 - 1
 _NAME_MAX: Final = 200
 
 
-class Source(StrEnum):
+class NameOrigin(StrEnum):
     """How a name is known."""
 
     LOGIN = "login"
@@ -32,11 +32,11 @@ class Person(Struct, frozen=True):
     """`stated` is the name in HUBEX_OPERATOR, where a better source gives another one."""
 
     name: str
-    source: Source
+    source: NameOrigin
     stated: str = ""
 
 
-UNKNOWN: Final = Person("unknown", Source.NONE)
+UNKNOWN: Final = Person("unknown", NameOrigin.NONE)
 
 
 def command_person(environ: Mapping[str, str] = os.environ) -> Person:
@@ -44,10 +44,10 @@ def command_person(environ: Mapping[str, str] = os.environ) -> Person:
     stated = environ.get(OPERATOR_VARIABLE, "").strip()[:_NAME_MAX].encode(errors="replace").decode()
     sudo_user = environ.get("SUDO_USER", "")[:_NAME_MAX].encode(errors="replace").decode()
     for name, source in (
-        (_login_name(), Source.LOGIN),
-        (sudo_user if sudo_user != "root" else "", Source.SUDO),
-        (stated, Source.STATED),
-        (_personal_account(), Source.ACCOUNT),
+        (_login_name(), NameOrigin.LOGIN),
+        (sudo_user if sudo_user != "root" else "", NameOrigin.SUDO),
+        (stated, NameOrigin.STATED),
+        (_personal_account(), NameOrigin.ACCOUNT),
     ):
         if name:
             return Person(name, source, stated if stated != name else "")

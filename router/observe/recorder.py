@@ -28,7 +28,7 @@ from router.core.protocol.message_ids import redact
 from router.core.protocol.overdue import Reason
 from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.routing.decisions import Convert, Decision, Discard, Facts, Forward, Park, Refuse, Relay, Retry, Wait
-from router.core.routing.delivery import Delivery, Role, Untold
+from router.core.routing.delivery import Delivery, Role, UndeliverableReason
 from router.core.routing.parking import report_due
 from router.observe import events
 from router.observe.crash_output import traceback_of
@@ -43,7 +43,7 @@ DEFERRED_SECONDS: Final = 1.0
 """How long a `received` event waits for the confirm that makes it needless."""
 _TRACEPARENT: Final = re.compile(rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})")
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
-_OVERDUE, _DEAD_INBOX, _BUG = Role.OVERDUE, Role.DEAD_INBOX, Untold.BUG  # looked up once, as in `delivery`
+_OVERDUE, _DEAD_INBOX, _BUG = Role.OVERDUE, Role.DEAD_INBOX, UndeliverableReason.BUG  # looked up once, as in `delivery`
 _RECEIVED_TEXT: Final = ACTIONS[Action.RECEIVED][1]
 _FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 

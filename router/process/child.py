@@ -20,7 +20,7 @@ from router.process.heartbeat import (
     REPLICA_VARIABLE,
     STACK_SIGNAL,
     WORKERS_VARIABLE,
-    Message,
+    WorkerReport,
 )
 from router.process.machine import worker_count
 from router.process.supervisor_metrics import WorkerMetrics
@@ -90,7 +90,7 @@ def hang_deadline(rules: Supervision, started_at: float, last_beat_at: float | N
     return last_beat_at + rules.heartbeat_timeout_seconds
 
 
-_decode = msgspec.json.Decoder(Message).decode
+_decode = msgspec.json.Decoder(WorkerReport).decode
 
 
 class Child:

@@ -19,7 +19,7 @@ from contextlib import suppress
 
 import msgspec
 
-from router.core.routing.crash_markers import MARKS_BYTES, CrashMarks
+from router.core.routing.crash_markers import MARKS_BYTES, CrashMarkers
 from router.observe.metrics import Change
 from router.status.health import Layout
 
@@ -34,7 +34,7 @@ STACK_SIGNAL = signal.SIGUSR1  # a worker prints its stack; sent before a hung o
 LAST_METRICS_SECONDS = 1.0  # a worker that ends waits so long for a supervisor that does not read
 
 
-class Message(msgspec.Struct, omit_defaults=True):
+class WorkerReport(msgspec.Struct, omit_defaults=True):
     """What a worker sends, one JSON object a line: `{"beat":7}`, `{"ready":false,"why":"…"}` or `{"changes":[…]}`."""
 
     beat: int | None = None
@@ -63,8 +63,8 @@ class SupervisorLink:
         self._on_gone: Callable[[], None] = _ignore
         self._beat_seconds = BEAT_SECONDS
         self._beats = 0
-        self._ready: Message | None = None
-        self._ready_sent: Message | None = None
+        self._ready: WorkerReport | None = None
+        self._ready_sent: WorkerReport | None = None
         self._rest = b""
         self.lag_seconds = 0.0
 
@@ -86,7 +86,7 @@ class SupervisorLink:
 
     def ready(self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()) -> None:
         """Send whether the worker is ready, and if not why, when that has changed."""
-        said = Message(ready=ready, why=why, layout=layout, faults=faults)
+        said = WorkerReport(ready=ready, why=why, layout=layout, faults=faults)
         if said != self._ready:
             self._ready = said
             self._send()
@@ -94,7 +94,7 @@ class SupervisorLink:
     def count(self, changes: Iterator[Sequence[Change]]) -> None:
         """Send as many metric changes as the socket accepts now; the rest stay in the iterator."""
         while self._sent_all() and (some := next(changes, None)) is not None:
-            self._rest = _line(Message(changes=tuple(some)))
+            self._rest = _line(WorkerReport(changes=tuple(some)))
 
     def finish(self, changes: Iterator[Sequence[Change]]) -> None:
         """Send all metric changes and close the link. Blocks, but gives up if the supervisor reads nothing for 1 s."""
@@ -119,12 +119,12 @@ class SupervisorLink:
         now = self._loop.time()
         self.lag_seconds = max(0.0, now - due)
         self._beats += 1
-        self._send(Message(beat=self._beats))
+        self._send(WorkerReport(beat=self._beats))
         if self._socket is not None:
             due = now + self._beat_seconds
             self._timer = self._loop.call_at(due, self._beat, due)
 
-    def _send(self, beat: Message | None = None) -> None:
+    def _send(self, beat: WorkerReport | None = None) -> None:
         """Send a changed readiness and the heartbeat. While the supervisor does not read, heartbeats are skipped, and
         the latest readiness waits."""
         if self._sent_all() and self._ready is not None and self._ready != self._ready_sent:
@@ -168,7 +168,7 @@ def _ignore() -> None:
     return None
 
 
-def _line(said: Message) -> bytes:
+def _line(said: WorkerReport) -> bytes:
     return msgspec.json.encode(said) + b"\n"
 
 
@@ -180,7 +180,7 @@ def refuse(environ: Mapping[str, str], why: str) -> int:
         print(f"hubex: {why}", file=sys.stderr)
         return REFUSED
     with suppress(OSError):  # the supervisor may be gone
-        os.write(int(named), _line(Message(ready=False, why=why)))
+        os.write(int(named), _line(WorkerReport(ready=False, why=why)))
     return REFUSED
 
 
@@ -189,15 +189,15 @@ def supervised_workers(environ: Mapping[str, str]) -> int:
     return int(environ.get(WORKERS_VARIABLE) or "1")
 
 
-def crash_marks(environ: Mapping[str, str]) -> CrashMarks:
+def crash_marks(environ: Mapping[str, str]) -> CrashMarkers:
     """Return the marks that this supervisor's workers share, or private ones for a worker run by hand."""
     named = environ.get(MARKS_VARIABLE)
-    return marks_in(int(named)) if named else CrashMarks()
+    return marks_in(int(named)) if named else CrashMarkers()
 
 
-def marks_in(fd: int) -> CrashMarks:
+def marks_in(fd: int) -> CrashMarkers:
     """Return the marks in a memory that `new_marks_memory` made."""
-    return CrashMarks(memoryview(mmap.mmap(fd, MARKS_BYTES)))
+    return CrashMarkers(memoryview(mmap.mmap(fd, MARKS_BYTES)))
 
 
 def new_marks_memory() -> int:

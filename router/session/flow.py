@@ -19,9 +19,9 @@ from router.core.routing.delivery import Delivery
 from router.names import INBOX_EXCHANGE
 from router.session.outbox import Alarm, ReadInputs, Rest
 from router.session.pipeline import Pipeline
-from router.session.shared import Shared, State
+from router.session.shared import PipelineState, SessionState
 
-_OPEN, _CONFIRMED = State.OPEN, Outcome.CONFIRMED  # looked up once, as in `router.core.routing.delivery`
+_OPEN, _CONFIRMED = PipelineState.OPEN, Outcome.CONFIRMED  # looked up once, as in `router.core.routing.delivery`
 
 SLICE_DELIVERIES: Final = 16
 """The most deliveries that one pipeline decides before the next one's turn: a few milliseconds."""
@@ -52,7 +52,7 @@ class Flow:
     and not confirmed, `shared.pending_max_bytes` what waits for a decision.
     """
 
-    def __init__(self, shared: Shared, unsettled_max_bytes: int) -> None:
+    def __init__(self, shared: SessionState, unsettled_max_bytes: int) -> None:
         self.shared = shared
         self._unsettled_max_bytes = unsettled_max_bytes
         self.pipelines: dict[str, Pipeline] = {}

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from router import names
 from router.core.limits.backpressure import Backpressure
-from router.core.limits.quota import CROWDED_SHARE, WARNING_RATIO, Depth, InboxAccount, Quotas
+from router.core.limits.quota import CROWDED_SHARE, WARNING_RATIO, InboxAccount, QueueMeasurement, Quotas
 from router.core.routing.decisions import Rules
 from router.session.shared import Observer
 
@@ -24,7 +24,7 @@ PAUSE_CHECK_SECONDS: Final = 0.05
 REFRESH_SECONDS: Final = 5.0
 """The interval between two measurements of a queue in which much waits. The management API is no faster."""
 
-AskDepth = Callable[[str, str, float], Awaitable[Depth | None]]
+AskDepth = Callable[[str, str, float], Awaitable[QueueMeasurement | None]]
 """Takes a vhost, a queue and a timeout in seconds. Returns None if the broker does not answer."""
 AskBytes = Callable[[str, str], Awaitable[int]]
 """Takes a vhost and a queue. Returns the bytes of its ready messages some seconds ago, or 0 if they are not known."""

@@ -15,7 +15,7 @@ from router.broker.cases_link import CasesLink
 from router.broker.connection import RPC_TIMEOUT_SECONDS, cancel_all
 from router.broker.inbox_link import InboxLink
 from router.broker.relay_link import Answered, RelayLink
-from router.core.limits.quota import Depth
+from router.core.limits.quota import QueueMeasurement
 from router.core.publishing.outputs import Output
 from router.core.routing.fleets import Fleets
 
@@ -56,7 +56,9 @@ class OtherVhosts:
                 self._links[vhost] = self._new_link(vhost)
             self._links[vhost].publish(output for output in outputs if output.vhost == vhost)
 
-    async def depth(self, vhost: str, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS) -> Depth | None:
+    async def depth(
+        self, vhost: str, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS
+    ) -> QueueMeasurement | None:
         """Return a queue's ready messages and its consumers, or None if the broker does not tell them in time."""
         if vhost not in self._asking:
             self._asking[vhost] = self._new_asking(vhost)

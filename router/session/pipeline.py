@@ -18,18 +18,30 @@ from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.ledger import Inputs, UnconfirmedOutputs
 from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.publishing.outputs import Output
-from router.core.publishing.waiting import Waiting
+from router.core.publishing.waiting import HeldMessages
 from router.core.routing import parking
 from router.core.routing.crash_markers import seed_of
 from router.core.routing.decide import decide, over_quota, unroutable
 from router.core.routing.decisions import Convert, Decision, Discard, Forward, Park, Relay, Retry, Wait
-from router.core.routing.delivery import UNDECIDED, Delivery, Place, Role, Unreported, Untold, Way
+from router.core.routing.delivery import (
+    UNDECIDED,
+    Delivery,
+    DeliveryState,
+    FallbackAction,
+    Role,
+    UndeliverableReason,
+    UndeliverableReport,
+)
 from router.core.routing.poison import Suspects, Triage
 from router.session.outbox import Broken, CatchUp, Measure, Probe, Resubscribe
 from router.session.relaying import Relayer
-from router.session.shared import Shared, Source, State
+from router.session.shared import PipelineState, SessionState, SourceQueue
 
-_UNSETTLED, _SETTLED, _DONE = Place.UNSETTLED, Place.SETTLED, Step.DONE  # looked up once, as in `delivery`
+_UNSETTLED, _SETTLED, _DONE = (
+    DeliveryState.UNSETTLED,
+    DeliveryState.SETTLED,
+    Step.DONE,
+)  # looked up once, as in `delivery`
 _CONFIRMED, _PASS, _CASE = Outcome.CONFIRMED, Admission.PASS, Traffic.CASE
 _FROM_CLIENTS: Final = (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD)
 """The queues whose content clients decide on. With an AMQP expiration, a client's message goes to `hub.dead.shard`."""
@@ -38,12 +50,14 @@ _FROM_CLIENTS: Final = (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD)
 class Pipeline:
     """Decides on the messages of one queue in one session, and settles them."""
 
-    def __init__(self, source: Source, shared: Shared, prefetch: int, window: DuplicateWindow, alone: bool) -> None:
+    def __init__(
+        self, source: SourceQueue, shared: SessionState, prefetch: int, window: DuplicateWindow, alone: bool
+    ) -> None:
         """Make a closed pipeline. `window` has the ids that earlier connections read from the queue. With `alone` it
         begins at a prefetch of 1, because the first message may be unreadable."""
         self.source, self._shared, self.window = source, shared, window
         self.prefetch, self._full_prefetch = 1 if alone else prefetch, prefetch
-        self.state = State.CLOSED
+        self.state = PipelineState.CLOSED
         self.restarting = False
         """Whether both channels are about to be closed and opened again."""
         self.queued = False
@@ -72,7 +86,7 @@ class Pipeline:
         """Create the state that lasts as long as one consuming channel."""
         shared = self._shared
         self.inputs = Inputs(shared.sizes)
-        self.waiting = Waiting(self.inputs, self.prefetch, shared.pending_max_bytes)
+        self.waiting = HeldMessages(self.inputs, self.prefetch, shared.pending_max_bytes)
         self._suspects = Suspects(shared.marks, seed_of(shared.rules.vhost, self.source.queue))
         self._relayer = Relayer(shared)
 
@@ -83,7 +97,7 @@ class Pipeline:
     def consume_on(self, channel: AbstractChannel) -> None:
         """Use a fresh channel, on which delivery tags begin at 1."""
         self.consuming, self.consume_number = channel, channel.number
-        self.state, self.delivered_at = State.OPEN, None
+        self.state, self.delivered_at = PipelineState.OPEN, None
         self.window.note_new_channel()
         self._begin()
 
@@ -103,7 +117,7 @@ class Pipeline:
         try:
             self._decide(delivery)
         except Exception as error:
-            self._survive(delivery, error)
+            self._handle_internal_error(delivery, error)
         shared.marks.survived()
 
     def _passes_triage(self) -> bool:
@@ -119,13 +133,13 @@ class Pipeline:
     def _decide(self, delivery: Delivery) -> None:
         shared, way_out = self._shared, delivery.exit
         rules, wall = shared.rules, shared.wall()
-        if way_out is not None and way_out.way is Way.RECORD:
-            self._record(delivery, Untold.INBOX_SILENT)
+        if way_out is not None and way_out.way is FallbackAction.RECORD:
+            self._record(delivery, UndeliverableReason.INBOX_SILENT)
         elif delivery.sequence and self.waiting.holds_notice(delivery):
             self._report(delivery)
         elif way_out is None:
             self._carry_out(delivery, decide(delivery, rules, wall), wall)
-        elif way_out.way is Way.RETRY:
+        elif way_out.way is FallbackAction.RETRY:
             self._retry(delivery, way_out.reason)
         else:
             self._carry_out(delivery, parking.park(delivery, rules, way_out.reason, delivery.decision.facts), wall)
@@ -156,7 +170,7 @@ class Pipeline:
         elif isinstance(decision, Park):
             self._store(outputs.build_parked_copy(delivery, decision, shared.rules, wall))
         elif isinstance(decision, Discard) and decision.unread_by:
-            self._record(delivery, Untold.READS_NO_REPORTS, decision.unread_by)
+            self._record(delivery, UndeliverableReason.READS_NO_REPORTS, decision.unread_by)
         else:
             self._report(delivery)
 
@@ -184,7 +198,7 @@ class Pipeline:
     def _pause_to_measure(self, delivery: Delivery, account: InboxAccount) -> None:
         """Put a delivery back in front of all others, and decide nothing until its inbox has been measured."""
         delivery.was_measured = True
-        self.inputs.move(delivery, Place.PENDING)
+        self.inputs.move(delivery, DeliveryState.PENDING)
         self.waiting.ready.appendleft(delivery)
         self.is_paused = True
         # What piled up while no worker read the queue is no flood, and the client's newest cases are behind it.
@@ -225,16 +239,16 @@ class Pipeline:
                 self.inputs.move(delivery, _UNSETTLED)
                 self._retry(delivery, "cases_unread")
 
-    def _survive(self, delivery: Delivery, error: Exception) -> None:
+    def _handle_internal_error(self, delivery: Delivery, error: Exception) -> None:
         """Log our own bug, and park the message. Record one that is stored already, or that may not be parked."""
         shared = self._shared
         shared.observer.bug(delivery, error)
         parked = parking.park(delivery, shared.rules, names.REASON_BUG)
         if delivery.role in (Role.DEAD_PARKED, Role.OVERDUE):
             delivery.decision = Discard(names.REASON_BUG, parked.client_id, parked.facts)
-        elif not delivery.has_met_parking:
+        elif not delivery.parking_attempted:
             return self._carry_out(delivery, parked, shared.wall())
-        self._record(delivery, Untold.BUG)
+        self._record(delivery, UndeliverableReason.BUG)
 
     # ---- publishing ------------------------------------------------------------------------------
 
@@ -279,10 +293,12 @@ class Pipeline:
         shared, said = self._shared, parking.report_due(delivery)
         if said is None:
             self._settle(delivery)
-        elif said.client is None and not (delivery.has_met_parking or delivery.role is Role.OVERDUE):
+        elif said.client is None and not (delivery.parking_attempted or delivery.role is Role.OVERDUE):
             self._carry_out(delivery, parking.park_refused_report(said), shared.wall())
         elif said.client is None or not said.client.reports:
-            self._record(delivery, Untold.NOBODY if said.client is None else Untold.READS_NO_REPORTS)
+            self._record(
+                delivery, UndeliverableReason.NOBODY if said.client is None else UndeliverableReason.READS_NO_REPORTS
+            )
         else:
             delivery.possible_duplicate |= said.client.inbox(names.INFO) in shared.breaker.open
             self._publish(outputs.build_report(delivery, said, said.client, shared.rules, shared.wall()))
@@ -328,11 +344,11 @@ class Pipeline:
             is_info_full = outcome is Outcome.NACKED and output.goes_to_info  # for a client's own error report too
             self._step(output, Step.RECORD_FULL if is_info_full else step, f"publish_{outcome.name.lower()}")
         except Exception as error:
-            self._survive(delivery, error)
+            self._handle_internal_error(delivery, error)
 
     def _step(self, output: Output, step: Step, reason: str) -> None:
         shared, delivery, decision = self._shared, output.delivery, output.delivery.decision
-        delivery.has_met_parking |= output.kind is OutputKind.PARK
+        delivery.parking_attempted |= output.kind is OutputKind.PARK
         match step:
             case Step.PUBLISH_NEXT if output.then is not None:
                 self._publish(output.then)
@@ -342,9 +358,12 @@ class Pipeline:
                 self._carry_out(delivery, unroutable(decision), shared.wall())
             case Step.RECORD_FULL if output.kind in (OutputKind.FORWARD, OutputKind.RELAY):
                 delivery.decision = Discard(names.REASON_READS_NO_REPORTS, decision.client_id, decision.facts)
-                self._record(delivery, Untold.INBOX_FULL, names.reader_of(output.queue))
+                self._record(delivery, UndeliverableReason.INBOX_FULL, names.reader_of(output.queue))
             case Step.RECORD_FULL | Step.RECORD_MISSING:
-                self._record(delivery, Untold.INBOX_FULL if step is Step.RECORD_FULL else Untold.NO_INBOX)
+                self._record(
+                    delivery,
+                    UndeliverableReason.INBOX_FULL if step is Step.RECORD_FULL else UndeliverableReason.NO_INBOX,
+                )
             case Step.RETRY:
                 self._retry(delivery, names.REASON_REPORT_FAILED if output.kind is OutputKind.REPORT else reason)
             case Step.HOLD:
@@ -362,9 +381,9 @@ class Pipeline:
 
     # ---- the ends of a delivery ------------------------------------------------------------------
 
-    def _record(self, delivery: Delivery, why: Untold, reader_id: str = "") -> None:
+    def _record(self, delivery: Delivery, why: UndeliverableReason, reader_id: str = "") -> None:
         """Settle an input whose error report does not reach its reader, by default the input's own client."""
-        delivery.unreported = Unreported(reader_id or delivery.decision.client_id, why)
+        delivery.unreported = UndeliverableReport(reader_id or delivery.decision.client_id, why)
         self._settle(delivery)
 
     def _settle(self, delivery: Delivery) -> None:
@@ -382,10 +401,10 @@ class Pipeline:
         """Keep a message unacknowledged until its next attempt. A pipeline that closes leaves it to the broker."""
         if type(delivery.decision) is not Wait:
             delivery.possible_duplicate = True  # what failed may have been stored
-        delivery.has_met_parking = False
-        if self.state is not State.OPEN:
-            self.inputs.move(delivery, Place.HELD)
-            self.inputs.leave_to_broker(Place.HELD)
+        delivery.parking_attempted = False
+        if self.state is not PipelineState.OPEN:
+            self.inputs.move(delivery, DeliveryState.HELD)
+            self.inputs.leave_to_broker(DeliveryState.HELD)
         elif self.waiting.hold(delivery, reason, self._shared.clock()):
             self._shared.observer.held(delivery, reason)
         self._acknowledge()  # what was settled behind it
@@ -396,7 +415,7 @@ class Pipeline:
     # ---- the end of a channel --------------------------------------------------------------------
 
     def _resubscribe(self, prefetch: int) -> None:
-        if self.state is State.OPEN and self.prefetch != prefetch:
+        if self.state is PipelineState.OPEN and self.prefetch != prefetch:
             self.stop()
             self.prefetch = prefetch
             self._shared.outbox.requests.append(Resubscribe(self.source.queue))
@@ -404,15 +423,15 @@ class Pipeline:
     def stop(self) -> None:
         """Decide nothing more: the broker redelivers what waits. What was published is still settled."""
         self._shared.outbox.gathering = False  # a publish after the closing of its channel would end the connection
-        self.state = State.CLOSING
+        self.state = PipelineState.CLOSING
         self.waiting.dissolve()
-        self.inputs.leave_to_broker(Place.PENDING, Place.HELD)
+        self.inputs.leave_to_broker(DeliveryState.PENDING, DeliveryState.HELD)
         self._acknowledge()
 
     def orphan(self) -> None:
         """Forget the inputs of a consuming channel that is gone: they cannot be settled any more."""
         self.stop()
-        self.inputs.leave_to_broker(Place.UNSETTLED)
+        self.inputs.leave_to_broker(DeliveryState.UNSETTLED)
         del self._shared.outbox.to_acknowledge[self.inputs]
         self._begin()
 
@@ -420,4 +439,4 @@ class Pipeline:
         """Forget the outputs and inputs of both channels, which are gone. The broker redelivers the inputs."""
         self.orphan()
         self.outputs.drain()
-        self.state = State.CLOSED
+        self.state = PipelineState.CLOSED

@@ -19,7 +19,7 @@ from router.session.channels import Channels
 from router.session.flow import Flow
 from router.session.pipeline import Pipeline
 from router.session.scope import ConnectionScope
-from router.session.shared import Source, State, groups_of, sources_of
+from router.session.shared import PipelineState, SourceQueue, groups_of, sources_of
 
 STOPPED_SECONDS: Final = 10.0
 """A healthy broker delivers within milliseconds. If messages wait this long for an idle consumer, it has stopped."""
@@ -36,7 +36,7 @@ class Queues:
         self.assignment = assignment
         self._statistics = statistics
         self._prefetch = prefetch
-        self._sources: dict[str, Source] = {}
+        self._sources: dict[str, SourceQueue] = {}
         self._sources_from: tuple[Rules, bool] | None = None
         """The rules from which the sources were made, and whether the shared queues of 2.0 were drained then."""
         self._started_at = time.time()
@@ -55,7 +55,7 @@ class Queues:
         await self._notice_changes(flow, channels)
         for queue, pipeline in flow.pipelines.items():
             pipeline.is_removed = queue not in self._sources
-            if pipeline.is_removed and pipeline.state is State.OPEN:
+            if pipeline.is_removed and pipeline.state is PipelineState.OPEN:
                 scope.spawn(channels.leave(pipeline))
         if self.assignment.needs_listing(time.monotonic()):
             await self._carry_out_assignment(scope, flow, channels)
@@ -121,7 +121,7 @@ class Queues:
         for queue, move in self.assignment.moves(seen, flow.pipelines.keys(), time.monotonic()).items():
             pipeline = flow.pipelines.get(queue)
             if pipeline is not None:
-                if pipeline.state is State.OPEN and may_hand_over(pipeline, time.monotonic()):
+                if pipeline.state is PipelineState.OPEN and may_hand_over(pipeline, time.monotonic()):
                     self._hand_over(pipeline, move, scope, channels)
                 continue
             source = self._sources[queue]
@@ -136,7 +136,7 @@ class Queues:
             await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS)
         await asyncio.gather(*[scope.spawn(channels.open(each)) for each in later if not flow.shared.stopping])
 
-    def _prefetch_of(self, source: Source) -> int:
+    def _prefetch_of(self, source: SourceQueue) -> int:
         if source.client_id is not None:
             return self._prefetch
         return min(SHARED_PREFETCH_TIMES * self._prefetch, PREFETCH_MAX)
@@ -156,7 +156,7 @@ class Queues:
     def _is_starved(self, flow: Flow, queue: str) -> bool:
         """Return whether this worker may be the queue's active consumer, but has been idle for `STOPPED_SECONDS`."""
         pipeline = flow.pipelines.get(queue)
-        if pipeline is None or pipeline.state is not State.OPEN or flow.blocked_since is not None:
+        if pipeline is None or pipeline.state is not PipelineState.OPEN or flow.blocked_since is not None:
             return False
         inputs, idle_since = pipeline.inputs, pipeline.delivered_at
         if idle_since is None or inputs.pending or len(inputs) or inputs.held:

@@ -9,13 +9,13 @@ from router.core.publishing.outputs import Output
 from router.core.routing.decisions import Convert, Refuse
 from router.core.routing.delivery import Delivery
 from router.core.routing.relay import build_fleet_key, convert_for_reader
-from router.session.shared import Shared
+from router.session.shared import SessionState
 
 
 class Relayer:
     """Converts the messages of one consuming channel."""
 
-    def __init__(self, shared: Shared) -> None:
+    def __init__(self, shared: SessionState) -> None:
         self._shared = shared
         self._newest_tags: dict[tuple[str, str], int] = {}
         """The last delivery that was relayed, by client and inbox. The directory bounds both."""

@@ -10,14 +10,14 @@ from router.core.limits.quota import Quotas
 from router.core.publishing.ledger import Sizes
 from router.core.publishing.outcomes import CircuitBreaker, Outcome, OutputKind
 from router.core.publishing.outputs import Output
-from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.decisions import Rules
 from router.core.routing.delivery import Delivery, Role
 from router.core.routing.fleets import Fleets
 from router.session.outbox import Outbox
 
 
-class State(Enum):
+class PipelineState(Enum):
     """What a pipeline does with deliveries."""
 
     CLOSED = auto()
@@ -26,7 +26,7 @@ class State(Enum):
     """It decides nothing more; the broker redelivers what still comes."""
 
 
-class Source(NamedTuple):
+class SourceQueue(NamedTuple):
     """A queue that a session consumes."""
 
     queue: str
@@ -38,19 +38,19 @@ class Source(NamedTuple):
         return names.client_of_dispatch_queue(self.queue)
 
 
-def sources_of(dispatch_queues: Iterable[str]) -> list[Source]:
+def sources_of(dispatch_queues: Iterable[str]) -> list[SourceQueue]:
     """Return every queue that a vhost's workers consume."""
     return [
-        *(Source(queue, Role.DISPATCH) for queue in dispatch_queues),
-        Source(names.UNKNOWN_QUEUE, Role.UNKNOWN),
-        Source(names.DEAD_INBOX, Role.DEAD_INBOX),
-        Source(names.DEAD_SHARD, Role.DEAD_SHARD),
-        Source(names.DEAD_PARKED, Role.DEAD_PARKED),
-        Source(names.OVERDUE, Role.OVERDUE),
+        *(SourceQueue(queue, Role.DISPATCH) for queue in dispatch_queues),
+        SourceQueue(names.UNKNOWN_QUEUE, Role.UNKNOWN),
+        SourceQueue(names.DEAD_INBOX, Role.DEAD_INBOX),
+        SourceQueue(names.DEAD_SHARD, Role.DEAD_SHARD),
+        SourceQueue(names.DEAD_PARKED, Role.DEAD_PARKED),
+        SourceQueue(names.OVERDUE, Role.OVERDUE),
     ]
 
 
-def groups_of(sources: list[Source]) -> tuple[list[str], list[str]]:
+def groups_of(sources: list[SourceQueue]) -> tuple[list[str], list[str]]:
     """Split the sources into dispatch queues and others. Each group is spread evenly over the workers."""
     dispatch_queues = [source.queue for source in sources if source.role is Role.DISPATCH]
     return dispatch_queues, [source.queue for source in sources if source.role is not Role.DISPATCH]
@@ -69,7 +69,7 @@ class Observer(Protocol):
     def bug(self, delivery: Delivery, error: BaseException) -> None: ...
 
 
-class Shared:
+class SessionState:
     """The state shared by a vhost's pipelines. Clocks in seconds: `clock` monotonic, `wall` epoch, `processor` CPU
     time."""
 
@@ -79,7 +79,7 @@ class Shared:
         breaker: CircuitBreaker,
         quotas: Quotas,
         observer: Observer,
-        marks: CrashMarks,
+        marks: CrashMarkers,
         pending_max_bytes: int,
         clock: Callable[[], float],
         wall: Callable[[], float],

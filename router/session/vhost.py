@@ -19,7 +19,7 @@ from router.core.assignment import Assignment
 from router.core.limits.quota import Quotas
 from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome
 from router.core.publishing.outputs import Output
-from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.decisions import Rules
 from router.errors import BrokerError
 from router.session.connections import Connections, Settings
@@ -29,7 +29,7 @@ from router.session.other_vhosts import OtherVhosts
 from router.session.pipeline import Pipeline
 from router.session.queues import Queues
 from router.session.scope import ConnectionScope
-from router.session.shared import Observer, Shared, State
+from router.session.shared import Observer, PipelineState, SessionState
 
 FOLLOW_SECONDS: Final = 1.0
 """The interval at which a session checks whether the workers or the clients have changed."""
@@ -49,7 +49,7 @@ class VhostSession:
         statistics: Statistics,
         settings: Settings,
         observer: Observer,
-        marks: CrashMarks,
+        marks: CrashMarkers,
         status: Callable[[bool, str], None],
         tls: Callable[[], ssl.SSLContext | None],
         others: OtherVhosts,
@@ -117,7 +117,7 @@ class VhostSession:
         self._subscribed = dict.fromkeys(self._subscribed, 0)
         if self._connections is not None:
             pipelines = self._connections.flow.pipelines.items()
-            self._subscribed |= {queue: 1 for queue, pipeline in pipelines if pipeline.state is State.OPEN}
+            self._subscribed |= {queue: 1 for queue, pipeline in pipelines if pipeline.state is PipelineState.OPEN}
         return self._subscribed
 
     def quota_ratios(self) -> dict[tuple[str, str], float]:
@@ -163,7 +163,7 @@ class VhostSession:
     async def _live(self) -> str:
         """Connect and work until something fails; return the reason."""
         settings, scope = self._settings, ConnectionScope(self.broken)
-        shared = Shared(
+        shared = SessionState(
             self.rules,
             self._breaker,
             self._quotas,

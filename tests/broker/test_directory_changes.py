@@ -15,7 +15,7 @@ from router.broker.management import ManagementError
 from router.core.directory.version import ChangeKind
 from router.directory.file import read_directory, read_directory_file
 from router.directory.writer import Writer
-from router.observe.person import Person, Source
+from router.observe.person import NameOrigin, Person
 from tests.support.amqp import Amqp, Properties
 from tests.support.cutting import CUT, Cutter
 from tests.support.site import Site
@@ -91,7 +91,7 @@ def test_a_command_that_has_lost_the_directory_lock_changes_nothing(
 
     def cut() -> Person:
         cluster.ctl("close_all_user_connections", cluster.admin_user, "suspended")
-        return Person("somebody", Source.STATED)
+        return Person("somebody", NameOrigin.STATED)
 
     rights, version = site.rights("a"), site.version()
     monkeypatch.setattr("admin.topology.apply.command_person", cut)

@@ -21,9 +21,9 @@ from tests.support.messages import encoded, message
 from tests.support.needs import RABBITMQ_4
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
-from watch.client_status import Seen
+from watch.client_status import ClientObservation
 from watch.readings import read_places
-from web.public.health import Reading, national_health
+from web.public.health import HealthSnapshot, national_health
 from web.public.serving import ask_broker
 
 pytestmark = pytest.mark.needs(RABBITMQ_4)
@@ -55,7 +55,7 @@ class Site(NamedTuple):
         return Content(self.hub.clients, vhosts=self.hub.vhosts, links=self.hub.links)
 
     @property
-    def seen(self) -> Seen:
+    def seen(self) -> ClientObservation:
         """What a watch would find of the partner."""
         return read_places(Monitor(self.hub.management), self.content)[VHOST, NEXSIS.id]
 
@@ -127,7 +127,7 @@ def test_a_one_way_link_fetches_all_message_kinds_from_one_remote_queue_with_rea
     assert len(site.hub.management.get("parameters", "shovel", VHOST)) == 1
     assert "nothing to change" in site.hub.apply()
     wait_until("health has the link", lambda: site.link_health() == ["UP"])
-    seen = Reading(site.content, report(()), *ask_broker(Monitor(site.hub.management), site.content))
+    seen = HealthSnapshot(site.content, report(()), *ask_broker(Monitor(site.hub.management), site.content))
     ways = national_health(seen)["perimeters"]["15-18"]["fire_connections"]
     assert ways == {"fire_to_health": {"status": "UP"}, "health_to_fire": {"status": "DOWN"}}
 

@@ -13,7 +13,7 @@ import pytest
 
 from router.observe.audit import Audit
 from router.observe.logs import EventLog
-from router.observe.person import Person, Source
+from router.observe.person import NameOrigin, Person
 from router.observe.shipping import newest_shipped
 from router.settings.sections import ElasticsearchConfig
 from tests.deployed.box import CACHE, IN_RIG, outside
@@ -157,7 +157,7 @@ def test_elasticsearch_queries_find_both_flat_and_nested_log_lines(
     settings, host = ElasticsearchConfig(url=store.url), socket.gethostname()
     assert newest_shipped(settings, host) is None
     write(log := tmp_path / "hub.log", 0, 2)
-    Audit(tmp_path / "audit.log", Person("jo", Source.LOGIN), str(log)).note("clients add", changes=["one", "two"])
+    Audit(tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(log)).note("clients add", changes=["one", "two"])
     lines = [json.loads(text) for text in log.read_text().splitlines()]
     later = lines[0] | {"@timestamp": "2999-01-01T00:00:00Z", "host.name": "another", "hubex.distribution_id": "b"}
     for each in (*lines, later):
@@ -190,7 +190,7 @@ def test_a_long_audit_entry_reaches_elasticsearch_complete(
     tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch
 ) -> None:
     changes = [f"{number} {'x' * 150}" for number in range(160)]
-    audit = Audit(tmp_path / "audit.log", Person("jo", Source.LOGIN), str(tmp_path / "hubex-audit.log"))
+    audit = Audit(tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(tmp_path / "hubex-audit.log"))
     audit.note("topology apply", changes=changes, directory=changes)
     rsyslog.start()
     wait_until("ten lines in the store", lambda: len(store.documents()) == 10, PATIENCE_SECONDS)

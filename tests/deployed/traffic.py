@@ -17,7 +17,7 @@ from typing import Final
 
 import msgspec
 
-from bench.ledger import Ledger, Verdict
+from bench.ledger import Ledger, LedgerResult
 from tests.deployed.documents import RECIPIENT, SENDER, VHOST
 from tests.support.amqp import Amqp, Closed, Lost, Properties
 from tests.support.messages import encoded, message
@@ -33,7 +33,7 @@ INBOX: Final = f"{RECIPIENT}.in.message"
 
 
 class Outcome(msgspec.Struct):
-    verdict: Verdict
+    verdict: LedgerResult
     longest_gap_seconds: float
     median_confirm_seconds: float
     median_delivery_seconds: float

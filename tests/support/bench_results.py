@@ -1,7 +1,7 @@
 """Sample results and journal records of a bench."""
 
 from bench.journal import Record, RecordKind
-from bench.ledger import Ledger, Verdict
+from bench.ledger import Ledger, LedgerResult
 from bench.procstat import Machine
 from bench.results import ROUTER, SHOVEL, Options, Result, Round
 
@@ -12,7 +12,7 @@ OPTIONS = Options(
 )  # fmt: skip
 
 
-def verdict(lost: int = 0) -> Verdict:
+def verdict(lost: int = 0) -> LedgerResult:
     ledger = Ledger()
     for number in range(lost):
         ledger.published("fr.health.a", number)

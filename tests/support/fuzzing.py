@@ -100,7 +100,7 @@ def _nothing_forged(one: Delivery, output: Output) -> None:
     assert written.headers.texts.keys() <= set(RULES.forwarded_headers)
     assert not int.from_bytes(output.first[:2], "big") & 0x4A7C, "encoding, priority, reply_to, timestamp … cluster_id"
     assert written.persistent
-    if not one.believed:
+    if not one.has_trusted_headers:
         assert written.text(names.HEADER_CLIENT) == names.sender_of(one.routing_key)[0]
 
 

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
-from bench.ledger import Ledger, Verdict
+from bench.ledger import Ledger, LedgerResult
 from tests.support.amqp import Amqp
 from tests.support.messages import encoded
 from tests.support.party import Party, error_of, is_marked
@@ -87,7 +87,7 @@ class Load:
     def confirmed(self) -> int:
         return sum(sender.confirmed for sender in self.senders)
 
-    def verdict(self, patience_seconds: float = PATIENCE_SECONDS) -> Verdict:
+    def verdict(self, patience_seconds: float = PATIENCE_SECONDS) -> LedgerResult:
         """Reads the recipient's inbox until nothing is missing and the inbox is empty, then the senders' reports."""
         ledger = Ledger()
         inbox = self.recipient.inbox("message")

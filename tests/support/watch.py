@@ -10,7 +10,7 @@ from router.settings.config import load_config
 from tests.support.hub import CHECKOUT, HUBEX, Hub, wait_until
 from tests.support.listening import free_port
 from tests.support.pages import page
-from watch.api import EventsError, IndexedEvent, Verdict, WatchClient
+from watch.api import ClientStatus, EventsError, IndexedEvent, WatchClient
 
 
 class Watch:
@@ -70,7 +70,7 @@ class Watch:
     def is_active(self) -> bool:
         return self.metric("hubex_watch_active") == 1
 
-    def verdicts(self) -> list[Verdict]:
+    def verdicts(self) -> list[ClientStatus]:
         """Return its verdicts; none while it does not answer or hear. It must not have crashed."""
         assert self.process is None or (self.process.poll() or 0) <= 0, f"the watch has ended\n{self._hub.tail()}"
         try:
@@ -78,10 +78,10 @@ class Watch:
         except EventsError:
             return []
 
-    def wait_verdict(self, client: str, reason: Reason | None = None, **counts: int) -> Verdict:
+    def wait_verdict(self, client: str, reason: Reason | None = None, **counts: int) -> ClientStatus:
         """Wait for a verdict on a client with this reason and these values of its fields."""
 
-        def find() -> Verdict | None:
+        def find() -> ClientStatus | None:
             fitting = (each for each in self.verdicts() if each.client == client and reason in (None, each.reason))
             return next((each for each in fitting if all(getattr(each, name) == counts[name] for name in counts)), None)
 

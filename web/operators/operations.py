@@ -9,7 +9,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from admin.trace.search import MOST_EVENTS, by_filters, by_id
-from admin.trace.story import Message as Traced
+from admin.trace.story import TracedMessage as Traced
 from router.settings.config import Config
 from watch.api import EventsError, Query
 from watch.index import is_named, listed_ids

@@ -20,7 +20,7 @@ from router.core.protocol.overdue import Reason
 from router.names import CASES, CASES_COPY, DIRECTORY, DIRECTORY_COPY, PARKED, PROBE, SANDBOX
 from router.settings.config import Config
 from router.status.health import HealthReport
-from watch.api import ClientDay, EventsError, Minute, Verdict, WatchClient
+from watch.api import ClientDay, ClientStatus, EventsError, Minute, WatchClient
 from web.shared.causes import (
     BROKER,
     BrokerView,
@@ -49,7 +49,7 @@ class ClientRow(Struct, frozen=True):
 
     id: str
     phone: str
-    verdicts: list[Verdict]
+    verdicts: list[ClientStatus]
     day: ClientDay | None
 
 
@@ -68,7 +68,7 @@ class Figures(Struct, frozen=True):
     at: float
     passing: Passing
     causes: list[Cause]
-    calls: list[Verdict] | None
+    calls: list[ClientStatus] | None
     sender_calls: list[SenderCall]
     unreported: int | None
     overdue: int | None
@@ -123,7 +123,7 @@ class Overview:
         is_known = not (broker.error or is_broker_down)
         if is_broker_down:
             verdicts = None  # the watch may not have noticed yet
-        of_client = defaultdict[str, list[Verdict]](list)
+        of_client = defaultdict[str, list[ClientStatus]](list)
         for verdict in verdicts or ():
             of_client[verdict.client].append(verdict)
         days = {day.client: day for day in summary.clients} if summary else {}

@@ -34,7 +34,7 @@ class Status(StrEnum):
     UNKNOWN = "UNKNOWN"
 
 
-class Reading(Struct, frozen=True):
+class HealthSnapshot(Struct, frozen=True):
     """What was seen at one time. `broker.queues` need only their consumers. `shovels` has vhost and name of those that
     move messages."""
 
@@ -64,7 +64,7 @@ def queues_to_be_read(content: Content, vhost: str, read: Collection[str]) -> li
     return shared or own or [names.UNKNOWN_QUEUE]
 
 
-def national_health(reading: Reading) -> dict[str, Any]:
+def national_health(reading: HealthSnapshot) -> dict[str, Any]:
     """Return the answer of /health."""
     judge, vhosts = _Judge(reading), reading.content.vhosts
     dispatchers = {vhost.name: judge.vhost(vhost.name) for vhost in vhosts}
@@ -121,7 +121,7 @@ def _broker_status(passing: Passing, causes: Iterable[Cause], broker: BrokerView
 class _Judge:
     """Judges the parts of one reading, by the causes that the operators' page shows."""
 
-    def __init__(self, reading: Reading) -> None:
+    def __init__(self, reading: HealthSnapshot) -> None:
         self._reading = reading
         self._passing, self._causes = find_causes(reading.report, reading.broker, "")
         self._read = {(queue.vhost, queue.name) for queue in reading.broker.queues if queue.consumers}

@@ -24,7 +24,7 @@ from router.broker.monitor import Monitor, QueueDepth, monitor_of
 from router.core.directory.version import Content
 from router.status.links import MOVING
 from web.public.annuaire import CLIENTS_PATH, INVALID_PERIMETER, OPENAPI, PERIMETERS, Entry, entries_of
-from web.public.health import Reading, Status, fire_partners, national_health, queues_to_be_read
+from web.public.health import HealthSnapshot, Status, fire_partners, national_health, queues_to_be_read
 from web.shared.causes import BrokerView
 from web.shared.parties import Parties
 from web.shared.requests import ApiError, answer, plain_page
@@ -42,7 +42,7 @@ def is_public(path: str) -> bool:
     return path == "/health" or path.startswith("/annuaire/")
 
 
-class Shared(Generic[_T]):
+class CachedResult(Generic[_T]):
     """Gives all callers one reading, until it is `KEPT_SECONDS` old. A caller's cancel does not end it."""
 
     def __init__(
@@ -71,7 +71,7 @@ class Public:
         """Raise ConfigError if the monitoring user's secret cannot be read."""
         self._parties, self._monitor = parties, monitor_of(parties.config, TIMEOUT_SECONDS)
         self._threads = ThreadPoolExecutor(2, "hubex-public")
-        self._entries, self._health = Shared(self._read_entries), Shared(self._read_health)
+        self._entries, self._health = CachedResult(self._read_entries), CachedResult(self._read_health)
 
     def routes(self) -> list[Route]:
         pages: dict[str, Callable[[Request], Awaitable[Response]]] = {
@@ -112,11 +112,11 @@ class Public:
         report = in_thread(self._threads, fetch_health, self._parties.config.http, TIMEOUT_SECONDS)
         content = await self._parties.content_in_force() or Content()
         broker, shovels = await in_thread(self._threads, ask_broker, self._monitor, content)
-        return national_health(Reading(content, await report, broker, shovels))
+        return national_health(HealthSnapshot(content, await report, broker, shovels))
 
 
 def ask_broker(monitor: Monitor | None, content: Content) -> tuple[BrokerView, frozenset[tuple[str, str]]]:
-    """Return the broker's part of a `Reading`. Blocks. It asks for consumers, which costs far less than all queues."""
+    """Return the broker's part of a `HealthSnapshot`. Blocks. It asks for consumers, which costs far less than all queues."""
     if monitor is None:
         return BrokerView(error="monitor.password_file is not set"), frozenset()
     partners, queues = {client.id for client in fire_partners(content)}, list[QueueDepth]()

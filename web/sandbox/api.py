@@ -32,7 +32,7 @@ from web.sandbox.cases import case
 from web.sandbox.checking import check, convert, packs
 from web.sandbox.contents import as_published, cause_in, published_message, written_in
 from web.sandbox.event_stream import EventStream
-from web.sandbox.history import Copy, Message
+from web.sandbox.history import Copy, MessageRow
 from web.sandbox.players import Player
 from web.sandbox.preview import preview
 from web.sandbox.sheet import checklist, connected_and_reading, facts
@@ -135,7 +135,7 @@ async def message(request: Request) -> Response:
     )
 
 
-def _cause(hub: Hub, party: Party, status: Status, answers: list[Message]) -> str:
+def _cause(hub: Hub, party: Party, status: Status, answers: list[MessageRow]) -> str:
     """Return why a message was refused: from its error report if the page has read that, else from the hub's event.
 
     The event masks all that the sender wrote, and has nothing of a recipient's own report.
@@ -151,7 +151,7 @@ def _cause(hub: Hub, party: Party, status: Status, answers: list[Message]) -> st
     return describe(status).cause
 
 
-def _notice(hub: Hub, party: Party, status: Status | None, answers: list[Message]) -> str:
+def _notice(hub: Hub, party: Party, status: Status | None, answers: list[MessageRow]) -> str:
     """Return the words of the overdue notice that the page has read, while its message is unacknowledged."""
     if status is None or status.state is not State.DELIVERED or status.delivered_at is None:
         return ""
@@ -162,20 +162,22 @@ def _notice(hub: Hub, party: Party, status: Status | None, answers: list[Message
     return ""
 
 
-def _found(hub: Hub, party: Party, identifier: str) -> Message:
+def _found(hub: Hub, party: Party, identifier: str) -> MessageRow:
     found = hub.history.message(party.vhost, party.client.id, identifier)
     if found is None:
         raise ApiError(404, "Ce client n'a pas ce message.", "This client has no such message.")
     return found
 
 
-async def _content_for(request: Request, party: Party, found: Message) -> dict[str, Any] | None:
+async def _content_for(request: Request, party: Party, found: MessageRow) -> dict[str, Any] | None:
     """Return a message's content as the client sent or read it, else as a robot did; None if it is unknown."""
     copy = hub_of(request).history.copy(found, party.client.id)
     return next(iter(await _contents(request, [copy] if copy else [])), None)
 
 
-async def _conversion(request: Request, party: Party, found: Message, status: Status | None) -> dict[str, Any] | None:
+async def _conversion(
+    request: Request, party: Party, found: MessageRow, status: Status | None
+) -> dict[str, Any] | None:
     """Return the contents that were `sent` and that `arrived`, with the fields that were `lost` and `filled`.
 
     Return None unless the hub converted the message to other models. A list is empty if the page lacks that side."""

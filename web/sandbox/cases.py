@@ -15,7 +15,7 @@ from validators.documents import judge
 from validators.model import Text, find_node
 from watch.state import State
 from web.sandbox.case import Case, fold_case
-from web.sandbox.history import CASE_ROWS, Copy, History, Message
+from web.sandbox.history import CASE_ROWS, Copy, History, MessageRow
 from web.shared.fairness import turn
 from web.shared.requests import answer, guest_of, hub_of, off_loop, party_of
 
@@ -56,7 +56,7 @@ async def case(request: Request) -> Response:
     )
 
 
-def _copies_of(history: History, client: str, messages: Sequence[Message]) -> list[list[Copy]]:
+def _copies_of(history: History, client: str, messages: Sequence[MessageRow]) -> list[list[Copy]]:
     """Return the known bodies of the newest messages that fit into `MOST_FOLDED_BYTES`, oldest first.
 
     A message has several bodies if a conversion has split it. A message without a known body is left out."""

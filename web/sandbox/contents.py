@@ -18,12 +18,12 @@ from validators import Pack
 from validators.documents import Format, convert_document, judge
 from validators.xml.writing import Unwritable
 from web.sandbox.case import fold_case
-from web.sandbox.history import Message, id_of_digest, new_message
+from web.sandbox.history import MessageRow, id_of_digest, new_message
 
 TITLE_CHARACTERS: Final = 120
 
 
-def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
+def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRow:
     """Build the list entry for a body. `publisher` is "" for the hub's own reports."""
     read = summary(body)
     text = judge(pack, body).json or b""
@@ -42,7 +42,7 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
     )
 
 
-def published_message(body: bytes, pack: Pack, vhost: str, publisher: str) -> Message:
+def published_message(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRow:
     """Build the list entry for a body that a client publishes, under the id that the hub's events will give it."""
     message = message_of(body, pack, vhost, publisher)
     identifier = message.id or reference_id(body)

@@ -75,7 +75,7 @@ Key = tuple[str, str, str]
 """Vhost, id, publisher."""
 
 
-class Message(Struct, frozen=True):
+class MessageRow(Struct, frozen=True):
     """One message as a list shows it. `at` is epoch seconds of the first event about it; `publisher` is its sender, or
     the partner hub that speaks for it; `about` is the id that an acknowledgement or an error report is about; `title`
     is its case's reason and town, "" if the body is unknown or gives neither. `reason` is "overdue" while a delivered
@@ -161,7 +161,7 @@ class History:
         self.more.set()
         self.more = asyncio.Event()
 
-    def keep_body(self, message: Message, client: str, content: bytes) -> None:
+    def keep_body(self, message: MessageRow, client: str, content: bytes) -> None:
         """Store a body that `client` wrote or read, replacing an earlier one. Raises sqlite3.Error."""
         with self._transaction():
             key = message.key
@@ -183,19 +183,19 @@ class History:
                 (*key, self._next(), message.at, *read, title, message.state, 0, "", client),
             )
 
-    def keep_robot_copy(self, message: Message, client: str, content: bytes) -> None:
+    def keep_robot_copy(self, message: MessageRow, client: str, content: bytes) -> None:
         """Store what a robot read from `client` or wrote to it. Only the hub's events list the message.
 
         Raises sqlite3.Error."""
         self._keep_copy("robot_copy", message, client, content)
 
-    def keep_sent_copy(self, message: Message, content: bytes) -> None:
+    def keep_sent_copy(self, message: MessageRow, content: bytes) -> None:
         """Store what the router got from the message's publisher. Only the hub's events list the message.
 
         Raises sqlite3.Error."""
         self._keep_copy("sent_copy", message, message.publisher, content)
 
-    def _keep_copy(self, table: str, message: Message, client: str, content: bytes) -> None:
+    def _keep_copy(self, table: str, message: MessageRow, client: str, content: bytes) -> None:
         with self._transaction():
             row = *message.key, client, message.at, message.title, content
             self._database.execute(f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?, ?, ?, ?)", row)
@@ -237,13 +237,13 @@ class History:
     def last_change(self) -> int:
         return self._changed
 
-    def messages(self, vhost: str, client: str, words: str = "", before: float = float("inf")) -> list[Message]:
+    def messages(self, vhost: str, client: str, words: str = "", before: float = float("inf")) -> list[MessageRow]:
         """Return a client's newest messages before a time, without the answers to known messages.
 
         `words` must be part of an id, a case's id, a party, a use case or the title."""
         asked = {"vhost": vhost, "client": client, "before": before, "words": words.lower()}
 
-        def rows(since: float, most: int) -> list[Message]:
+        def rows(since: float, most: int) -> list[MessageRow]:
             found = self._database.execute(
                 f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND at < :before AND at >= :since"
                 " AND (kind NOT IN ('Ack', 'Error') OR NOT EXISTS (SELECT 1 FROM message AS one"
@@ -252,45 +252,45 @@ class History:
                 f" AND (:words = '' OR instr(lower({_SEARCHED}), :words)) ORDER BY at DESC LIMIT :most",
                 {**asked, "since": since, "most": most},
             )
-            return [Message(*row) for row in found]
+            return [MessageRow(*row) for row in found]
 
         found = rows(0.0, PAGE_ROWS)
         # Include all messages of the last timestamp, because the next page starts before it.
         return found if len(found) < PAGE_ROWS else rows(found[-1].at, -1)
 
-    def changed_since(self, number: int, vhost: str, client: str) -> list[Message]:
+    def changed_since(self, number: int, vhost: str, client: str) -> list[MessageRow]:
         """Return the messages of a client that changed after change `number`, in the order of the changes."""
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE changed > :number AND {_OF_CLIENT} AND {_IS_LISTED}"
             " ORDER BY changed LIMIT :most",
             {"vhost": vhost, "client": client, "number": number, "most": CHANGED_ROWS},
         )
-        return [Message(*row) for row in rows]
+        return [MessageRow(*row) for row in rows]
 
-    def message(self, vhost: str, client: str, identifier: str) -> Message | None:
+    def message(self, vhost: str, client: str, identifier: str) -> MessageRow | None:
         """Return the client's message with this id, or None."""
         row = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND id = :id ORDER BY publisher != :client LIMIT 1",
             {"vhost": vhost, "client": client, "id": redact(identifier)},
         ).fetchone()
-        return None if row is None else Message(*row)
+        return None if row is None else MessageRow(*row)
 
-    def case_messages(self, vhost: str, client: str, case_id: str) -> list[Message]:
+    def case_messages(self, vhost: str, client: str, case_id: str) -> list[MessageRow]:
         """Return the client's last `CASE_ROWS` messages of a case, oldest first, without their answers."""
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND {_SEEN['case_id']} = :case"
             f" AND {_SEEN['kind']} NOT IN ('Ack', 'Error') ORDER BY at DESC, id DESC LIMIT :most",
             {"vhost": vhost, "client": client, "case": case_id, "most": CASE_ROWS},
         ).fetchall()
-        return [Message(*row) for row in reversed(rows)]
+        return [MessageRow(*row) for row in reversed(rows)]
 
-    def answers(self, message: Message, client: str) -> list[Message]:
+    def answers(self, message: MessageRow, client: str) -> list[MessageRow]:
         """Return the answers to a message that this client wrote or received, oldest first."""
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND about = :about AND about != '' ORDER BY at",
             {"vhost": message.vhost, "client": client, "about": message.id},
         )
-        return [Message(*row) for row in rows]
+        return [MessageRow(*row) for row in rows]
 
     def by_software(self, vhost: str, client: str) -> Software:
         """Return what the hub's events prove of a client's messages that the page neither wrote nor read."""
@@ -315,7 +315,7 @@ class History:
         asked = {"id": redact(identifier), "whole": redact(own_id(identifier)), "client": client}
         return self._database.execute(query, asked).fetchone() is not None
 
-    def status(self, message: Message, client: str) -> Status | None:
+    def status(self, message: MessageRow, client: str) -> Status | None:
         """Return what the hub's events tell this client of its message, or None before the first one."""
         if client == message.publisher:
             found = recent.read_statuses(self._database, redact(message.id))
@@ -323,19 +323,19 @@ class History:
             found = [each for each in self._deliveries(redact(message.id)) if each.subject.recipient == client]
         return _by_key(found).get(message.key)
 
-    def body(self, message: Message, client: str) -> bytes | None:
+    def body(self, message: MessageRow, client: str) -> bytes | None:
         """Return a message's body as this client wrote or read it."""
         row = self._database.execute(
             f"SELECT content FROM body WHERE {_ONE} AND client = ?", (*message.key, client)
         ).fetchone()
         return None if row is None else bytes(row[0])
 
-    def copy(self, message: Message, client: str) -> Copy | None:
+    def copy(self, message: MessageRow, client: str) -> Copy | None:
         """Return a message's body as this client sent or read it, else as a robot did for this client."""
         own = self._sent_copy(message, client) or self._copy_in("body", message, client)
         return own or self._copy_in("robot_copy", message, client)
 
-    def _sent_copy(self, message: Message, client: str) -> Copy | None:
+    def _sent_copy(self, message: MessageRow, client: str) -> Copy | None:
         """Return the router's copy, unless the hub's events show that the row is about another body.
 
         A client may use an id again, and only its last body that was copied is stored."""
@@ -349,14 +349,14 @@ class History:
             return None
         return copy
 
-    def _copy_in(self, table: str, message: Message, client: str) -> Copy | None:
+    def _copy_in(self, table: str, message: MessageRow, client: str) -> Copy | None:
         row = self._database.execute(
             f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ? ORDER BY vhost != ?",
             (redact(message.id), message.publisher, client, message.vhost),
         ).fetchone()
         return None if row is None else Copy(row[0], bytes(row[1]), is_robots=table == "robot_copy")
 
-    def copies_at(self, message: Message, holder: str, *, by_robot: bool = False) -> list[Copy]:
+    def copies_at(self, message: MessageRow, holder: str, *, by_robot: bool = False) -> list[Copy]:
         """Return the bodies that `holder` has of a message and of the other messages that a conversion made with it.
 
         With `by_robot`, return those that a robot exchanged with `holder`. The caller checks who may see them."""
@@ -419,9 +419,9 @@ class History:
         self.wake()
 
 
-def new_message(vhost: str, identifier: str, sender: str, recipient: str, publisher: str, **more: object) -> Message:
+def new_message(vhost: str, identifier: str, sender: str, recipient: str, publisher: str, **more: object) -> MessageRow:
     """Return the row of a message that is first seen now."""
-    return Message(vhost, identifier, 0, time.time(), sender, recipient, publisher, **more)  # type: ignore[arg-type]
+    return MessageRow(vhost, identifier, 0, time.time(), sender, recipient, publisher, **more)  # type: ignore[arg-type]
 
 
 def id_of_digest(publisher: str, body_sha256: str) -> str:

@@ -30,7 +30,7 @@ CHECK_SECONDS: Final = 0.5
 """How soon a player that another process has set is obeyed."""
 
 
-class Reading(Struct, frozen=True):
+class ReaderState(Struct, frozen=True):
     """Whether the page reads a client's inboxes now. If it should and cannot, they have another consumer
     (`is_in_use`), or `why` says what stands in the way."""
 
@@ -48,7 +48,7 @@ class Mailboxes:
         self._open: dict[str, int] = {}
         self._attendants: dict[str, asyncio.Task[None]] = {}
         self._readers: dict[str, asyncio.Task[None]] = {}
-        self._readings: dict[str, Reading] = {}
+        self._readings: dict[str, ReaderState] = {}
         self._stopping = asyncio.Lock()
 
     def player(self, party: Party) -> Player:
@@ -65,8 +65,8 @@ class Mailboxes:
             for name in [name for name in self._readers if name.partition("@")[0] == party.client.id]:
                 await self._stop_reading(name)
 
-    def reading(self, party: Party) -> Reading:
-        return self._readings.get(party.name, Reading())
+    def reading(self, party: Party) -> ReaderState:
+        return self._readings.get(party.name, ReaderState())
 
     @contextmanager
     def looked_at(self, party: Party) -> Iterator[None]:
@@ -103,7 +103,7 @@ class Mailboxes:
             if name in self._readers:
                 await cancel_all(self._readers[name])
                 del self._readers[name]
-                self._tell(name, Reading())
+                self._tell(name, ReaderState())
 
     async def _read(self, party: Party) -> None:
         while True:
@@ -113,7 +113,7 @@ class Mailboxes:
                     connected(login) as connection,
                     Inboxes(connection, login, await as_in_force(self._parties.config, party.client)) as inboxes,
                 ):
-                    self._tell(party.name, Reading(is_on=True))
+                    self._tell(party.name, ReaderState(is_on=True))
                     while True:
                         received = await inboxes.next()
                         if self.player(party) == Player.SOFTWARE:  # another process has just set it
@@ -124,16 +124,16 @@ class Mailboxes:
             except LongSilence:
                 pass  # no fault to show
             except InboxInUse:
-                self._tell(party.name, Reading(is_in_use=True))
+                self._tell(party.name, ReaderState(is_in_use=True))
             except (ClientError, SettingsError, sqlite3.Error) as error:
-                self._tell(party.name, Reading(why=str(error)))
+                self._tell(party.name, ReaderState(why=str(error)))
             await asyncio.sleep(AGAIN_SECONDS)
 
     def _keep(self, party: Party, received: Received) -> None:
         message = message_of(received.body, self._parties.packs[party.vhost], party.vhost, received.publisher)
         self._history.keep_body(message, party.client.id, received.body)
 
-    def _tell(self, name: str, reading: Reading) -> None:
+    def _tell(self, name: str, reading: ReaderState) -> None:
         if self._readings.get(name) != reading:
             self._readings[name] = reading
             self._history.wake()

@@ -19,7 +19,7 @@ from typing import Final
 from msgspec import Struct, json
 from msgspec.structs import replace
 
-from router.observe.person import Person, Source
+from router.observe.person import NameOrigin, Person
 from watch.database import transaction
 from web.shared.database import IHM_STEPS, open_database
 from web.shared.signed_invitations import SignedInvitation, sign, verify
@@ -41,7 +41,7 @@ class Guest(Struct, frozen=True):
     clients: tuple[str, ...]
     is_operator: bool
     ends_at: float
-    source: Source = Source.INVITATION
+    source: NameOrigin = NameOrigin.INVITATION
 
     @property
     def person(self) -> Person:
@@ -171,13 +171,13 @@ class Access:
 def in_force(guest: Guest | None, has_provider: bool) -> Guest | None:
     """Return a guest with the rights that count now: operators come from the provider if there is one, else from
     invitations. Return None if no right is left."""
-    if guest is None or not guest.is_operator or (guest.source is Source.PROVIDER) == has_provider:
+    if guest is None or not guest.is_operator or (guest.source is NameOrigin.PROVIDER) == has_provider:
         return guest
     return replace(guest, is_operator=False) if guest.clients else None
 
 
 def _operator(row: tuple[str, float]) -> Guest:
-    return Guest(row[0], (), True, row[1], Source.PROVIDER)
+    return Guest(row[0], (), True, row[1], NameOrigin.PROVIDER)
 
 
 def _guest(row: tuple[str, str, int, float]) -> Guest:

@@ -21,7 +21,7 @@ from starlette.routing import Route
 
 from router.observe.audit import Audit, AuditError
 from router.observe.logs import complain_on_stderr
-from router.observe.person import UNKNOWN, Person, Source
+from router.observe.person import UNKNOWN, NameOrigin, Person
 from router.settings.config import Config
 from web.shared.access import in_force
 from web.shared.provider import BY_ERROR, Attempt, Identity, LoginError, Provider, Refusal
@@ -156,7 +156,7 @@ class Login:
     async def _state(self, request: Request) -> Response:
         """Tell the pages whether to offer a login, and who is logged in."""
         guest = find_guest(request)
-        name = guest.name if guest is not None and guest.source is Source.PROVIDER else None
+        name = guest.name if guest is not None and guest.source is NameOrigin.PROVIDER else None
         return answer({"is_offered": has_provider(request), "name": name})
 
     async def _begin(self, request: Request) -> Response:
@@ -211,7 +211,7 @@ class Login:
 
     def _admit(self, request: Request, identity: Identity) -> str:
         """Begin an operator's session, and return its cookie. Raises LoginError."""
-        person, access = Person(identity.name, Source.PROVIDER), hub_of(request).access
+        person, access = Person(identity.name, NameOrigin.PROVIDER), hub_of(request).access
         settings = self._config.login
         if identity.groups is None:
             self._audit_refusal(person, Refusal.NO_GROUPS_CLAIM, subject=identity.subject)

@@ -99,7 +99,7 @@ SHARED_MIN_BYTES: Final = 1024
 """A retried or parked message counts as at least this size, which bounds the memory for remembering them."""
 
 
-class Depth(Struct, frozen=True):
+class QueueMeasurement(Struct, frozen=True):
     """A measurement of a queue: its ready messages and its consumers. `size_bytes` is 0 if it was not measured."""
 
     messages: int
@@ -232,7 +232,7 @@ class InboxAccount:
         """Return the totals of this moment."""
         return Totals(self._messages, tuple(self._sizes_bytes))
 
-    def measured(self, asked: Totals, depth: Depth | None, now: float) -> None:
+    def measured(self, asked: Totals, depth: QueueMeasurement | None, now: float) -> None:
         """Update the account from a measurement that was requested when the totals were `asked`.
 
         `depth` is None if the broker did not answer. Without evidence, nothing is refused.
@@ -255,7 +255,7 @@ class InboxAccount:
         self.unread_messages = max(0, asked.messages - oldest_unread)
         self._judge(unread_bytes, depth.size_bytes, now)
 
-    def _is_trusted(self, depth: Depth, now: float) -> bool:
+    def _is_trusted(self, depth: QueueMeasurement, now: float) -> bool:
         """Return whether a measurement is certainly not the answer of a queue that timed out."""
         if depth.messages or depth.consumers:
             self._doubted_since = None
@@ -264,7 +264,7 @@ class InboxAccount:
             self._doubted_since = now
         return now - self._doubted_since >= DOUBT_SECONDS
 
-    def _note_reading(self, asked: Totals, depth: Depth, since: float) -> None:
+    def _note_reading(self, asked: Totals, depth: QueueMeasurement, since: float) -> None:
         """Note whether the inbox may have been read `since`, by comparing its depth with the last one."""
         left_messages = self._others_depth + asked.messages - depth.messages
         self.read_messages += max(0, left_messages)
@@ -391,7 +391,7 @@ class Quotas:
         """Whether any sender is counted as having messages in the parking queue."""
         return any(queue == names.PARKED for _, queue, _, _ in self._stored)
 
-    def parking_measured(self, depth: Depth, now: float) -> None:
+    def parking_measured(self, depth: QueueMeasurement, now: float) -> None:
         """Release what has expired in the parking queue, or what an operator has replayed or dropped."""
         # The larger of two measurements counts, because a queue that answers too late reports no messages.
         most_messages = max(depth.messages, self._parked_messages)

@@ -14,7 +14,7 @@ from router.conversions.context import Element, find_messages
 from router.conversions.crossing import STATUS_NAMES
 from router.core.directory.clients import Client
 from router.core.directory.sharing import Sharing
-from router.core.message.envelope import Reading
+from router.core.message.envelope import ValidMessage
 from router.core.protocol.message_ids import ABOUT_ANOTHER, STEPS, look_like_ids, redact
 from router.core.protocol.overdue import ANSWERS
 
@@ -33,7 +33,7 @@ _ANY_CLIENT_ERROR: Final = 700
 """Replaces a status code that the protocol does not know, because a number can spell anything."""
 
 
-def passes_only_as_answer(reading: Reading, client: Client, reader: Client, sharing: Sharing) -> bool:
+def passes_only_as_answer(reading: ValidMessage, client: Client, reader: Client, sharing: Sharing) -> bool:
     """Return whether the policy forbids this answer, but lets its recipient write to its sender."""
     envelope = reading.envelope
     if envelope.distributionKind not in ABOUT_ANOTHER:

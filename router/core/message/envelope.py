@@ -226,7 +226,7 @@ Explain = Callable[[Sequence[Fault]], str]
 """Writes the cause of a refusal."""
 
 
-class Reading(Struct, frozen=True):
+class ValidMessage(Struct, frozen=True):
     """A valid message. `text` is its JSON (the body itself where that is JSON), `expires` epoch seconds. `warnings`,
     such as codes outside their nomenclature, refuse nothing."""
 
@@ -246,7 +246,7 @@ class Unread(Struct, frozen=True):
     envelope: Envelope | None
 
 
-def read_xml(body: bytes, pack: Pack) -> Reading | Unread:
+def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
     """Convert an XML body to JSON, then validate it like `read_json`."""
 
     def explain(faults: Sequence[Fault]) -> str:
@@ -258,7 +258,7 @@ def read_xml(body: bytes, pack: Pack) -> Reading | Unread:
         return Unread(Code.INVALID_MESSAGE, explain(refused.faults), scan_reference(body), None)
     if not mapped.faults:
         found = read_json(mapped.json, pack, explain)
-        if isinstance(found, Reading) and mapped.warnings:
+        if isinstance(found, ValidMessage) and mapped.warnings:
             return structs.replace(found, warnings=(*mapped.warnings, *found.warnings))
         return found
     return _refused(mapped.json, fast_read(mapped.json), pack.all_faults(mapped), explain)
@@ -274,7 +274,7 @@ def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope
         return None
 
 
-def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> Reading | Unread:
+def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMessage | Unread:
     """Parse a JSON body and validate it. An invalid one gets code 300, one that cannot be read 102."""
     if is_crowded_json(text):
         quick = fast_read(text)
@@ -284,7 +284,7 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> Reading |
     plain = plain_read(text)
     if plain is not None:
         try:
-            return Reading(*plain, *pack.judge(plain[0].content), text)
+            return ValidMessage(*plain, *pack.judge(plain[0].content), text)
         except ContentFaults as refused:
             faults = refused.faults
     quick = fast_read(text)
@@ -292,7 +292,7 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> Reading |
         faults = ()  # `plain_read` sliced out something other than the content
     elif plain is None:
         try:
-            return Reading(*quick, *pack.judge(quick[0].content), text)
+            return ValidMessage(*quick, *pack.judge(quick[0].content), text)
         except ContentFaults as refused:
             faults = refused.faults
     faults = faults or pack.check_message(text)
@@ -301,7 +301,7 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> Reading |
     slow = slow_read(text)
     if slow is None:
         return Unread(Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"), reference_id(text), None)
-    return Reading(*slow, *pack.judge(slow[0].content), text)
+    return ValidMessage(*slow, *pack.judge(slow[0].content), text)
 
 
 def _refused(text: bytes, quick: tuple[Envelope, float] | None, faults: Sequence[Fault], explain: Explain) -> Unread:

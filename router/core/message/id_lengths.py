@@ -7,7 +7,7 @@ a sender could make its recipient's answers as large as it likes.
 import json
 from typing import Any, Final, NamedTuple
 
-from router.core.message.envelope import Reading
+from router.core.message.envelope import ValidMessage
 from router.core.protocol.error_codes import MAX_ID_CHARACTERS
 
 ENVELOPE_ID_MAX_CHARACTERS: Final = MAX_ID_CHARACTERS
@@ -34,7 +34,7 @@ class LongId(NamedTuple):
     is_in_content: bool = False
 
 
-def find_long_id(reading: Reading) -> LongId | None:
+def find_long_id(reading: ValidMessage) -> LongId | None:
     """Return an id of a valid message that is too long, or None if there is none."""
     envelope = reading.envelope
     if len(envelope.distributionID) > ENVELOPE_ID_MAX_CHARACTERS:

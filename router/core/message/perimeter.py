@@ -10,7 +10,7 @@ from typing import Final
 
 from router.conversions.crossing import CROSSING, HEALTH_ROOTS, PATIENT_FIELDS
 from router.core.directory.clients import Client
-from router.core.message.envelope import Reading
+from router.core.message.envelope import ValidMessage
 from router.core.protocol.error_codes import cause
 from router.names import HEALTH_PREFIX
 from validators import KnownWhole, Pack
@@ -50,7 +50,7 @@ def leaves_health(client: Client, reader: Client, recipient: str) -> bool:
     return client.is_health and not stays_in_health(reader, recipient)
 
 
-def must_reduce(found: Reading, client: Client, reader: Client) -> bool:
+def must_reduce(found: ValidMessage, client: Client, reader: Client) -> bool:
     """Return whether a health client's message leaves the health force here with parts that may have to be removed.
 
     These are the texts of an error report, a case's `customMap`, and fields that the models do not know. On another
@@ -69,7 +69,7 @@ def count_strings(text: bytes) -> int:
     return _ESCAPE.sub(b"", text).count(b'"') // 2
 
 
-def kept_inside(found: Reading, body: bytes, pack: Pack) -> str | None:
+def kept_inside(found: ValidMessage, body: bytes, pack: Pack) -> str | None:
     """Return why a valid message may not leave the health force, or None if it may."""
     use_cases = found.use_cases
     if not MAY_LEAVE.issuperset(use_cases):

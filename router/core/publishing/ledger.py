@@ -10,17 +10,23 @@ from typing import Final
 from router.amqp import writer
 from router.amqp.properties import pack_number
 from router.core.publishing.outputs import Output
-from router.core.routing.delivery import Delivery, Place
+from router.core.routing.delivery import Delivery, DeliveryState
 from router.errors import FrameError
 
-_PENDING, _HELD, _UNSETTLED, _SETTLED, _BROKER = Place.PENDING, Place.HELD, Place.UNSETTLED, Place.SETTLED, Place.BROKER
+_PENDING, _HELD, _UNSETTLED, _SETTLED, _BROKER = (
+    DeliveryState.PENDING,
+    DeliveryState.HELD,
+    DeliveryState.UNSETTLED,
+    DeliveryState.SETTLED,
+    DeliveryState.BROKER,
+)
 
 
 class Sizes:
     """The bytes in each place, for all channels of a vhost (docs/delivery.md#memory)."""
 
     def __init__(self) -> None:
-        self.by_place = [0] * len(Place)
+        self.by_place = [0] * len(DeliveryState)
 
     @property
     def pending_bytes(self) -> int:
@@ -57,7 +63,7 @@ class Inputs:
         """Count the inputs that are under way, without the pending and the held ones."""
         return len(self._taken) - self.held - self._left
 
-    def move(self, delivery: Delivery, place: Place, more_bytes: int = 0) -> None:
+    def move(self, delivery: Delivery, place: DeliveryState, more_bytes: int = 0) -> None:
         """Put a delivery in a place, and count it there. With `more_bytes`, those of an output, it stays and grows."""
         by_place, before = self.sizes.by_place, delivery.place
         by_place[before] -= delivery.counted_bytes
@@ -92,7 +98,7 @@ class Inputs:
         self.move(delivery, _BROKER)
         self.to_requeue.append(delivery.tag)
 
-    def leave_to_broker(self, *places: Place) -> None:
+    def leave_to_broker(self, *places: DeliveryState) -> None:
         """Give up all deliveries in these places, and the pending ones. The broker redelivers them."""
         for delivery in (*self.pending, *(each for each in self._taken if each.place in places)):
             self.move(delivery, _BROKER)

@@ -193,7 +193,7 @@ def _history(delivery: Delivery, reason: str, now: float) -> bytes:
     """Encode the headers of a retried or parked copy: its publisher, when it was first seen, and its history."""
     properties = delivery.properties
     origin, before = names.ORIGIN_CLIENT, ""
-    if properties is not None and delivery.believed:
+    if properties is not None and delivery.has_trusted_headers:
         origin = properties.text(names.HEADER_ORIGIN) or origin
         before = properties.text(names.HEADER_HISTORY)
     history = f"{before}{int(now * 1000)} {reason};"[-MAX_HISTORY_CHARACTERS:]

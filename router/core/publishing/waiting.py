@@ -15,7 +15,7 @@ from router import names
 from router.core.directory.vhost_view import Directory
 from router.core.publishing.ledger import Inputs
 from router.core.routing.decisions import Convert, Relay, Wait
-from router.core.routing.delivery import Delivery, Exit, Place, Role, Way
+from router.core.routing.delivery import Delivery, DeliveryState, Fallback, FallbackAction, Role
 from router.core.routing.relay import is_about_vehicles, needs_fleet
 
 AGAIN_SECONDS: Final = 1.0
@@ -50,7 +50,7 @@ class _Sequence:
         return self.messages[0].queue == names.dispatch_queue(self.name)
 
 
-class Waiting:
+class HeldMessages:
     """What waits on one consuming channel. Times are monotonic seconds.
 
     Held messages may take half of `pending_max_bytes`, which all queues of the vhost share. Those that other messages
@@ -91,7 +91,7 @@ class Waiting:
         if self.knows_vehicles or not needs_fleet(convert):
             return True
         self.for_vehicles.append(delivery)
-        self._inputs.move(delivery, Place.HELD)
+        self._inputs.move(delivery, DeliveryState.HELD)
         return False
 
     def _enter(self, name: str, delivery: Delivery, now: float, is_case: bool = False) -> bool:
@@ -101,7 +101,7 @@ class Waiting:
         delivery.sequence = name
         if len(sequence.messages) == 1:
             return True
-        self._inputs.move(delivery, Place.PENDING if sequence.again_at is None else Place.HELD)
+        self._inputs.move(delivery, DeliveryState.PENDING if sequence.again_at is None else DeliveryState.HELD)
         self._give_up_if_due(sequence, now)
         return False
 
@@ -129,7 +129,7 @@ class Waiting:
         sequence.reason, sequence.again_at = reason, now + AGAIN_SECONDS
         for each in sequence.messages:
             each.exit = None
-            self._inputs.move(each, Place.HELD)
+            self._inputs.move(each, DeliveryState.HELD)
         if not came_back:  # its exit has no room either: trying that again at once would never end
             self._give_up_if_due(sequence, now)
         return is_first
@@ -208,20 +208,20 @@ def _alone(delivery: Delivery) -> str:
     return f"message {delivery.tag}"
 
 
-def _exit_of(sequence: _Sequence, failing_seconds: float, is_crowded: bool) -> Exit | None:
+def _exit_of(sequence: _Sequence, failing_seconds: float, is_crowded: bool) -> Fallback | None:
     """Return how a held head and its followers leave now, or None if they stay."""
     head, reason = sequence.messages[0], sequence.reason
     if reason == names.REASON_NOTICE_FAILED:
-        return Exit(Way.RECORD, reason) if is_crowded or failing_seconds >= NOTICE_MAX_SECONDS else None
+        return Fallback(FallbackAction.RECORD, reason) if is_crowded or failing_seconds >= NOTICE_MAX_SECONDS else None
     if isinstance(head.decision, Wait):
-        way_out = Exit(Way.PARK, names.REASON_UNKNOWN_KEY)
+        way_out = Fallback(FallbackAction.PARK, names.REASON_UNKNOWN_KEY)
     elif sequence.name == _alone(head):
         return None  # it waits alone because no queue takes it
     else:
-        way_out = Exit(Way.PARK, reason if sequence.is_case else names.REASON_STRICT_ORDER)
+        way_out = Fallback(FallbackAction.PARK, reason if sequence.is_case else names.REASON_STRICT_ORDER)
     if failing_seconds >= HELD_MAX_SECONDS:
         return way_out
     may_be_away = isinstance(head.decision, Convert | Relay) and reason != names.REASON_NACKED
     if not is_crowded or (may_be_away and failing_seconds < AWAY_SECONDS):
         return None
-    return Exit(Way.RETRY, reason) if sequence.is_case else way_out
+    return Fallback(FallbackAction.RETRY, reason) if sequence.is_case else way_out

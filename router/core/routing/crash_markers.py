@@ -20,7 +20,7 @@ def seed_of(vhost: str, queue: str) -> int:
     return crc32(f"{vhost} {queue}".encode())
 
 
-class CrashMarks:
+class CrashMarkers:
     """One worker's view of the marks. `memory` has `MARKS_BYTES`, all zero at first; by default it is private.
 
     A slot holds a body's checksum, its length and its count of crashes. There is no lock: a race between workers can

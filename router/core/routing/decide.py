@@ -22,7 +22,7 @@ from router.core.directory.vhosts import IN_ALL_PERIMETERS
 from router.core.message.answers import FREE_TEXTS, bare_answer, passes_only_as_answer
 from router.core.message.envelope import (
     Envelope,
-    Reading,
+    ValidMessage,
     is_error_report,
     read_json,
     read_xml,
@@ -150,7 +150,7 @@ class _Message(Struct, gc=False):
 
     delivery: Delivery
     owner: KeyOwner
-    reading: Reading
+    reading: ValidMessage
     recipient: str
     kind: str
     life_ms: float
@@ -173,7 +173,7 @@ class Refusal(NamedTuple):
 def _read(delivery: Delivery, form: Format, rules: Rules, now: float, owner: KeyOwner) -> Decision:
     """Parse and validate a message, run the checks in their order, and route it."""
     found = (read_xml if form is _XML else read_json)(delivery.body, rules.pack)
-    if not isinstance(found, Reading):
+    if not isinstance(found, ValidMessage):
         facts = read_facts(found.envelope, rules)
         return _refuse_unread(found.code, found.cause, found.reference, owner.client, delivery, facts)
     envelope = found.envelope
@@ -204,7 +204,7 @@ def _send(message: _Message, form: Format, rules: Rules, facts: Facts) -> Decisi
     """Forward a message that passed the checks, in its reader's format, or have it converted for another vhost."""
     delivery, client, found, route = message.delivery, message.owner.client, message.reading, message.route
     assert route is not None  # `_check_recipient`
-    life_ms = min(message.life_ms, delivery.left_ms(message.now)) if delivery.believed else message.life_ms
+    life_ms = min(message.life_ms, delivery.left_ms(message.now)) if delivery.has_trusted_headers else message.life_ms
     expiration_ms = (int(life_ms) or 1) if life_ms < rules.inbox_ttl_ms else None
     if message.kind == names.INFO and not route.reader.reports:
         return Discard(names.REASON_READS_NO_REPORTS, client.id, facts, unread_by=route.reader.id)
@@ -315,7 +315,7 @@ def _check_expiry(message: _Message, rules: Rules) -> Refusal | None:
     """Refuse a message that has expired, or that comes back from a retry or from parking after a day."""
     if message.life_ms <= 0.0:
         return Refusal(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("expired", now=utc_text(message.now)))
-    if message.delivery.believed and message.delivery.left_ms(message.now) <= 0:
+    if message.delivery.has_trusted_headers and message.delivery.left_ms(message.now) <= 0:
         return Refusal(Code.EXPIRED_MESSAGE_BEFORE_ROUTING, cause("kept_too_long"))
     return None
 
@@ -394,7 +394,7 @@ def refused_use_case(use_cases: Sequence[str], directory: Directory) -> Refusal 
 
 
 def refused_sharing(
-    reading: Reading, client_id: str, reader_id: str, sharing: Sharing, is_bare_answer: bool = False
+    reading: ValidMessage, client_id: str, reader_id: str, sharing: Sharing, is_bare_answer: bool = False
 ) -> Refusal | None:
     """Refuse what the sharing policy forbids. `client_id` published the message, and `reader_id` would read it.
 

@@ -14,7 +14,7 @@ from router.core.directory.clients import Client, Format
 from router.core.directory.sharing import Sharing
 from router.core.directory.vhost_view import Directory
 from router.core.limits.quota import QueueLimits
-from router.core.message.envelope import Envelope, Reading
+from router.core.message.envelope import Envelope, ValidMessage
 from router.core.protocol.error_codes import MAX_ID_CHARACTERS, Code, conversion_code
 from router.core.protocol.message_ids import (
     ABOUT_NONE,
@@ -162,7 +162,7 @@ class Convert(Struct, frozen=True):
     other: OtherVhost
     reader: Client
     """The recipient, or the partner hub that speaks for it."""
-    reading: Reading
+    reading: ValidMessage
     queue: str
     expiration_ms: int | None
     client: Client

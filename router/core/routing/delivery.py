@@ -35,7 +35,7 @@ _DISPATCH, _UNKNOWN = Role.DISPATCH, Role.UNKNOWN
 """Aliases for the hot path: looking up an Enum member is eight times slower than a global (Python 3.11)."""
 
 
-class Place(IntEnum):
+class DeliveryState(IntEnum):
     """Where a delivery is. Only `Inputs.move` changes that."""
 
     BROKER = 0
@@ -49,7 +49,7 @@ class Place(IntEnum):
     SETTLED = auto()
 
 
-class Way(Enum):
+class FallbackAction(Enum):
     """Where a message goes that has waited for long enough."""
 
     PARK = auto()
@@ -57,14 +57,14 @@ class Way(Enum):
     RECORD = auto()
 
 
-class Exit(NamedTuple):
+class Fallback(NamedTuple):
     """How a message leaves whose attempts were given up, and the reason for the log."""
 
-    way: Way
+    way: FallbackAction
     reason: str
 
 
-class Untold(StrEnum):
+class UndeliverableReason(StrEnum):
     """Why an error report is recorded instead of sent (docs/delivery.md#reports)."""
 
     INBOX_FULL = "inbox_full"
@@ -80,11 +80,11 @@ class Untold(StrEnum):
     """The hub could not make the report."""
 
 
-class Unreported(NamedTuple):
+class UndeliverableReport(NamedTuple):
     """The client that did not get an error report, and why."""
 
     client_id: str
-    why: Untold
+    why: UndeliverableReason
 
 
 class Delivery(Struct, eq=False):
@@ -102,7 +102,7 @@ class Delivery(Struct, eq=False):
     received_at: float
     properties: Properties | None = None
     """None when they cannot be read."""
-    believed: bool = False
+    has_trusted_headers: bool = False
     """Whether its `x-hub-*` headers were written by the hub, and so can be trusted."""
     publish_key: str = ""
     """The routing key that its client published with; "" when the hub's copy does not say."""
@@ -125,18 +125,18 @@ class Delivery(Struct, eq=False):
     """How many workers of this replica died while they decided on it."""
     possible_duplicate: bool = False
     """Whether its recipient may have it already, or may have got later messages of the same client before it."""
-    place: Place = Place.BROKER
+    place: DeliveryState = DeliveryState.BROKER
     counted_bytes: int = 0
     """What it adds to the size of its place: its body, and those of its outputs."""
     sequence: str = ""
     """The name of the messages that go out one at a time, if it is one of them (`waiting`)."""
-    exit: Exit | None = None
+    exit: Fallback | None = None
     """Set when it, or an earlier message of its sequence, was given up."""
     was_measured: bool = False
     """Whether it has waited for a measurement of its inbox, and has not been decided on since."""
-    has_met_parking: bool = False
+    parking_attempted: bool = False
     """Whether parking has answered its copy, with an ack or a nack: it is not offered again after a later failure."""
-    unreported: Unreported | None = None
+    unreported: UndeliverableReport | None = None
     """Set before it is settled, if the error report about it, or the one that it is, reached nobody."""
     body_sha256: str = ""
     """Set with its first event, so that a large body is hashed once."""
@@ -168,10 +168,10 @@ class Delivery(Struct, eq=False):
         """Read the hub's own headers, unless the delivery came straight from a client."""
         if self.role is Role.DEAD_SHARD and self.exchange == names.DEAD_SHARD:
             # A dead letter keeps its headers and routing key. The key tells whether the hub or a client published it.
-            self.believed = self.routing_key.startswith(names.DISPATCH_PREFIX)
+            self.has_trusted_headers = self.routing_key.startswith(names.DISPATCH_PREFIX)
         else:
-            self.believed = self.exchange != names.ENTRANCE
-        if not self.believed:
+            self.has_trusted_headers = self.exchange != names.ENTRANCE
+        if not self.has_trusted_headers:
             return
         properties = self.properties
         if properties is None:
@@ -220,7 +220,7 @@ class Delivery(Struct, eq=False):
         if properties is None:
             return "unknown", queue
         kept = properties.text(names.HEADER_DEATH)
-        if kept and self.believed:
+        if kept and self.has_trusted_headers:
             reason, _, queue = kept.partition(" ")
             return reason, queue
         deaths = properties.value("x-death")

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from typing import Final
 
 from router import names
-from router.core.routing.crash_markers import POISON_CRASHES, CrashMarks
+from router.core.routing.crash_markers import POISON_CRASHES, CrashMarkers
 from router.core.routing.delivery import Delivery, Role
 
 ALONE_COUNT: Final = 3
@@ -41,7 +41,7 @@ class Triage(Enum):
 class Suspects:
     """The evidence about the messages of one consuming channel. `seed` is that of its queue (`crash_marks.seed_of`)."""
 
-    def __init__(self, marks: CrashMarks, seed: int) -> None:
+    def __init__(self, marks: CrashMarkers, seed: int) -> None:
         self._marks, self._seed = marks, seed
         self._requeued: set[int] = set()
         """The fingerprints of dead letters that this channel has requeued and not got again."""
@@ -68,7 +68,7 @@ class Suspects:
         return Triage.ALONE if is_suspect and prefetch != 1 else Triage.DECIDE
 
     def mark(self, delivery: Delivery) -> None:
-        """Mark a message as in hand, and note on it what `is_poison` needs. `CrashMarks.survived` removes the mark."""
+        """Mark a message as in hand, and note on it what `is_poison` needs. `CrashMarkers.survived` removes the mark."""
         marks = self._marks
         delivery.crashes = marks.mark(self._seed, delivery.body)
         if delivery.delivery_count and not delivery.crashes and marks.has_seen_a_kill:

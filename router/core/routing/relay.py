@@ -15,7 +15,7 @@ from router.conversions.refusals import NotConvertible, refusal
 from router.conversions.room import Room
 from router.conversions.vehicles import Fleet
 from router.core.message.answers import FREE_TEXTS
-from router.core.message.envelope import Reading, Unread, read_json
+from router.core.message.envelope import Unread, ValidMessage, read_json
 from router.core.message.formats import convert_format
 from router.core.message.perimeter import kept_inside, leaves_health, must_reduce, stays_in_health
 from router.core.protocol.error_codes import Code, cause_of_converted
@@ -126,7 +126,7 @@ def _refuse(convert: Convert, refusal: Refusal) -> Refuse:
     )
 
 
-def _kept(found: Reading, convert: Convert, rules: Rules) -> Refusal | None:
+def _kept(found: ValidMessage, convert: Convert, rules: Rules) -> Refusal | None:
     """Return why a converted message may not reach its recipient, or None."""
     reader = convert.reader
     is_inside = stays_in_health(reader, found.envelope.recipient)

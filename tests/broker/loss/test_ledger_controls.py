@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 
 from bench.journal import RecordKind, records
-from bench.ledger import Verdict
+from bench.ledger import LedgerResult
 from bench.load import LoadRun
 from tests.support.hub import Hub
 from tests.support.loss import kill9, workers_of
@@ -23,7 +23,7 @@ def has_a_copy(load: LoadRun) -> bool:
     return len(set(arrived)) < len(arrived)
 
 
-def run(hub: Hub, sabotage: str, kills: int = KILLS) -> Verdict:
+def run(hub: Hub, sabotage: str, kills: int = KILLS) -> LedgerResult:
     """Kill the workers `kills` times; where copies are judged, go on until a kill has struck before an ack."""
     with hub.run(sabotage) as router, hub.load(rate=RATE) as load:
         router.wait_ready()

@@ -10,7 +10,7 @@ import pytest
 from admin.topology import operations
 from admin.topology.apply import STILL_DRAINING, version_in_force
 from admin.topology.file import apply
-from bench.ledger import Verdict
+from bench.ledger import LedgerResult
 from router import names
 from router.broker.objects import Binding, Queue
 from router.core.directory.clients import Client
@@ -66,7 +66,7 @@ def shared_queues(hub: Hub) -> list[str]:
     return [queue for queue in queues if names.is_shared_dispatch_queue(queue)]
 
 
-def assert_all_arrived_once_and_in_order(verdict: Verdict) -> None:
+def assert_all_arrived_once_and_in_order(verdict: LedgerResult) -> None:
     assert verdict.ok, verdict.faults
     assert verdict.in_order and verdict.marked_duplicates == 0, verdict
     assert (verdict.delivered, verdict.resent) == (verdict.confirmed, 0), verdict

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from bench.ledger import REFUSED, Ledger, Verdict
+from bench.ledger import REFUSED, Ledger, LedgerResult
 from deploy.local import LocalCluster
 from router.core.directory.clients import Client, Format
 from tests.support.hub import TWIN, A, Hub, S, wait_until
@@ -69,7 +69,7 @@ class Run:
         self.arriving[inbox if way < 0 else sender.inbox("info")] += 1
         self.by_sender[sender.id, outcome] += 1
 
-    def verdict(self) -> Verdict:
+    def verdict(self) -> LedgerResult:
         """Every inbox read to its end."""
         for client in CLIENTS:
             party = self.hub.party(client.id)
@@ -101,7 +101,7 @@ def test_metrics_and_logs_match_the_message_counts_of_a_load_run(hub: Hub, scale
     metrics_agree(hub, run, verdict)
 
 
-def log_agrees(hub: Hub, run: Run, verdict: Verdict) -> None:
+def log_agrees(hub: Hub, run: Run, verdict: LedgerResult) -> None:
     """Each message has one line with its outcome, and exactly one line with its digest."""
 
     def count_outcomes() -> int:
@@ -124,7 +124,7 @@ def log_agrees(hub: Hub, run: Run, verdict: Verdict) -> None:
     assert Counter(line["queue"] for line in lines if line["event"] != "received") == run.arriving
 
 
-def metrics_agree(hub: Hub, run: Run, verdict: Verdict) -> None:
+def metrics_agree(hub: Hub, run: Run, verdict: LedgerResult) -> None:
     hub.wait_metric("hubex_messages_received_total", verdict.published)
 
     def value(name: str, **labels: str) -> float:

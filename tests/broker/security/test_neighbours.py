@@ -16,7 +16,7 @@ from typing import NamedTuple
 import pytest
 
 from router.core.directory.clients import Client
-from router.core.routing.delivery import Untold
+from router.core.routing.delivery import UndeliverableReason
 from router.names import ACK, INFO, MESSAGE
 from router.observe.events import Action, read_line
 from router.settings.sections import TopologyConfig
@@ -211,7 +211,9 @@ def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_ot
     hub = make_hub((Client(FLOODER, test=True), *NEIGHBOURS), topology=limits, deadlines=(), workers={"count": 1})
     fates = endure(hub, Flood("invalid-small", style=Style(waits_for_confirms=True)), 5 * PATIENCE_SECONDS, count)
     assert fates["reported"] and fates["recorded"] == set(range(1, count + 1)) - fates["reported"]
-    assert {each["unreported"] for each in hub.events("refused") if "unreported" in each} == {Untold.INBOX_FULL}
+    assert {each["unreported"] for each in hub.events("refused") if "unreported" in each} == {
+        UndeliverableReason.INBOX_FULL
+    }
     assert hub.events("retried") == hub.events("parked") == []
 
     party = hub.party(FLOODER)  # it has read its inbox now, and is told again

@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from bench.ledger import Verdict
+from bench.ledger import LedgerResult
 from router.core.directory.clients import Ordering
 from tests.support.hub import Hub, budget_for
 from tests.support.load import BATCH, Load
@@ -41,7 +41,7 @@ def mesh(tmp_path_factory: pytest.TempPathFactory, relay: Relay, request: pytest
         yield made
 
 
-def kept(verdict: Verdict) -> bool:
+def kept(verdict: LedgerResult) -> bool:
     """Nothing is lost, no copy lacks its mark, and no message came back to its sender."""
     assert verdict.ok and verdict.reported == 0 and verdict.delivered == verdict.confirmed, verdict
     return True

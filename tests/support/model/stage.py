@@ -21,7 +21,7 @@ from tests.support.model.site import WORKERS, Site
 from tests.support.model.words import Words
 from tests.support.shell import Shell
 from tests.support.watch import Watch
-from watch.api import Verdict
+from watch.api import ClientStatus
 
 REFUSED = 2
 """The exit code of a command that refuses."""
@@ -48,7 +48,7 @@ class Stage:
         self._log = HubLog(hub.log, self.outcomes)
         self._file = hub.folder / "clients.toml"
         self._watch = Watch(hub, sabotage=watch_sabotage)
-        self._verdicts: list[Verdict] = []
+        self._verdicts: list[ClientStatus] = []
         self._verdicts_at = 0.0
         self._stories = itertools.count(1)
         self._old_files: list[tuple[Directory, str]] = []

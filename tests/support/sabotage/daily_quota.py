@@ -2,12 +2,12 @@
 
 import sys
 
-from router.core.limits.quota import Depth, InboxAccount, Totals
+from router.core.limits.quota import InboxAccount, QueueMeasurement, Totals
 from tests.support.sabotage.poisoned import main
 
 
-def measured(self: InboxAccount, asked: Totals, depth: Depth | None, now: float) -> None:
-    real_measured(self, asked, Depth(messages=asked.messages, consumers=1), now)
+def measured(self: InboxAccount, asked: Totals, depth: QueueMeasurement | None, now: float) -> None:
+    real_measured(self, asked, QueueMeasurement(messages=asked.messages, consumers=1), now)
 
 
 real_measured = InboxAccount.measured

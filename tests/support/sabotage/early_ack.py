@@ -5,7 +5,7 @@ import sys
 
 from router.broker.connection import Link
 from router.core.publishing.outputs import Output
-from router.core.routing.delivery import Place
+from router.core.routing.delivery import DeliveryState
 from router.process.worker import main
 from router.session.outbox import Outbox
 from router.session.pipeline import Pipeline
@@ -15,7 +15,7 @@ HELD_SECONDS = 0.3
 
 def publish(self: Pipeline, output: Output) -> None:
     real_publish(self, output)
-    self.inputs.move(output.delivery, Place.SETTLED)
+    self.inputs.move(output.delivery, DeliveryState.SETTLED)
     self._shared.outbox.to_acknowledge[self.inputs] = self.consume_number
 
 

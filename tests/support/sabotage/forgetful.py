@@ -2,10 +2,10 @@
 
 import sys
 
-from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.crash_markers import CrashMarkers
 from tests.support.sabotage.poisoned import main
 
-CrashMarks.mark = lambda self, seed, body: 0  # type: ignore[method-assign]
+CrashMarkers.mark = lambda self, seed, body: 0  # type: ignore[method-assign]
 
 if __name__ == "__main__":
     sys.exit(main())

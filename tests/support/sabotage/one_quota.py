@@ -3,13 +3,13 @@
 import sys
 
 from router.core.limits import quota
-from router.core.limits.quota import Admission, Depth, InboxAccount, Totals, Traffic
+from router.core.limits.quota import Admission, InboxAccount, QueueMeasurement, Totals, Traffic
 from tests.support.sabotage.poisoned import main
 
 SHARED_QUOTA_MESSAGES = 12
 
 
-def measured(self: InboxAccount, asked: Totals, depth: Depth | None, now: float) -> None:
+def measured(self: InboxAccount, asked: Totals, depth: QueueMeasurement | None, now: float) -> None:
     real_measured(self, asked, depth, now)
     if depth is not None and depth.messages >= SHARED_QUOTA_MESSAGES:
         self._admissions = [Admission.REFUSE] * len(Traffic)

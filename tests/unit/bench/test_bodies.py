@@ -10,7 +10,19 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from bench.bodies import BODIES_MIN, HEADLINE, INVALID, MIXES, NOBODY, PACK, XML_TYPE, Bodies, Message, parse_mix, spoil
+from bench.bodies import (
+    BODIES_MIN,
+    HEADLINE,
+    INVALID,
+    MIXES,
+    NOBODY,
+    PACK,
+    XML_TYPE,
+    Bodies,
+    LoadMessage,
+    parse_mix,
+    spoil,
+)
 from bench.templates import NUMBERS, POOLS, fill, load_samples
 from validators import load_pack
 from validators.dates import parse_date_time
@@ -172,11 +184,11 @@ def test_an_invalid_bench_message_still_contains_its_distribution_id(way: str, s
         spoiled = spoil(message, way)
         assert spoiled.refusal == INVALID[way] and spoiled.kind == message.kind
         if way != "no_inbox":  # that one is made by its recipient, before rendering
-            assert spoiled != Message(**{**_fields(message), "refusal": spoiled.refusal})
+            assert spoiled != LoadMessage(**{**_fields(message), "refusal": spoiled.refusal})
         assert re.search(rb'"distributionID": ?"' + A.encode() + rb'_\d+"', spoiled.body)
 
 
-def _fields(message: Message) -> dict[str, Any]:
+def _fields(message: LoadMessage) -> dict[str, Any]:
     return {name: getattr(message, name) for name in message.__struct_fields__}
 
 

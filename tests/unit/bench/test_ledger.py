@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from bench import ledger as module
-from bench.ledger import EXAMPLES_MAX, FAULTS, REFUSED, Ledger, Verdict
+from bench.ledger import EXAMPLES_MAX, FAULTS, REFUSED, Ledger, LedgerResult
 
 A, B = "fr.health.a", "fr.health.b"
 INBOX, OTHER = "fr.health.z.in.message", "fr.health.y.in.message"
@@ -361,7 +361,7 @@ def test_the_loss_check_lists_a_limited_number_of_example_ids() -> None:
 
 
 def test_the_loss_check_result_has_a_counter_for_each_kind_of_fault() -> None:
-    assert set(FAULTS) <= set(Verdict.__struct_fields__)
+    assert set(FAULTS) <= set(LedgerResult.__struct_fields__)
 
 
 def test_the_loss_check_module_imports_no_io_and_no_router_code() -> None:

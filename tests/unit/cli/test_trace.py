@@ -8,18 +8,18 @@ import pytest
 
 from router.core.protocol.overdue import Reason
 from tests.support.shell import Shell
-from watch.api import Summary, Verdict, WatchClient
+from watch.api import ClientStatus, Summary, WatchClient
 
-HUNG = Verdict("fr.health.hung", Reason.NOT_READING, ("v",), 90.0, messages=3)
-AWAY = Verdict("fr.health.away", Reason.NOT_CONNECTED, ("v",), 90.0)
-BUSY = Verdict("fr.health.busy", Reason.SERVED, ("v",), messages=9)
-BACK = Verdict("fr.health.back", Reason.SERVED, ("v",), overdue=1)
+HUNG = ClientStatus("fr.health.hung", Reason.NOT_READING, ("v",), 90.0, messages=3)
+AWAY = ClientStatus("fr.health.away", Reason.NOT_CONNECTED, ("v",), 90.0)
+BUSY = ClientStatus("fr.health.busy", Reason.SERVED, ("v",), messages=9)
+BACK = ClientStatus("fr.health.back", Reason.SERVED, ("v",), overdue=1)
 Late = Callable[..., tuple[int, list[str], str]]
 
 
 @pytest.fixture
 def late(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Late:
-    def run(verdicts: list[Verdict], *options: str, hears: bool = True) -> tuple[int, list[str], str]:
+    def run(verdicts: list[ClientStatus], *options: str, hears: bool = True) -> tuple[int, list[str], str]:
         monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], verdicts))
         (config := tmp_path / "hubex.toml").touch()
         return Shell(tmp_path, capsys)("trace", "--late", "--config", str(config), *options)
@@ -40,5 +40,5 @@ def test_the_late_option_of_trace_fails_when_the_watch_is_not_up_to_date(late: L
 
 
 def test_the_late_option_of_trace_says_when_the_broker_cannot_be_queried(late: Late) -> None:
-    code, _, error = late([Verdict("fr.health.a", Reason.UNKNOWN, ("v",), 90.0, messages=None)])
+    code, _, error = late([ClientStatus("fr.health.a", Reason.UNKNOWN, ("v",), 90.0, messages=None)])
     assert code == 1 and "the broker cannot be asked" in error and "nothing is late" not in error

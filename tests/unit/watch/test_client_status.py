@@ -13,33 +13,35 @@ from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from router.core.protocol.overdue import Deadline, Overdue, Reason, overdue_cause
 from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, SDIS
-from watch.api import Verdict
-from watch.client_status import DUE_MAX, RECOVERED_SECONDS, Judgement, Seen, judge
+from watch.api import ClientStatus
+from watch.client_status import DUE_MAX, RECOVERED_SECONDS, ClientObservation, Judgement, judge
 from watch.notices import TURN_MAX_REQUESTS, in_turns
 from watch.readings import read_places
-from watch.waiting import Waiting
+from watch.waiting import WaitingMessage
 
 HUB_NOW = 5000.0
-READS = Seen(is_connected=True, has_consumer=True, messages=0)
-ABSENT = Seen(False, False, 1, absent_seconds=40, unread_seconds=40, still_seconds=8)
-HUNG = Seen(True, True, 1, still_seconds=30)
+READS = ClientObservation(is_connected=True, has_consumer=True, messages=0)
+ABSENT = ClientObservation(False, False, 1, absent_seconds=40, unread_seconds=40, still_seconds=8)
+HUNG = ClientObservation(True, True, 1, still_seconds=30)
 NEVER_ACKNOWLEDGES = replace(SAMU, acknowledges=False)
 
 
-def message(age_seconds: float, **fields: Any) -> Waiting:
+def message(age_seconds: float, **fields: Any) -> WaitingMessage:
     way = SAMU.id, SDIS, HUB.id, "v", "v", SAMU.id
     times = NOW - age_seconds, HUB_NOW - age_seconds, 0.0
-    made = Waiting(-int(age_seconds), f"id-{age_seconds}", *way, "RC-EDA", "", *times, False, False, False)
+    made = WaitingMessage(-int(age_seconds), f"id-{age_seconds}", *way, "RC-EDA", "", *times, False, False, False)
     return replace(made, **fields)
 
 
-def judged(seen: Seen | None, *waiting: Waiting, client: Client = SAMU, sender: Client = HUB, **more: Any) -> Judgement:
+def judged(
+    seen: ClientObservation | None, *waiting: WaitingMessage, client: Client = SAMU, sender: Client = HUB, **more: Any
+) -> Judgement:
     places = {("v", HUB.id): READS} | ({("v", SAMU.id): seen} if seen else {}) | more.get("elsewhere", {})
     content = replace(CONTENT, clients=(client, sender), deadlines=more.get("deadlines", ()))
     return judge(content, waiting, places, more.get("acknowledged_at", {}), HUB_NOW, NOW)
 
 
-def of_samu(found: Judgement) -> Verdict:
+def of_samu(found: Judgement) -> ClientStatus:
     (verdict,) = (each for each in found.verdicts if each.client == SAMU.id)
     return verdict
 
@@ -66,7 +68,7 @@ def of_samu(found: Judgement) -> Verdict:
     ),
 )
 def test_a_message_becomes_overdue_exactly_at_its_deadline_with_the_reason_in_its_notice(
-    client: Client, seen: Seen | None, fields: dict[str, Any], late_at: int, reason: Reason
+    client: Client, seen: ClientObservation | None, fields: dict[str, Any], late_at: int, reason: Reason
 ) -> None:
     before = judged(seen, message(late_at - 0.1, **fields), client=client)
     assert (before.requests, of_samu(before).overdue) == ([], 0)

@@ -7,7 +7,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from router.observe.stream import ENDED
-from watch.event_time import SILENT_SECONDS, TICK_MAX_SECONDS, WORKERS_MAX, HubTime, Stamp
+from watch.event_time import SILENT_SECONDS, TICK_MAX_SECONDS, WORKERS_MAX, EventTime, Stamp
 
 BOOTED = {"a.1": 500.0, "a.2": 7.0, "b.1": 90_000.0, "c.1": 20.0}
 """The clock of each process at second 0."""
@@ -15,7 +15,7 @@ BOOTED = {"a.1": 500.0, "a.2": 7.0, "b.1": 90_000.0, "c.1": 20.0}
 
 class Stream:
     def __init__(self) -> None:
-        self.time, self._numbers = HubTime(), Counter[str]()
+        self.time, self._numbers = EventTime(), Counter[str]()
 
     def beat(self, stream: str, second: float, complete: float | None = None) -> None:
         self._numbers[stream] += 1
@@ -25,7 +25,7 @@ class Stream:
             Stamp(stream, self._numbers[stream], ENDED if complete == ENDED else clock + complete, clock + second)
         )
 
-    def beats(self, first: int, last: int, *streams: str) -> HubTime:
+    def beats(self, first: int, last: int, *streams: str) -> EventTime:
         for second in range(first, last):
             for stream in streams:
                 self.beat(stream, second)
@@ -82,12 +82,12 @@ def test_the_logical_clock_of_the_watch_never_runs_ahead_of_real_time(steps: lis
 
 
 def test_event_batch_numbers_reveal_duplicates_and_gaps() -> None:
-    time = HubTime()
+    time = EventTime()
     assert [time.hear(Stamp("a.1", number, 0, 0)) for number in (70, 71, 70, 71, 72, 75)] == [1, 1, 0, 0, 1, 3]
 
 
 def test_the_watch_tracks_a_bounded_number_of_restarted_workers() -> None:
-    time = HubTime()
+    time = EventTime()
     for number in range(2 * WORKERS_MAX):
         time.hear(Stamp(f"a.{number}", 1, 0, 0))
     assert len(time.workers) == WORKERS_MAX
@@ -108,7 +108,7 @@ def test_the_event_watermark_keeps_advancing_with_the_remaining_workers(
     past: list[tuple[int, bool]], left: set[int]
 ) -> None:
     """Workers send and restart in any order. Then some send a heartbeat each second, strictly in turn."""
-    hub_time, starts, numbers = HubTime(), Counter[int](), Counter[int]()
+    hub_time, starts, numbers = EventTime(), Counter[int](), Counter[int]()
 
     def send(worker: int, restarts: bool = False) -> None:
         starts[worker] += restarts

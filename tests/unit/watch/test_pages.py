@@ -17,7 +17,7 @@ from tests.support.pages import WATCH_TOKEN, page, served
 from tests.support.secret_files import secret_file
 from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, answer, entry, event
 from watch.api import EventsError, Query, WatchClient
-from watch.client_status import Seen, judge
+from watch.client_status import ClientObservation, judge
 from watch.listening import Listener
 from watch.metrics import BLIND_SECONDS, OF_A_DAY, Findings
 from watch.pages import OPEN_PATHS, WatchPages, require_token
@@ -31,7 +31,7 @@ def findings(store: Store, file: Path) -> Findings:
     with closing(Watch(Config(watch=WatchConfig(file=file)))) as watch:
         watch.take([entry(0, *events, event("failed"), answer("failed", kind="Error"))])
     made = watch.findings
-    seen = {("v", SAMU.id): Seen(False, False, 3), ("v", HUB.id): Seen(True, True, 0)}
+    seen = {("v", SAMU.id): ClientObservation(False, False, 3), ("v", HUB.id): ClientObservation(True, True, 0)}
     made.judgement = judge(CONTENT, store.waiting.all(), seen, {}, 100, NOW)
     made.content, made.listener, made.heard_at = CONTENT, Listener(Mock()), time.monotonic()
     return made

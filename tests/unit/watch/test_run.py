@@ -13,12 +13,12 @@ from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.unit.watch.making import CONTENT, HUB, SAMU, answer, entry, event, take
 from watch import listening, run
-from watch.client_status import RECOVERED_SECONDS, Seen
+from watch.client_status import RECOVERED_SECONDS, ClientObservation
 from watch.listening import Entry, Listener
 from watch.run import Watch
 from watch.store import Store
 
-SEEN = {("v", client.id): Seen(is_connected=True, has_consumer=True, messages=0) for client in (SAMU, HUB)}
+SEEN = {("v", client.id): ClientObservation(is_connected=True, has_consumer=True, messages=0) for client in (SAMU, HUB)}
 
 
 def started(file: Path) -> closing[Watch]:

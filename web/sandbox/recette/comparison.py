@@ -12,9 +12,9 @@ from typing import Any, Final, NamedTuple
 from web.sandbox.recette.texts import as_seen
 from web.sandbox.recette.times import Time, time_of
 from web.sandbox.recette.values import (
+    FieldPath,
     Ids,
     Kind,
-    Place,
     Value,
     family_of,
     id_key,
@@ -36,7 +36,7 @@ _MOST_WORK: Final = 50_000
 
 _Pairs = list[tuple[int | None, int | None]]
 """Indexes in the due list and in the received one. None stands for a missing element."""
-_Traits = frozenset[tuple[Place, Any]]
+_Traits = frozenset[tuple[FieldPath, Any]]
 
 
 class _Wanted(NamedTuple):
@@ -49,7 +49,7 @@ class _Wanted(NamedTuple):
         return len(self.compared - received) / max(1, len(self.compared))
 
 
-def is_binding(place: Place, fixed: dict[Place, str]) -> bool:
+def is_binding(place: FieldPath, fixed: dict[FieldPath, str]) -> bool:
     """Return whether a place holds an id that is compared even if the book ignores it."""
     is_known = place in fixed and place[-1:] in (("owner",), ("distributionID",), ("referencedDistributionID",))
     return is_known or family_of(place) in BINDING
@@ -61,14 +61,14 @@ class Comparison:
     `fixed` has the values that replace those of the file, and `ignored` the paths that are not compared."""
 
     def __init__(
-        self, ids: Ids, fixed: dict[Place, str], ignored: Iterable[str | None], is_strict: bool = False
+        self, ids: Ids, fixed: dict[FieldPath, str], ignored: Iterable[str | None], is_strict: bool = False
     ) -> None:
         self._ids, self._fixed, self._paths, self._is_strict = ids, fixed, tuple(ignored), is_strict
         self._keys = {(key.partition(" ")[0], value): key for key, value in ids.items()}
         """The other way round, by family and the run's id."""
         self._work_left = _MOST_WORK
         self._seen: dict[str, str] = {}
-        self.extras: list[Place] = []
+        self.extras: list[FieldPath] = []
         """The places, in the received message, of the fields that the file does not have."""
         self.times: dict[Time, str] = {}
         """The times that both messages have, each with its text as it was received."""
@@ -79,7 +79,7 @@ class Comparison:
         self._notes = Counter(value for place, value in leaves(due) if family_of(place) == "note")
         return list(self._walk(due, received, (), ()))
 
-    def _walk(self, due: Any, received: Any, place: Place, there: Place) -> Iterator[Value]:
+    def _walk(self, due: Any, received: Any, place: FieldPath, there: FieldPath) -> Iterator[Value]:
         """`there` is the place in the received message, whose lists may have other elements or another order."""
         if isinstance(due, dict) and isinstance(received, dict):
             # Patients get their ids before the notes about them, unless only those notes tell them apart.
@@ -107,19 +107,19 @@ class Comparison:
         elif due is not None and (value := self._leaf(due, received, place)) and self._is_judged(due, received, place):
             yield value
 
-    def _counts(self, value: Any, place: Place, ignored: set[Place]) -> bool:
+    def _counts(self, value: Any, place: FieldPath, ignored: set[FieldPath]) -> bool:
         """Return whether it matters that this is missing or too much. To ignore a patient's id is not to ignore it."""
         places = (inner[:-1] if is_binding(inner, self._fixed) else inner for inner, _ in leaves(value, place))
         return not all(is_within(inner, ignored) for inner in places)
 
-    def _is_judged(self, due: Any, received: Any, place: Place) -> bool:
+    def _is_judged(self, due: Any, received: Any, place: FieldPath) -> bool:
         if not is_within(place, self._ignored):
             return True
         is_known = place in self._fixed or id_key(place, due, "send") in self._ids
         is_owed = is_known and not is_within(place[:-1], self._ignored)
         return is_binding(place, self._fixed) and (received is not None or is_owed)
 
-    def _leaf(self, due: Any, received: Any, place: Place) -> Value | None:
+    def _leaf(self, due: Any, received: Any, place: FieldPath) -> Value | None:
         path = path_of(place)
         if place in self._fixed:
             due = self._fixed[place]
@@ -159,7 +159,7 @@ class Comparison:
         self._work_left -= work
         return True
 
-    def _wanted(self, due: list[Any], place: Place) -> Iterator[_Wanted]:
+    def _wanted(self, due: list[Any], place: FieldPath) -> Iterator[_Wanted]:
         for at, element in enumerate(due):
             compared, free = [], []
             for inner, value in leaves(element):
@@ -172,13 +172,13 @@ class Comparison:
                     compared.append((inner, self._plain(known or value)))
             yield _Wanted(frozenset(compared), frozenset(free))
 
-    def _has_twins(self, due: Any, place: Place) -> bool:
+    def _has_twins(self, due: Any, place: FieldPath) -> bool:
         """Return whether this is one of the use case's own lists, and has elements that no compared value parts."""
         if len(place) != 2 or not isinstance(due, list):
             return False
         return len({each.compared for each in self._wanted(due, place)}) < len(due)
 
-    def _pair(self, due: list[Any], received: list[Any], place: Place) -> _Pairs:
+    def _pair(self, due: list[Any], received: list[Any], place: FieldPath) -> _Pairs:
         pairs = len(due) * len(received)
         if pairs <= 1 or not self._affords(pairs + 2 * size_of([due, received])):
             return list(zip_longest(range(len(due)), range(len(received))))

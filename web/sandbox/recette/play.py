@@ -29,7 +29,7 @@ from validators import Pack
 from validators.documents import judge
 from web.sandbox import stories
 from web.sandbox.recette.remote import Remote
-from web.sandbox.recette.values import CASE, Place, changed, family_of, leaves, path_of
+from web.sandbox.recette.values import CASE, FieldPath, changed, family_of, leaves, path_of
 from web.sandbox.recette.view import View, models_in
 from web.sandbox.specs.fields import Models
 
@@ -54,7 +54,7 @@ def mutate(step: View, pack: Pack, models: Models, seed: int) -> tuple[dict[str,
     return None
 
 
-def _others(place: Place, value: Any, models: Models, model: str) -> Iterator[Any]:
+def _others(place: FieldPath, value: Any, models: Models, model: str) -> Iterator[Any]:
     field = models.by_name[model].get(".".join(part for part in place[1:] if isinstance(part, str)))
     if isinstance(value, bool):
         yield not value

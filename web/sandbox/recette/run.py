@@ -23,10 +23,10 @@ from web.sandbox.recette.values import (
     CASE,
     ONE_STORY_SECONDS,
     Clock,
+    FieldPath,
     Ids,
     Kind,
     Mark,
-    Place,
     Value,
     case_of,
     changed,
@@ -48,7 +48,7 @@ MOST_SURPLUS_CHARACTERS: Final = 2000
 """A run keeps so much more of a received value than was due."""
 MOST_SURPLUS_BYTES: Final = 10_000
 """A use case that is so much larger than twice its file is left out of the story that a run keeps."""
-REFERENCES: Final[dict[str, Place]] = {
+REFERENCES: Final[dict[str, FieldPath]] = {
     "reference": ("reference", "distributionID"),
     "error": ("error", "referencedDistributionID"),
 }
@@ -243,7 +243,7 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
     return [*checks, *found]
 
 
-def _fixed(run: Run, at: int) -> dict[Place, str]:
+def _fixed(run: Run, at: int) -> dict[FieldPath, str]:
     step = run.case.steps[at]
     fixed = _owners(run, step) | dict.fromkeys(select(step.overridden, step.content), run.partner)
     if step.is_answer and at and (before := run.attempts[at - 1].message_ids):
@@ -251,7 +251,7 @@ def _fixed(run: Run, at: int) -> dict[Place, str]:
     return fixed
 
 
-def _owners(run: Run, step: Step) -> dict[Place, str]:
+def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
     """Return who has opened the case, at the place where a step names the owner that the case was opened with."""
     first = next((each for each in run.case.steps if case_of(each.content)), step)
     owner = first.content.get("createCaseHealth", {}).get("owner")
@@ -264,7 +264,7 @@ def _owners(run: Run, step: Step) -> dict[Place, str]:
     return {(step.root, "owner"): run.partner} if is_the_robots else {}
 
 
-def _new_owner(run: Run, step: Step, content: dict[str, Any]) -> dict[Place, str]:
+def _new_owner(run: Run, step: Step, content: dict[str, Any]) -> dict[FieldPath, str]:
     """Return the robot as the owner that is due, if the editor hands the case to somebody who is not in the story."""
     place = step.root, "owner"
     if step.model not in _WITH_OWNER or is_within(place, select(step.ignored, step.content)):

@@ -16,7 +16,7 @@ from web.sandbox.case import Case, Contradiction, Position, fold_case
 from web.sandbox.case.checks import CLOCK_TOLERANCE_SECONDS
 from web.sandbox.case.fields import Field
 from web.sandbox.recette.texts import as_seen
-from web.sandbox.recette.values import Kind, Place, Value, changed, family_of, leaves, moment_of, path_of
+from web.sandbox.recette.values import FieldPath, Kind, Value, changed, family_of, leaves, moment_of, path_of
 
 Content = dict[str, Any]
 """A use case under its root."""
@@ -89,7 +89,7 @@ def envelope_faults(envelope: dict[str, Any], run_started_at: float, now_seconds
     return faults
 
 
-def story_faults(story: Story, content: Content, extras: Sequence[Place]) -> list[Value]:
+def story_faults(story: Story, content: Content, extras: Sequence[FieldPath]) -> list[Value]:
     """Return a difference for each contradiction that a use case brings into the story.
 
     `extras` are the places in `content` of the fields that the step does not ask for.
@@ -103,7 +103,7 @@ def story_faults(story: Story, content: Content, extras: Sequence[Place]) -> lis
     return faults
 
 
-def _without(value: Any, fields: set[Place], place: Place = ()) -> Any:
+def _without(value: Any, fields: set[FieldPath], place: FieldPath = ()) -> Any:
     if isinstance(value, dict):
         kept = (name for name in value if (*place, name) not in fields)
         return {name: _without(value[name], fields, (*place, name)) for name in kept}
@@ -152,11 +152,11 @@ def _without_indices(contradiction: Contradiction) -> tuple[str, str]:
     return contradiction.rule, re.sub(r"\[\d+\]", "", contradiction.path)
 
 
-def _contradicting_extras(story: Story, content: Content, extras: Sequence[Place]) -> Iterator[Value]:
-    said: dict[Place, list[Any]] = {}
+def _contradicting_extras(story: Story, content: Content, extras: Sequence[FieldPath]) -> Iterator[Value]:
+    said: dict[FieldPath, list[Any]] = {}
     for earlier, _ in story.told:
         # One message may give a fact several values: a published file gives one id to two notes.
-        in_message: dict[Place, list[Any]] = {}
+        in_message: dict[FieldPath, list[Any]] = {}
         for fact, _, value in _facts(earlier):
             in_message.setdefault(fact, []).append(value)
         said |= in_message
@@ -175,7 +175,7 @@ def _plain(value: Any) -> Any:
     return as_seen(value)[:_COMPARED_CHARACTERS] if isinstance(value, str) else value
 
 
-def _facts(content: Content) -> Iterator[tuple[Place, Place, Any]]:
+def _facts(content: Content) -> Iterator[tuple[FieldPath, FieldPath, Any]]:
     """Yield the name, the place and the value of each lasting fact. The name is the same in every message.
 
     In a name, an element of a list is known by its id. Elements without one are additions, and replace nothing.
@@ -184,7 +184,7 @@ def _facts(content: Content) -> Iterator[tuple[Place, Place, Any]]:
     if root not in _SUBJECTS:
         return
     subject = _SUBJECTS[root], Field(body).text("request.requestId")
-    waiting: list[tuple[Place, Place, Any]] = [(subject, (root,), body)]
+    waiting: list[tuple[FieldPath, FieldPath, Any]] = [(subject, (root,), body)]
     while waiting:
         fact, place, value = waiting.pop()
         if isinstance(value, dict):

@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from validators import is_date_time, parse_date_time
 from web.sandbox.case.checks import CLOCK_TOLERANCE_SECONDS
-from web.sandbox.recette.values import MAY_LIE_AHEAD, ONE_STORY_SECONDS, Place, leaves, moment_of
+from web.sandbox.recette.values import MAY_LIE_AHEAD, ONE_STORY_SECONDS, FieldPath, leaves, moment_of
 
 ROUNDING_SECONDS: Final = 60
 """Software may give one field to the minute and another to the second."""
@@ -23,17 +23,17 @@ TYPING_SECONDS: Final = 1800
 class Time(Struct, frozen=True, array_like=True):
     """A time of a step: its place in the book's file, and its epoch seconds in the book and in the run."""
 
-    place: Place
+    place: FieldPath
     in_book: float
     in_run: float
 
     @property
-    def field(self) -> Place:
+    def field(self) -> FieldPath:
         """The last two names of its place, which are the same in every model that has the field."""
         return tuple(part for part in self.place if isinstance(part, str))[-2:]
 
 
-def time_of(place: Place, in_book: Any, in_run: Any) -> Time | None:
+def time_of(place: FieldPath, in_book: Any, in_run: Any) -> Time | None:
     """Return the time at a place, or None unless both values date something that has happened."""
     moment = moment_of(place, in_book)
     if moment is None or place[-1] in MAY_LIE_AHEAD or not isinstance(in_run, str) or not is_date_time(in_run):
@@ -86,7 +86,7 @@ def _before_their_own_message(times: Sequence[Time]) -> list[Time]:
             early.append(time)
         if time.in_run != time.in_book:
             latest = max(latest, time.in_run)
-    lists: dict[Place, list[Time]] = {}
+    lists: dict[FieldPath, list[Time]] = {}
     for time in times:
         if isinstance(time.place[-2], int):
             lists.setdefault((*time.place[:-2], time.place[-1]), []).append(time)

@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from clientlib.messages import date_time
 
-Place = tuple[str | int, ...]
+FieldPath = tuple[str | int, ...]
 Ids = MutableMapping[str, str]
 """What the book's ids stand for in a run, by `id_key`."""
 
@@ -91,11 +91,11 @@ class Value(Struct):
 # ---- places --------------------------------------------------------------------------------------
 
 
-def path_of(place: Place) -> str:
+def path_of(place: FieldPath) -> str:
     return "$" + "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in place)
 
 
-def leaves(value: Any, place: Place = ()) -> Iterator[tuple[Place, Any]]:
+def leaves(value: Any, place: FieldPath = ()) -> Iterator[tuple[FieldPath, Any]]:
     """Yield each text, number and truth value with its place."""
     waiting = [(place, value)]
     while waiting:
@@ -112,7 +112,7 @@ def size_of(value: Any) -> int:
     return sum(map(msgspec.json.encode(value).count, b",[{"))
 
 
-def changed(value: Any, news: dict[Place, Any], place: Place = ()) -> Any:
+def changed(value: Any, news: dict[FieldPath, Any], place: FieldPath = ()) -> Any:
     """Return a copy with other values at some places."""
     if isinstance(value, dict):
         return {key: changed(inner, news, (*place, key)) for key, inner in value.items()}
@@ -140,9 +140,9 @@ def is_searchable(paths: Iterable[str | None] | None, content: dict[str, Any]) -
     return sum(bool(_WILDCARD.search(path or "")) for path in paths or ()) * size_of(content) <= _MOST_SEARCHED_VALUES
 
 
-def select(paths: Sequence[str | None] | None, content: dict[str, Any]) -> set[Place]:
+def select(paths: Sequence[str | None] | None, content: dict[str, Any]) -> set[FieldPath]:
     """Return the places that JSONPaths name in a use case. Wildcards name none unless it `is_searchable`."""
-    found: set[Place] = set()
+    found: set[FieldPath] = set()
     if not is_searchable(paths, content):
         paths = [path for path in paths or () if not _WILDCARD.search(path or "")]
     for compiled in filter(None, (_compiled(path.strip()) for path in paths or () if path)):
@@ -151,20 +151,20 @@ def select(paths: Sequence[str | None] | None, content: dict[str, Any]) -> set[P
     return found
 
 
-def is_within(place: Place, others: set[Place]) -> bool:
+def is_within(place: FieldPath, others: set[FieldPath]) -> bool:
     return bool(others) and any(place[:length] in others for length in range(min(len(place), MOST_DEPTH) + 1))
 
 
 # ---- ids and dates -------------------------------------------------------------------------------
 
 
-def family_of(place: Place) -> str:
+def family_of(place: FieldPath) -> str:
     """Return which kind of id a place holds, or ""."""
     parent, name = ["", "", *(part for part in place if isinstance(part, str))][-2:]
     return _FAMILIES.get(f"{parent}_ID" if name in ("ID", "id") else name, "")
 
 
-def id_key(place: Place, value: Any, side: str) -> str:
+def id_key(place: FieldPath, value: Any, side: str) -> str:
     """Return the name of a book's id in `Ids`, or "" for any other value. `side` tells who writes the message."""
     family = family_of(place) if isinstance(value, str) else ""
     # The files of a published story disagree about its case id, so all are one.
@@ -178,7 +178,7 @@ def case_of(content: dict[str, Any]) -> str:
     return next((part[name] for part in parts for name in _CASE_FIELDS if isinstance(part.get(name), str)), "")
 
 
-def moment_of(place: Place, value: Any) -> datetime | None:
+def moment_of(place: FieldPath, value: Any) -> datetime | None:
     """Return the time that a value names, unless it is no date-time or a date of birth."""
     if isinstance(value, str) and place[-1] != "birthDate" and _DATE_TIME.fullmatch(value):
         with suppress(ValueError):
@@ -202,7 +202,7 @@ class Clock(Struct, frozen=True):
     shift_seconds: float
     sent: Sequence[tuple[float, float]] = ()
 
-    def moved(self, place: Place, moment: datetime) -> datetime:
+    def moved(self, place: FieldPath, moment: datetime) -> datetime:
         told = moment.timestamp()
         after = (
             ceil(came + min((told - then) / 60, _MOST_AHEAD_SECONDS)) - told
@@ -214,7 +214,7 @@ class Clock(Struct, frozen=True):
 
 def renew(content: dict[str, Any], ids: Ids, side: str, author: str, seed: str, clock: Clock) -> dict[str, Any]:
     """Return a use case as `author` would write it: later, and with the run's ids. Add those that it makes to `ids`."""
-    news: dict[Place, Any] = {}
+    news: dict[FieldPath, Any] = {}
     for place, value in leaves(content):
         if moment := moment_of(place, value):
             with suppress(OverflowError):

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from admin.clients.state import HEADING, State, states_of
+from admin.clients.state import HEADING, ConnectionState, states_of
 from router.core.directory.clients import Client, Naming
 from tests.support.connections import NOW, OVER_TLS
 
@@ -23,7 +23,7 @@ def test_the_client_list_shows_connection_tls_queue_depth_and_certificate_expiry
     (state,) = states_of(
         "v", [A], [OVER_TLS, {**OVER_TLS, "user": "fr.health.aa"}, {**OVER_TLS, "vhost": "w"}], QUEUES, NOW
     )
-    assert state == State(
+    assert state == ConnectionState(
         "fr.health.a",
         "v",
         datetime(2026, 11, 18, 11, 6, 40, 500_000, tzinfo=UTC),

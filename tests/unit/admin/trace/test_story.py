@@ -9,7 +9,7 @@ import pytest
 from admin.trace.live import Following
 from admin.trace.story import (
     WHY_UNTOLD,
-    Message,
+    TracedMessage,
     describe_messages,
     find_related_events,
     list_text,
@@ -18,19 +18,19 @@ from admin.trace.story import (
 )
 from router.core.protocol.message_ids import redact as as_told
 from router.core.protocol.overdue import Reason
-from router.core.routing.delivery import Untold
+from router.core.routing.delivery import UndeliverableReason
 from router.observe.events import MessageEvent, message_event
 from tests.unit.admin.trace.making import BEGAN, SAMU, SDIS, Remembered, acknowledged, at, common, passed
-from watch.api import Verdict
+from watch.api import ClientStatus
 
 INBOX = f"{SAMU}.in.message"
 
 
-def story(identifier: str, *events: MessageEvent) -> list[Message]:
+def story(identifier: str, *events: MessageEvent) -> list[TracedMessage]:
     return describe_messages(find_related_events(Remembered(*events).find, identifier))
 
 
-def only(*events: MessageEvent) -> Message:
+def only(*events: MessageEvent) -> TracedMessage:
     (message,) = story("a_1", *events)
     return message
 
@@ -209,7 +209,12 @@ def test_trace_shows_the_error_report_of_a_partly_delivered_message() -> None:
 
 
 def recorded(action: str, seconds: float, identifier: str = "a_1", **fields: Any) -> MessageEvent:
-    untold = {"unreported": Untold.INBOX_FULL, "unreported_to": SDIS, "status_code": 500, "cause": "Non. / No."}
+    untold = {
+        "unreported": UndeliverableReason.INBOX_FULL,
+        "unreported_to": SDIS,
+        "status_code": 500,
+        "cause": "Non. / No.",
+    }
     return message_event(action, at=at(seconds), **common(identifier) | untold | fields)
 
 
@@ -285,12 +290,14 @@ def test_trace_output_fits_80_columns_without_breaking_ids() -> None:
 
 @pytest.mark.parametrize("reason", [reason for reason in Reason if reason not in (Reason.LOST, Reason.ACK_REFUSED)])
 def test_the_status_text_of_an_overdue_client_fits_80_columns(reason: Reason) -> None:
-    verdict = Verdict(SAMU, reason, ("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"), 90, None, 12345, 12345, "15", True)
+    verdict = ClientStatus(
+        SAMU, reason, ("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"), 90, None, 12345, 12345, "15", True
+    )
     assert max(map(len, verdict_text(verdict).splitlines())) <= 80 and "(test client)" in verdict_text(verdict)
 
 
 def test_the_status_text_of_an_overdue_client_gives_reason_vhost_backlog_and_phone_number() -> None:
-    assert verdict_text(Verdict(SAMU, Reason.NOT_READING, ("v",), 90, 3, 2, 1, "02 33 00 00 15")).splitlines() == [
+    assert verdict_text(ClientStatus(SAMU, Reason.NOT_READING, ("v",), 90, 3, 2, 1, "02 33 00 00 15")).splitlines() == [
         f"{SAMU}: is connected and does not read",
         "  vhost v  at least since 1970-01-01 00:01:30Z",
         "  1 message overdue, 2 cases not acknowledged, 3 messages in its inbox",
@@ -311,7 +318,7 @@ def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknow
 
 def test_each_reason_for_an_undelivered_report_has_an_english_and_a_french_text() -> None:
     french = (Path(__file__).parents[4] / "web" / "pages" / "hub.js").read_text()
-    assert [why for why in Untold if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []
+    assert [why for why in UndeliverableReason if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []
 
 
 def test_the_trace_list_shows_the_refusal_cause_when_sender_and_recipient_are_unknown() -> None:

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from bench.chaos.faults import KINDS, FaultKind, Victim, kinds_of, victims_among
 from bench.chaos.result import TIMELINE_HEADING, Chaos, Strike, summary, timeline_row
-from bench.ledger import Ledger, Verdict
+from bench.ledger import Ledger, LedgerResult
 from bench.procstat import describe_machine
 
 WORKER, *_ = KINDS
@@ -22,7 +22,7 @@ def strike(kind: FaultKind = WORKER, **other: Any) -> Strike:
     return replace(usual, **other)
 
 
-def verdict(*, lost: bool = False) -> Verdict:
+def verdict(*, lost: bool = False) -> LedgerResult:
     ledger = Ledger()
     ledger.published("a", 1, "inbox")
     ledger.confirmed("a", 1)

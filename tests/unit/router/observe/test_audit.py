@@ -7,14 +7,14 @@ import pytest
 
 from router.observe import person
 from router.observe.audit import Audit, AuditError
-from router.observe.person import UNKNOWN, Person, Source, account, command_person
+from router.observe.person import UNKNOWN, NameOrigin, Person, account, command_person
 from router.settings.config import Config
 from router.settings.sections import DirectoryConfig, LogConfig
 
 
 def test_each_audited_action_appends_a_json_line_to_a_private_file(tmp_path: Path) -> None:
     path = tmp_path / "audit.log"
-    Audit(path, Person("jo", Source.SUDO)).note("parked drop", vhost="v", id="abc")
+    Audit(path, Person("jo", NameOrigin.SUDO)).note("parked drop", vhost="v", id="abc")
     Audit(path).note("topology apply", force=True, changes=["+ [v] vhost", "é"])
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     assert lines[0] | {"at": ""} == {
@@ -64,11 +64,11 @@ NO_LOGIN, MARIE, HUBEX = 2**32 - 1, 1000, 10001
 @pytest.mark.parametrize(
     ("login", "uid", "environ", "expected"),
     [
-        (MARIE, 0, {"SUDO_USER": "jo", "HUBEX_OPERATOR": "paul"}, Person("marie", Source.LOGIN, "paul")),
-        (NO_LOGIN, 0, {"SUDO_USER": "jo"}, Person("jo", Source.SUDO)),
-        (0, 0, {"SUDO_USER": "root", "HUBEX_OPERATOR": "paul"}, Person("paul", Source.STATED)),
-        (NO_LOGIN, HUBEX, {"HUBEX_OPERATOR": "paul\udcff"}, Person("paul?", Source.STATED)),
-        (NO_LOGIN, MARIE, {}, Person("marie", Source.ACCOUNT)),
+        (MARIE, 0, {"SUDO_USER": "jo", "HUBEX_OPERATOR": "paul"}, Person("marie", NameOrigin.LOGIN, "paul")),
+        (NO_LOGIN, 0, {"SUDO_USER": "jo"}, Person("jo", NameOrigin.SUDO)),
+        (0, 0, {"SUDO_USER": "root", "HUBEX_OPERATOR": "paul"}, Person("paul", NameOrigin.STATED)),
+        (NO_LOGIN, HUBEX, {"HUBEX_OPERATOR": "paul\udcff"}, Person("paul?", NameOrigin.STATED)),
+        (NO_LOGIN, MARIE, {}, Person("marie", NameOrigin.ACCOUNT)),
         (4711, HUBEX, {"HUBEX_OPERATOR": " "}, UNKNOWN),
         (0, 0, {}, UNKNOWN),
         (NO_LOGIN, 4711, {}, UNKNOWN),
@@ -91,7 +91,7 @@ def test_an_audit_entry_is_copied_as_a_log_line_to_the_pipe_of_another_process(t
     reader, writer = os.pipe()
     log = LogConfig(audit_target=f"/proc/{os.getpid()}/fd/{writer}")
     config = Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"), log=log)
-    Audit.of(config, Person("marie", Source.LOGIN, "paul")).note("clients block", client=["a"], changes=[])
+    Audit.of(config, Person("marie", NameOrigin.LOGIN, "paul")).note("clients block", client=["a"], changes=[])
     os.close(writer)
     with open(reader, "rb") as pipe:
         (text,) = pipe.readlines()

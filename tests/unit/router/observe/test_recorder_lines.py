@@ -15,7 +15,7 @@ from router.core.message.envelope import Unread, read_xml
 from router.core.protocol.error_codes import Code, cause, cause_of
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Decision, Discard, Facts, Park, Refuse, Relay, Retry
-from router.core.routing.delivery import Role, Unreported, Untold
+from router.core.routing.delivery import Role, UndeliverableReason, UndeliverableReport
 from router.core.routing.parking import park_refused_report
 from router.names import REASON_UNKNOWN_KEY
 from router.observe.logs import EventLog
@@ -62,20 +62,20 @@ WITH_REPORT: dict[str, tuple[Role, Decision]] = {
 """Each action of an input that has a report, with its queue's role and its decision."""
 
 
-def settle(recorder: Recorder, action: str, unreported: Unreported | None) -> None:
+def settle(recorder: Recorder, action: str, unreported: UndeliverableReport | None) -> None:
     taken = delivery(body())
     (taken.role, taken.decision), taken.unreported = WITH_REPORT[action], unreported
     recorder.settled(taken, 0.001)
 
 
-@pytest.mark.parametrize("why", (None, Untold.INBOX_FULL, Untold.READS_NO_REPORTS))
+@pytest.mark.parametrize("why", (None, UndeliverableReason.INBOX_FULL, UndeliverableReason.READS_NO_REPORTS))
 @pytest.mark.parametrize("action", WITH_REPORT)
 def test_an_undeliverable_error_report_is_logged_with_its_cause_and_counted_as_unreported(
-    tmp_path: Path, action: str, why: Untold | None
+    tmp_path: Path, action: str, why: UndeliverableReason | None
 ) -> None:
     def tell(recorder: Recorder) -> None:
         recorder.know((SAMU,))
-        settle(recorder, action, why and Unreported(SAMU.id, why))
+        settle(recorder, action, why and UndeliverableReport(SAMU.id, why))
 
     (line,), counts = routes_of(tmp_path, tell)
     is_recorded = why is not None
@@ -117,7 +117,7 @@ def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipi
         recorder.know((SAMU, replace(deaf, vhosts=("elsewhere",))))
         taken = delivery(body(distributionKind="Error", content=[error()]), SAMU.publish_keys[2])
         taken.decision = decide(taken, rules(EasyPack(), (SAMU, deaf)), NOW)
-        taken.unreported = Unreported(SDIS.id, Untold.READS_NO_REPORTS)
+        taken.unreported = UndeliverableReport(SDIS.id, UndeliverableReason.READS_NO_REPORTS)
         recorder.settled(taken, 0.001)
 
     (line,), counts = routes_of(tmp_path, tell)
@@ -148,7 +148,7 @@ def test_undelivered_reports_force_one_log_write_per_batch_and_other_messages_no
     done = []
     for client in (None, SAMU, SAMU, None, SDIS):
         for _ in range(100):
-            settle(recorder, "refused", client and Unreported(client.id, Untold.INBOX_FULL))
+            settle(recorder, "refused", client and UndeliverableReport(client.id, UndeliverableReason.INBOX_FULL))
         recorder.write_records()
         done.append((log.write_now.call_count, send_counts.call_count))
     assert done == [(0, 0), (1, 1), (2, 1), (2, 1), (3, 2)], "a count goes at once only when its client begins"

@@ -7,7 +7,7 @@ from itertools import count
 from types import SimpleNamespace
 from typing import Any
 
-from router.core.limits.quota import Depth
+from router.core.limits.quota import QueueMeasurement
 from router.session import connections, measuring
 
 Task = Coroutine[Any, Any, Any]
@@ -99,8 +99,8 @@ class Inbox:
         self.read()
 
     @property
-    def depth(self) -> Depth:
-        return Depth(len(self), self.consumers)
+    def depth(self) -> QueueMeasurement:
+        return QueueMeasurement(len(self), self.consumers)
 
 
 class Broker:
@@ -110,12 +110,12 @@ class Broker:
         self.queues: defaultdict[tuple[str, str], Inbox] = defaultdict(Inbox)
         """By vhost and name."""
         self.answer_seconds = 0.0
-        self.distort: Callable[[Depth], Depth | None] = lambda depth: depth
+        self.distort: Callable[[QueueMeasurement], QueueMeasurement | None] = lambda depth: depth
         """Turns a true depth into the answer."""
         self.depth_questions = 0
         self.size_questions = 0
 
-    async def depth(self, vhost: str, queue: str, timeout_seconds: float) -> Depth | None:
+    async def depth(self, vhost: str, queue: str, timeout_seconds: float) -> QueueMeasurement | None:
         self.depth_questions += 1
         if self.answer_seconds:
             await Sleep(min(self.answer_seconds, timeout_seconds))

@@ -16,9 +16,9 @@ from router.core.limits.quota import Quotas
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.outcomes import CircuitBreaker, Failure, Outcome, OutputKind
 from router.core.publishing.outputs import Output
-from router.core.routing.crash_markers import CrashMarks
+from router.core.routing.crash_markers import CrashMarkers
 from router.core.routing.decisions import Rules
-from router.core.routing.delivery import Delivery, Role, Unreported
+from router.core.routing.delivery import Delivery, Role, UndeliverableReport
 from router.session.connections import Connections
 from router.session.flow import Flow
 from router.session.measuring import Measuring
@@ -35,7 +35,7 @@ from router.session.outbox import (
     Resubscribe,
 )
 from router.session.pipeline import Pipeline
-from router.session.shared import Observer, Shared, Source
+from router.session.shared import Observer, SessionState, SourceQueue
 from tests.unit.router.core.making import (
     CLIENTS,
     NOW,
@@ -189,7 +189,7 @@ class Stage:
         self.failures: list[str] = []
         self.received_from: list[Delivery] = []
         self.settlements: list[tuple[Delivery, float]] = []
-        self.unreported: list[Unreported] = []
+        self.unreported: list[UndeliverableReport] = []
         self.without_parking: list[Delivery] = []
         self.not_running: set[str] = set()
         """The `info` inboxes that nack although they are not full."""
@@ -202,12 +202,12 @@ class Stage:
         """Whether a measurement first waits for the confirms of its inbox, as it does in a real session."""
         self.measures: list[Measure] = []
         self.rests: list[Rest] = []
-        self.shared = Shared(
+        self.shared = SessionState(
             rules_in_use or rules(EasyPack(), (*CLIENTS, NOWHERE)),
             self.breaker,
             Quotas(),
             observer or self,
-            CrashMarks(),
+            CrashMarkers(),
             pending_max_bytes,
             lambda: self.now + decision_seconds * len(self.received_from),
             lambda: self.wall,
@@ -381,7 +381,7 @@ class Stage:
         self, queue: str = QUEUE, role: Role = Role.DISPATCH, prefetch: int = 256, alone: bool = False
     ) -> Pipeline:
         """An open pipeline on a fresh channel of each connection."""
-        made = Pipeline(Source(queue, role), self.shared, prefetch, DuplicateWindow(), alone)
+        made = Pipeline(SourceQueue(queue, role), self.shared, prefetch, DuplicateWindow(), alone)
         self.pipelines.append(made)
         key = made.source.queue
         self.flow.pipelines[key if key not in self.flow.pipelines else f"{key} {len(self.pipelines)}"] = made

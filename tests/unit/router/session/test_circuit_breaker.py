@@ -4,7 +4,7 @@ import pytest
 
 from router.core.directory.clients import Client
 from router.core.publishing.outcomes import Failure, Outcome, OutputKind
-from router.core.routing.delivery import Untold
+from router.core.routing.delivery import UndeliverableReason
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 
@@ -91,7 +91,7 @@ def test_a_report_returned_during_a_half_open_probe_is_logged_as_undeliverable(s
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
     stage.end_probe(stage.probes[0], Outcome.RETURNED)
     assert stage.published == [] and stage.acked == [(1, 1, True)]
-    assert stage.unreported == [(SAMU.id, Untold.NO_INBOX)]
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.NO_INBOX)]
 
 
 def test_a_501_report_for_an_inbox_with_an_open_breaker_is_sent_as_a_probe(stage: Stage) -> None:

@@ -21,7 +21,7 @@ from router.core.protocol.overdue import Overdue, Reason
 from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.publishing.outputs import Output
 from router.core.routing.decisions import Convert
-from router.core.routing.delivery import Delivery, Place, Role, Untold
+from router.core.routing.delivery import Delivery, DeliveryState, Role, UndeliverableReason
 from router.session.pipeline import Pipeline
 from tests.unit.router.core.making import FIRE, SAMU, SAMU2, published_by
 from tests.unit.router.session.stage import KEY, Stage
@@ -69,10 +69,10 @@ class Witness(Stage):
         return [*here, *self.relayed, *self.probes]
 
     def settled(self, delivery: Delivery, latency_seconds: float) -> None:
-        assert delivery.place is Place.UNSETTLED
+        assert delivery.place is DeliveryState.UNSETTLED
         assert delivery in self.stored or delivery.unreported is not None
         assert all(output.delivery is not delivery for output in self.open_outputs())
-        assert delivery.unreported != (SAMU.id, Untold.INBOX_FULL) or INFO not in self.not_running
+        assert delivery.unreported != (SAMU.id, UndeliverableReason.INBOX_FULL) or INFO not in self.not_running
         super().settled(delivery, latency_seconds)
 
 
@@ -210,20 +210,20 @@ class EveryRole(RuleBasedStateMachine):
 
     @invariant()
     def bytes_and_held_messages_are_counted(self) -> None:
-        by_place: Counter[Place] = Counter()
+        by_place: Counter[DeliveryState] = Counter()
         for pipeline in self.stage.pipelines:
             deliveries = in_hand(pipeline)
-            assert pipeline.inputs.held == sum(each.place is Place.HELD for each in deliveries)
+            assert pipeline.inputs.held == sum(each.place is DeliveryState.HELD for each in deliveries)
             for each in deliveries:
-                assert each.counted_bytes == len(each.body) or each.place is Place.UNSETTLED
+                assert each.counted_bytes == len(each.body) or each.place is DeliveryState.UNSETTLED
                 by_place[each.place] += each.counted_bytes
-        assert self.stage.shared.sizes.by_place == [by_place[place] for place in Place]
+        assert self.stage.shared.sizes.by_place == [by_place[place] for place in DeliveryState]
 
     @invariant()
     def what_is_unsettled_waits_for_an_answer(self) -> None:
         awaited = {output.delivery for output in self.stage.open_outputs()}
         for pipeline in self.stage.pipelines:
-            assert {each for each in in_hand(pipeline) if each.place is Place.UNSETTLED} <= awaited
+            assert {each for each in in_hand(pipeline) if each.place is DeliveryState.UNSETTLED} <= awaited
 
     @invariant()
     def vehicles_keep_their_order(self) -> None:

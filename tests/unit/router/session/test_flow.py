@@ -12,7 +12,7 @@ from router.core.publishing import outputs
 from router.core.publishing.ledger import UnconfirmedOutputs
 from router.core.publishing.outcomes import TABLE, Failure, Outcome, OutputKind, Step
 from router.core.publishing.outputs import Output
-from router.core.routing.delivery import Role, Untold
+from router.core.routing.delivery import Role, UndeliverableReason
 from tests.unit.router.core.making import SAMU, SDIS, XML, EasyPack, body, error, rules, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 from validators import Fault
@@ -249,7 +249,7 @@ def test_each_publish_outcome_triggers_the_action_listed_in_the_outcome_table(
     step = TABLE[kind, outcome]
     new = stage.published[before:]
     assert (kind, outcome, 2.0) in stage.outcomes
-    recorded = {Step.RECORD_FULL: Untold.INBOX_FULL, Step.RECORD_MISSING: Untold.NO_INBOX}
+    recorded = {Step.RECORD_FULL: UndeliverableReason.INBOX_FULL, Step.RECORD_MISSING: UndeliverableReason.NO_INBOX}
     assert stage.acked == ([(1, 1, True)] if step is Step.DONE or step in recorded else [])
     assert stage.unreported == ([(SAMU.id, recorded[step])] if step in recorded else [])
     assert (len(stage.held_up), len(stage.without_parking)) == (step is Step.HOLD, step is Step.RETURN_TO_SENDER)
@@ -348,7 +348,7 @@ def test_a_message_is_parked_without_a_report_when_building_the_report_raises(
     assert stage.kinds == ["forward", "park", "forward"]
     stage.confirm_all()
     assert stage.acked_tags() == [3] and stage.published[1].body == broken("b")
-    assert stage.unreported == [(SAMU.id, Untold.BUG)]
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.BUG)]
 
 
 @pytest.mark.parametrize("levels", (600, 900, 20_000))

@@ -6,10 +6,10 @@ import pytest
 
 from router import names
 from router.core.routing import dead_letters
-from router.core.routing.crash_markers import MARKS_BYTES, CrashMarks, seed_of
+from router.core.routing.crash_markers import MARKS_BYTES, CrashMarkers, seed_of
 from router.core.routing.delivery import Role
 from router.session.pipeline import Pipeline
-from router.session.shared import State
+from router.session.shared import PipelineState
 from tests.unit.router.core.making import SAMU, SDIS, body, error, published_by
 from tests.unit.router.session.stage import QUEUE, Stage, identifiers, message
 
@@ -18,8 +18,8 @@ def after_crashes(crashes: int, payload: bytes) -> Stage:
     """Return a worker whose predecessors died while they decided on `payload`."""
     stage, memory = Stage(), memoryview(bytearray(MARKS_BYTES))
     for _ in range(crashes):
-        CrashMarks(memory).mark(seed_of(stage.shared.rules.vhost, QUEUE), payload)
-    stage.shared.marks = CrashMarks(memory)
+        CrashMarkers(memory).mark(seed_of(stage.shared.rules.vhost, QUEUE), payload)
+    stage.shared.marks = CrashMarkers(memory)
     stage.pipeline()
     return stage
 
@@ -67,7 +67,7 @@ def test_a_suspected_poison_message_restarts_its_consumer_with_a_prefetch_of_one
     )
     assert stage.isolated == [pipeline]
     assert identifiers(stage.published) == ["before"]
-    assert stage.shared.sizes.pending_bytes == 0 and pipeline.state is State.CLOSING
+    assert stage.shared.sizes.pending_bytes == 0 and pipeline.state is PipelineState.CLOSING
     stage.deliver(pipeline, message("later"))
     assert identifiers(stage.published) == ["before"]
     stage.confirm(1)

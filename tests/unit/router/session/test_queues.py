@@ -16,7 +16,7 @@ from router.core.directory.vhost_view import Directory
 from router.core.routing.decisions import Rules
 from router.session import queues
 from router.session.pipeline import Pipeline
-from router.session.shared import State, sources_of
+from router.session.shared import PipelineState, sources_of
 from tests.unit.router.core.making import EasyPack, rules
 from tests.unit.router.session.stage import Stage
 
@@ -48,7 +48,7 @@ class Worker:
         return len(self._hub.workers)
 
     async def open(self, pipeline: Pipeline) -> None:
-        pipeline.state = State.OPEN
+        pipeline.state = PipelineState.OPEN
         self._hub.subscribers.setdefault(pipeline.source.queue, []).append(self.name)
 
     open_or_restart = open

@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from router import names
 from router.core.directory.clients import Client, Ordering
-from router.core.limits.quota import Depth, QueueLimits
+from router.core.limits.quota import QueueLimits, QueueMeasurement
 from router.core.publishing.outcomes import Outcome
 from router.core.publishing.waiting import AGAIN_SECONDS
-from router.core.routing.delivery import Role, Untold
+from router.core.routing.delivery import Role, UndeliverableReason
 from router.session.measuring import ANSWER_SECONDS, REFRESH_SECONDS
 from tests.unit.router.core.making import (
     FIRE,
@@ -117,7 +117,7 @@ def test_a_failed_measurement_lets_messages_pass_and_the_next_good_one_refuses_a
     if fault == "late answer":
         spent.broker.answer_seconds = 2 * ANSWER_SECONDS
     else:
-        spent.broker.distort = lambda _: None if fault == "no answer" else Depth(0, 0)
+        spent.broker.distort = lambda _: None if fault == "no answer" else QueueMeasurement(0, 0)
     spent.advance(1.0)
     assert set(send(spent, 2 * BATCH_MESSAGES)) == {"forward"}
     spent.broker.answer_seconds, spent.broker.distort = 0.0, lambda depth: depth
@@ -347,7 +347,7 @@ def test_refused_error_reports_share_one_quota_in_parking_whatever_recipients_th
     stage.deliver(stage.pipelines[0], *reports, key=SAMU.publish_keys[2])
     stage.confirm_all()
     assert stage.kinds == ["park"] * SHARED_MESSAGES
-    assert stage.unreported == [(SAMU.id, Untold.NOBODY)] * (len(reports) - SHARED_MESSAGES)
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.NOBODY)] * (len(reports) - SHARED_MESSAGES)
     assert [nacked(stage) for _ in range(SHARED_MESSAGES + 1)][-1] == ["park", "report"]
 
 
@@ -359,7 +359,7 @@ def test_error_reports_that_expire_in_their_dispatch_queue_share_one_quota_in_pa
     stage.deliver(dead, *reports, key=SAMU.publish_keys[2], exchange=names.DEAD_SHARD, headers=headers)
     stage.confirm_all()
     assert stage.kinds == ["park"] * SHARED_MESSAGES
-    assert stage.unreported == [(SAMU.id, Untold.NOBODY)] * (len(reports) - SHARED_MESSAGES)
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.NOBODY)] * (len(reports) - SHARED_MESSAGES)
 
 
 def test_a_recipient_that_rejects_messages_uses_none_of_their_senders_quotas() -> None:

@@ -12,7 +12,7 @@ from router.core.directory.clients import Ordering
 from router.core.protocol.overdue import Overdue, Reason
 from router.core.publishing.outcomes import Outcome
 from router.core.publishing.waiting import AGAIN_SECONDS, NOTICE_MAX_SECONDS
-from router.core.routing.delivery import Role, Untold
+from router.core.routing.delivery import Role, UndeliverableReason
 from router.session.pipeline import Pipeline
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, error, rules, when
 from tests.unit.router.session.stage import Stage, message
@@ -73,14 +73,14 @@ def test_a_report_nacked_by_a_full_inbox_is_logged_and_its_message_is_acked(begi
     published = len(stage.published)
     assert (stage.last.key, stage.acked) == (INFO, [])
     nack_last(stage)
-    assert stage.unreported == [(SAMU.id, Untold.INBOX_FULL)] and stage.acked_tags() == [1]
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.INBOX_FULL)] and stage.acked_tags() == [1]
     assert len(stage.published) == published and stage.shared.sizes.unsettled_bytes == 0
 
 
 @pytest.mark.parametrize("begin", (*FINAL, *NOTICES, not_parked))
 def test_a_report_for_a_client_with_reports_disabled_is_logged_instead_of_published(begin: Begin) -> None:
     begin(stage := Stage(rules(EasyPack(), (replace(SAMU, reports=False), SDIS))))
-    assert stage.unreported == [(SAMU.id, Untold.READS_NO_REPORTS)] and stage.acked_tags() == [1]
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.READS_NO_REPORTS)] and stage.acked_tags() == [1]
     assert "report" not in stage.kinds
 
 
@@ -132,7 +132,7 @@ def test_a_failing_notice_is_logged_and_given_up_before_the_consumer_timeout() -
     stage.now += NOTICE_MAX_SECONDS
     stage.try_held()
     nack_last(stage)
-    assert stage.unreported == [(SAMU.id, Untold.INBOX_SILENT)] and stage.acked_tags() == [1]
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.INBOX_SILENT)] and stage.acked_tags() == [1]
 
 
 def test_undeliverable_parking_notices_hold_at_most_half_the_prefetch() -> None:
@@ -157,7 +157,7 @@ def test_a_client_error_report_nacked_by_a_full_inbox_is_logged_under_its_recipi
     report = message("r", recipient=SAMU2, distributionKind="Error", content=[error()])
     stage.deliver(stage.pipelines[0], report, key=SAMU.publish_keys[2])
     nack_last(stage)
-    assert stage.unreported == [(SAMU2.id, Untold.INBOX_FULL)] and stage.kinds == ["forward"]
+    assert stage.unreported == [(SAMU2.id, UndeliverableReason.INBOX_FULL)] and stage.kinds == ["forward"]
     assert stage.acked_tags() == [1]
 
 
@@ -165,7 +165,7 @@ def test_a_report_whose_probe_is_nacked_by_a_full_inbox_is_logged_as_undeliverab
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
     stage.end_probe(stage.probes[0], Outcome.NACKED)
-    assert stage.unreported == [(SAMU.id, Untold.INBOX_FULL)] and stage.acked_tags() == [1]
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.INBOX_FULL)] and stage.acked_tags() == [1]
 
 
 def test_an_unknown_key_message_that_can_be_neither_parked_nor_reported_is_logged_and_acked(stage: Stage) -> None:
@@ -173,21 +173,25 @@ def test_an_unknown_key_message_that_can_be_neither_parked_nor_reported_is_logge
     stage.deliver(pipeline, message("a"), key="who.knows")
     stage.confirm(1, pipeline=pipeline, stored=False)
     stage.give_back(stage.last)
-    assert stage.unreported == [("who.knows", Untold.NO_INBOX)] and stage.acked_tags(pipeline) == [1]
+    assert stage.unreported == [("who.knows", UndeliverableReason.NO_INBOX)] and stage.acked_tags(pipeline) == [1]
 
 
 def test_an_overdue_request_without_a_valid_client_is_logged_and_not_parked() -> None:
     pipeline = (stage := Stage()).pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     request = msgspec.json.encode(Overdue("a", "", "", Reason.LOST))
     stage.deliver(pipeline, request, key="", exchange=names.OVERDUE, headers={names.HEADER_CLIENT: "no client"})
-    assert (stage.published, stage.unreported, stage.acked_tags()) == ([], [("no client", Untold.NOBODY)], [1])
+    assert (stage.published, stage.unreported, stage.acked_tags()) == (
+        [],
+        [("no client", UndeliverableReason.NOBODY)],
+        [1],
+    )
 
 
 def test_an_unreadable_overdue_request_is_logged_and_not_parked() -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     stage.deliver(pipeline, b"{}", key="", exchange=names.OVERDUE, headers=HEADERS)
-    assert (stage.published, stage.unreported, stage.acked_tags()) == ([], [(SAMU.id, Untold.BUG)], [1])
+    assert (stage.published, stage.unreported, stage.acked_tags()) == ([], [(SAMU.id, UndeliverableReason.BUG)], [1])
 
 
 def test_parking_is_attempted_again_for_a_held_message_that_raises_an_internal_error(

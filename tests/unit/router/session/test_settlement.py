@@ -19,10 +19,10 @@ from router.core.directory.clients import Client, Ordering
 from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.publishing.outputs import Output
 from router.core.routing.decisions import Rules
-from router.core.routing.delivery import Delivery, Place, Role, Unreported, Untold
+from router.core.routing.delivery import Delivery, DeliveryState, Role, UndeliverableReason, UndeliverableReport
 from router.session.flow import TURN_SECONDS
 from router.session.pipeline import Pipeline
-from router.session.shared import State
+from router.session.shared import PipelineState
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, body, published_by, rules, when
 from tests.unit.router.session.stage import KEY, NOWHERE, SHARED_QUEUE, Publish, Stage, message
 
@@ -40,7 +40,7 @@ class Input:
         self.name, self.kind, self.pipeline = name, kind, pipeline
         self.deliveries = 0
         self.done = False
-        self.unreported: Unreported | None = None
+        self.unreported: UndeliverableReport | None = None
         self.tag = 0
         self.channel = 0
         self.publishes: list[Publish] = []
@@ -125,7 +125,7 @@ class Books(RuleBasedStateMachine):
         self.deliver_to(self.stage.pipelines[2], [ENDED] * count)
 
     def deliver_to(self, pipeline: Pipeline, kinds: list[str]) -> None:
-        if pipeline.state is not State.OPEN:
+        if pipeline.state is not PipelineState.OPEN:
             return
         contents = []
         for kind in kinds:
@@ -308,7 +308,10 @@ class Books(RuleBasedStateMachine):
         if not stored and "CONFIRMED" not in trials:
             # Only a report that nobody can get is let go, and it is recorded with what the broker said.
             said = {state for kind, state in states if kind == "report"} | {state.lower() for state in trials}
-            proofs = {Untold.INBOX_FULL: {NACKED}, Untold.NO_INBOX: {"returned and closed", RETURNED}}
+            proofs = {
+                UndeliverableReason.INBOX_FULL: {NACKED},
+                UndeliverableReason.NO_INBOX: {"returned and closed", RETURNED},
+            }
             assert found.unreported is not None and said & proofs[found.unreported.why], story
         for at, (kind, state) in enumerate(states):
             if kind != "report" and state in ("returned and closed", NACKED):
@@ -329,7 +332,7 @@ class Books(RuleBasedStateMachine):
         undecided = [one for pipeline in pipelines for one in pipeline.inputs.pending] + in_line
         assert shared.sizes.pending_bytes == sum(len(one.body) for one in undecided)
         taken = [one for pipeline in pipelines for one in pipeline.inputs._taken]
-        decided = [one for one in taken if one.place is not Place.SETTLED and one not in in_line]
+        decided = [one for one in taken if one.place is not DeliveryState.SETTLED and one not in in_line]
         open_outputs = [one for pipeline in pipelines for one in pipeline.outputs.older_than(float("inf"))]
         reports = [one for one in open_outputs if one.kind in (OutputKind.REPORT, OutputKind.NOTICE)]
         least_bytes = sum(len(one.body) for one in (*decided, *reports))

@@ -14,8 +14,8 @@ from router.broker.statistics import Statistics
 from router.core.assignment import Assignment, QueueConsumers
 from router.core.publishing.duplicates import DuplicateWindow
 from router.core.publishing.outcomes import SCOPES, CircuitBreaker, Failure, Scope
-from router.core.routing.crash_markers import CrashMarks
-from router.core.routing.delivery import Place, Role
+from router.core.routing.crash_markers import CrashMarkers
+from router.core.routing.delivery import DeliveryState, Role
 from router.core.routing.poison import DEAD_LETTERS_LATER_SECONDS
 from router.errors import BrokerError
 from router.session import vhost
@@ -27,7 +27,7 @@ from router.session.outbox import Alarm, Broken, Probe, ReadInputs, Resubscribe
 from router.session.pipeline import Pipeline
 from router.session.queues import Queues, may_hand_over
 from router.session.scope import ConnectionScope
-from router.session.shared import Source, sources_of
+from router.session.shared import SourceQueue, sources_of
 from router.session.vhost import VhostSession
 from tests.unit.router.core.making import CLIENTS, SAMU, EasyPack, delivery, rules
 from tests.unit.router.session.stage import QUEUE, Stage, message
@@ -254,7 +254,7 @@ def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_co
         consuming._subscribe, consuming.close_channel = subscribe, close  # type: ignore[method-assign]
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         pipeline = stage.flow.pipelines[QUEUE] = Pipeline(
-            Source(QUEUE, Role.DISPATCH), stage.shared, 16, DuplicateWindow(), False
+            SourceQueue(QUEUE, Role.DISPATCH), stage.shared, 16, DuplicateWindow(), False
         )
         scope.spawn(channels.open(pipeline))
         await soon(lambda: order == ["asked"])
@@ -306,11 +306,11 @@ def test_held_strict_order_messages_delay_a_queue_handover_by_up_to_a_minute() -
     pipeline, held = Stage().pipeline(), delivery(b"{}")
     pipeline.inputs.arrive(held)
     assert may_hand_over(pipeline, 100.0)
-    pipeline.inputs.move(held, Place.HELD)
+    pipeline.inputs.move(held, DeliveryState.HELD)
     assert [may_hand_over(pipeline, now) for now in (100.0, 159.9, 160.0)] == [False, False, True]
-    pipeline.inputs.move(held, Place.UNSETTLED)
+    pipeline.inputs.move(held, DeliveryState.UNSETTLED)
     assert may_hand_over(pipeline, 160.0)
-    pipeline.inputs.move(held, Place.HELD)
+    pipeline.inputs.move(held, DeliveryState.HELD)
     assert not may_hand_over(pipeline, 170.0), "the minute counts from the next time"
 
 
@@ -325,7 +325,7 @@ def session(status: Callable[[bool, str], None], statistics: Any = NOTHING_KNOWN
         statistics,
         Settings("me", 256, 30.0, 1000, 1000, 1000),
         Stage(),
-        CrashMarks(),
+        CrashMarkers(),
         status,
         lambda: None,
         OtherVhosts("v", lambda _, __: URL("amqp://nowhere"), lambda: None, 1000, 30.0, print),
@@ -397,7 +397,7 @@ def test_a_queue_whose_prefetch_is_full_of_held_messages_counts_as_stalled() -> 
         pipeline = stage.pipeline(prefetch=2)
         for _ in range(count):
             pipeline.inputs.arrive(delivery(b"", "a.out.message"))
-            pipeline.inputs.move(pipeline.inputs.take(), Place.HELD)
+            pipeline.inputs.move(pipeline.inputs.take(), DeliveryState.HELD)
     made._connections = stage.connections
     assert (made.gauges()["held_messages"], made.gauges()["stalled_queues"]) == (3, 1)
 

@@ -14,7 +14,7 @@ from router.core.protocol.overdue import Reason
 from router.names import DISPATCH_PREFIX
 from router.settings.config import Config
 from router.settings.sections import HttpConfig, WatchConfig
-from watch.api import Summary, Verdict, WatchClient
+from watch.api import ClientStatus, Summary, WatchClient
 from web.operators.overview import Figures, Overview, WaitingQueue, waiting
 from web.shared.causes import Passing
 
@@ -43,7 +43,7 @@ def gathering(api: Management | None) -> Overview:
     return Overview(Config(http=HttpConfig(port=1), watch=WatchConfig(port=1)), api and Monitor(api))
 
 
-def watched(monkeypatch: pytest.MonkeyPatch, *verdicts: Verdict, hears: bool = True) -> Figures:
+def watched(monkeypatch: pytest.MonkeyPatch, *verdicts: ClientStatus, hears: bool = True) -> Figures:
     monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], list(verdicts)))
     return gathering(Api([])).figures(CONTENT)
 
@@ -51,8 +51,8 @@ def watched(monkeypatch: pytest.MonkeyPatch, *verdicts: Verdict, hears: bool = T
 def test_the_overview_takes_clients_to_call_and_the_overdue_count_from_the_watch(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    hung = Verdict("fr.health.a", Reason.NOT_READING, (VHOST,), 5.0, overdue=2)
-    found = watched(monkeypatch, hung, Verdict("fr.health.b", Reason.SERVED, (VHOST,), overdue=1))
+    hung = ClientStatus("fr.health.a", Reason.NOT_READING, (VHOST,), 5.0, overdue=2)
+    found = watched(monkeypatch, hung, ClientStatus("fr.health.b", Reason.SERVED, (VHOST,), overdue=1))
     assert (found.calls, found.overdue, found.clients[0].verdicts) == ([hung], 3, [hung])
 
 

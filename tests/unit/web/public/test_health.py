@@ -12,7 +12,7 @@ from router.core.directory.version import Content
 from router.core.directory.vhosts import PartnerLink, Vhost
 from router.status.health import Health, Part, PartKind, report
 from router.status.nodes import Nodes
-from web.public.health import Reading, national_health
+from web.public.health import HealthSnapshot, national_health
 from web.shared.causes import BrokerView
 
 NEXSIS = Client(
@@ -45,7 +45,7 @@ def degraded(kind: PartKind, name: str = "secret") -> Part:
 
 
 def health(*parts: Part, broker: BrokerView | None = None, content: Content = CONTENT, **more: Any) -> dict[str, Any]:
-    found = national_health(Reading(content, report(parts), broker or view(), **more))
+    found = national_health(HealthSnapshot(content, report(parts), broker or view(), **more))
     assert "secret" not in str(found)
     return found
 

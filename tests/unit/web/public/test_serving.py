@@ -2,7 +2,7 @@
 
 import asyncio
 
-from web.public.serving import KEPT_SECONDS, Shared
+from web.public.serving import KEPT_SECONDS, CachedResult
 
 
 def test_concurrent_public_requests_share_one_cached_result_even_if_one_is_cancelled() -> None:
@@ -16,7 +16,7 @@ def test_concurrent_public_requests_share_one_cached_result_even_if_one_is_cance
 
     async def story() -> None:
         nonlocal now
-        shared = Shared(read, lambda: now)
+        shared = CachedResult(read, lambda: now)
         leaving = asyncio.create_task(shared.get())
         await asyncio.sleep(0)
         now += 10 * KEPT_SECONDS  # a slow broker is not asked twice at once

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from router.observe.events import MessageEvent
 from watch.state import State
 from web.sandbox import history as history_module
-from web.sandbox.history import KEPT_SECONDS, PAGE_ROWS, Copy, History, Message, Software, id_of_digest
+from web.sandbox.history import KEPT_SECONDS, PAGE_ROWS, Copy, History, MessageRow, Software, id_of_digest
 from web.sandbox.recent import EVENTS_MAX
 
 SENDER, RECIPIENT, STRANGER = "fr.health.samu050", "fr.fire.sdis50", "fr.health.samu330"
@@ -27,8 +27,8 @@ def history(tmp_path: Path) -> Iterator[History]:
     made.close()
 
 
-def written(identifier: str, at: float, publisher: str = SENDER) -> Message:
-    return Message("v", identifier, 0, at, publisher, RECIPIENT, publisher)
+def written(identifier: str, at: float, publisher: str = SENDER) -> MessageRow:
+    return MessageRow("v", identifier, 0, at, publisher, RECIPIENT, publisher)
 
 
 def line(identifier: str, action: str, client: str = SENDER, at: float = 1.0, **more: Any) -> MessageEvent:
@@ -37,7 +37,7 @@ def line(identifier: str, action: str, client: str = SENDER, at: float = 1.0, **
     return MessageEvent(at=datetime.fromtimestamp(at, UTC), action=action, client=client, **facts)
 
 
-def actions(history: History, message: Message, client: str = "") -> list[str]:
+def actions(history: History, message: MessageRow, client: str = "") -> list[str]:
     status = history.status(message, client or message.publisher)
     return [event.action for event in status.events] if status else []
 

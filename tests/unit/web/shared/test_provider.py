@@ -13,7 +13,7 @@ from starlette.requests import Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
 
-from router.observe.person import Source
+from router.observe.person import NameOrigin
 from router.settings.sections import LoginConfig
 from tests.support.pages import served
 from tests.support.secret_files import secret_file
@@ -183,5 +183,5 @@ def test_a_dotted_claim_name_selects_a_nested_claim_unless_it_exists_literally()
 
 
 def test_an_operator_session_ends_when_the_oidc_provider_is_removed_from_the_configuration() -> None:
-    operator = Guest("marie", (), True, 1.0, Source.PROVIDER)
+    operator = Guest("marie", (), True, 1.0, NameOrigin.PROVIDER)
     assert (in_force(operator, has_provider=True), in_force(operator, has_provider=False)) == (operator, None)

@@ -14,9 +14,9 @@ from router.core.limits.quota import (
     READING_SECONDS,
     SHARED_MIN_BYTES,
     Admission,
-    Depth,
     InboxAccount,
     QueueLimits,
+    QueueMeasurement,
     Quotas,
     Traffic,
 )
@@ -43,7 +43,7 @@ class Inbox:
 
     def measure(self, sender: str = "a") -> None:
         account = self.account(sender)
-        account.measured(account.snapshot(), Depth(len(self.sizes), 1, sum(self.sizes)), self.now)
+        account.measured(account.snapshot(), QueueMeasurement(len(self.sizes), 1, sum(self.sizes)), self.now)
 
     def send(self, size_bytes: int = MIB, traffic: Traffic = Traffic.CASE, sender: str = "a") -> Admission:
         account = self.account(sender)
@@ -151,8 +151,10 @@ def test_refusals_begin_again_once_the_recipient_has_stopped_reading(spent: Inbo
     assert spent.flood() <= BATCH_MIB
 
 
-@pytest.mark.parametrize("answer", [None, Depth(0, 0)], ids=("no answer", "a queue that timed out"))
-def test_a_failed_measurement_refuses_nothing_and_forgets_nothing(spent: Inbox, answer: Depth | None) -> None:
+@pytest.mark.parametrize("answer", [None, QueueMeasurement(0, 0)], ids=("no answer", "a queue that timed out"))
+def test_a_failed_measurement_refuses_nothing_and_forgets_nothing(
+    spent: Inbox, answer: QueueMeasurement | None
+) -> None:
     account, unread_bytes = spent.account(), spent.account().unread_bytes
     for _ in range(3):
         spent.now += 1
@@ -167,7 +169,7 @@ def test_an_inbox_that_stays_empty_without_consumers_is_believed_in_the_end(spen
     account = spent.account()
     spent.read(1000)
     for seconds in (0, DOUBT_SECONDS):
-        account.measured(account.snapshot(), Depth(0, 0), spent.now + seconds)
+        account.measured(account.snapshot(), QueueMeasurement(0, 0), spent.now + seconds)
     spent.now += 60
     spent.sizes.extend([100] * 1000)  # of another sender
     assert spent.flood() >= QUOTA_MIB
@@ -178,7 +180,7 @@ def test_messages_confirmed_during_a_measurement_are_not_mistaken_for_reading(sp
     asked = account.snapshot()
     spent.sizes.append(MIB)
     account.confirmed(Traffic.CASE, MIB)
-    account.measured(asked, Depth(len(spent.sizes), 1), spent.now)
+    account.measured(asked, QueueMeasurement(len(spent.sizes), 1), spent.now)
     spent.measure()
     assert not account.is_being_read(spent.now)
 
@@ -271,9 +273,9 @@ def test_the_quota_in_parking_is_free_again_once_two_measurements_show_that_it_w
     quotas = Quotas()
     fill(quotas, names.PARKED)
     for messages in (0, 32, 0, 32, 10):
-        quotas.parking_measured(Depth(messages, 0), 1.0)
+        quotas.parking_measured(QueueMeasurement(messages, 0), 1.0)
         assert fill(quotas, names.PARKED) == 0
-    quotas.parking_measured(Depth(10, 0), 1.0)
+    quotas.parking_measured(QueueMeasurement(10, 0), 1.0)
     assert fill(quotas, names.PARKED) == 22
 
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from examples import MESSAGES
-from router.core.message.envelope import Reading, read_json
+from router.core.message.envelope import ValidMessage, read_json
 from router.core.message.id_lengths import CONTENT_ID_MAX_CHARACTERS, ENVELOPE_ID_MAX_CHARACTERS, find_long_id
 from router.core.routing.decisions import Forward, Refuse
 from tests.support.decisions import decided, forwarded, refused
@@ -22,7 +22,7 @@ TOO_LONG = "x" * (CONTENT_ID_MAX_CHARACTERS + 1)
 
 def long_field(text: bytes) -> str | None:
     reading = read_json(text, pack())
-    assert isinstance(reading, Reading), reading
+    assert isinstance(reading, ValidMessage), reading
     found = find_long_id(reading)
     return None if found is None else found.field
 
@@ -105,7 +105,7 @@ def test_an_odd_value_beside_a_long_text_does_not_break_the_search_for_long_ids(
 def test_no_shipped_sample_has_too_long_an_id() -> None:
     """Most samples are bare use cases, so each one is searched as the content of a valid envelope."""
     reading = read_json(body(), pack())
-    assert isinstance(reading, Reading)
+    assert isinstance(reading, ValidMessage)
     samples = [*MESSAGES.rglob("*.json"), *(REFERENCE / "samples" / "examples").rglob("*.json")]
     assert len(samples) > 100
     assert [path for path in samples if find_long_id(replace(reading, text=path.read_bytes()))] == []

@@ -11,7 +11,7 @@ from pamqp.commands import Basic
 from router.core.publishing.ledger import TARGETS_KEPT, Inputs, Sizes, UnconfirmedOutputs
 from router.core.publishing.outcomes import OutputKind
 from router.core.publishing.outputs import Output
-from router.core.routing.delivery import Place
+from router.core.routing.delivery import DeliveryState
 from router.errors import FrameError
 from tests.unit.router.core.making import delivery
 
@@ -51,18 +51,18 @@ class InputsMachine(RuleBasedStateMachine):
         thing.tag = (self.all[-1].tag if self.all else 0) + gap
         self.all.append(thing)
         self.ledger.arrive(thing)
-        self.ledger.move(self.ledger.take(), Place.UNSETTLED)
+        self.ledger.move(self.ledger.take(), DeliveryState.UNSETTLED)
 
     @precondition(lambda self: self.all)
     @rule(data=st.data())
     def settle(self, data: st.DataObject) -> None:
-        self.ledger.move(data.draw(st.sampled_from(self.all)), Place.SETTLED)
+        self.ledger.move(data.draw(st.sampled_from(self.all)), DeliveryState.SETTLED)
 
     @rule()
     def acknowledge(self) -> None:
         prefix = []
         for thing in self.all:
-            if thing.place is not Place.SETTLED:
+            if thing.place is not DeliveryState.SETTLED:
                 break
             prefix.append(thing.tag)
         expected = prefix[-1] if prefix and prefix[-1] > self.acknowledged else 0
@@ -72,7 +72,7 @@ class InputsMachine(RuleBasedStateMachine):
     @invariant()
     def what_is_open_is_counted(self) -> None:
         assert len(self.ledger) == sum(thing.tag > self.acknowledged for thing in self.all)
-        unsettled_bytes = sum(len(thing.body) for thing in self.all if thing.place is Place.UNSETTLED)
+        unsettled_bytes = sum(len(thing.body) for thing in self.all if thing.place is DeliveryState.UNSETTLED)
         assert (self.sizes.pending_bytes, self.sizes.unsettled_bytes) == (0, unsettled_bytes)
 
 

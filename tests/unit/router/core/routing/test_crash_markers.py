@@ -5,7 +5,7 @@ from zlib import crc32
 
 import pytest
 
-from router.core.routing.crash_markers import MARKS_BYTES, SLOTS, CrashMarks, seed_of
+from router.core.routing.crash_markers import MARKS_BYTES, SLOTS, CrashMarkers, seed_of
 
 SEED = seed_of("15-15_v2.1", "dispatch.00")
 
@@ -16,11 +16,11 @@ def memory() -> memoryview:
 
 
 def crash(memory: memoryview, body: bytes, seed: int = SEED) -> int:
-    return CrashMarks(memory).mark(seed, body)
+    return CrashMarkers(memory).mark(seed, body)
 
 
 def survive(memory: memoryview, body: bytes) -> int:
-    marks = CrashMarks(memory)
+    marks = CrashMarkers(memory)
     crashes = marks.mark(SEED, body)
     marks.survived()
     return crashes
@@ -39,7 +39,7 @@ def test_processing_a_message_successfully_clears_its_crash_mark(memory: memoryv
 
 
 def test_nested_processing_of_messages_leaves_no_crash_mark(memory: memoryview) -> None:
-    marks = CrashMarks(memory)
+    marks = CrashMarkers(memory)
     assert [marks.mark(SEED, body) for body in (b"held", b"held", b"given up")] == [0, 0, 0]
     marks.survived()
     marks.survived()

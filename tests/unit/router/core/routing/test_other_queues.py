@@ -383,7 +383,7 @@ def test_hub_headers_are_trusted_only_from_exchanges_that_clients_cannot_write_t
     role: Role, exchange: str, key: str, believed: bool
 ) -> None:
     given = given_from(role, body(), key, exchange, headers=FORGED)
-    assert given.believed is believed
+    assert given.has_trusted_headers is believed
     assert given.publish_key == (SAMU2.publish_keys[1] if believed else key)
     assert given.attempt == (3 if believed else 0)
     assert given.first_seen_ms == (1 if believed else 0)

@@ -40,7 +40,7 @@ from web.sandbox.recette.book import OWN_BOOK, Case, Step, find_files, read_book
 from web.sandbox.recette.run import Run, Verdict
 from web.sandbox.recette.values import (
     MAY_LIE_AHEAD,
-    Place,
+    FieldPath,
     case_of,
     changed,
     family_of,
@@ -79,7 +79,7 @@ def cases_of(name: str) -> list[Case]:
     return [replace(each, steps=tuple(map(ignoring, each.steps))) if "ignored" in name else each for each in book.cases]
 
 
-def ids_in(content: Any) -> dict[Place, str]:
+def ids_in(content: Any) -> dict[FieldPath, str]:
     return {place: value for place, value in leaves(content) if family_of(place) in WORDS}
 
 
@@ -102,7 +102,7 @@ def right_messages(book: str, number: int) -> list[tuple[Content, set[str]]]:
 
 
 def written(step: Step, at: int, own: dict[str, str]) -> Content:
-    news: dict[Place, str] = {rules.REFERENCES[step.root]: f"robot_{at - 1}"} if step.is_answer else {}
+    news: dict[FieldPath, str] = {rules.REFERENCES[step.root]: f"robot_{at - 1}"} if step.is_answer else {}
     for place, value in leaves(step.content):
         if (family := family_of(place)) in WORDS:  # each holds the case's number, and begins as the one before
             news[place] = own.setdefault(value, f"{EDITOR}.{WORDS[family]}.D1.1{'1' * len(own)}")
@@ -124,7 +124,7 @@ def as_text(seconds: float) -> str:
     return date_time(datetime.fromtimestamp(seconds, UTC))
 
 
-def times_in(content: Content) -> dict[Place, float]:
+def times_in(content: Content) -> dict[FieldPath, float]:
     moments = {place: moment_of(place, value) for place, value in leaves(content) if place[-1] not in MAY_LIE_AHEAD}
     return {place: moment.timestamp() for place, moment in moments.items() if moment}
 
@@ -173,7 +173,7 @@ def failed_steps(run: Run) -> list[int]:
     return [at for at, attempt in begun if rules.verdict_of_step(attempt, False) is not Verdict.RIGHT]
 
 
-def without(content: Content, place: Place) -> Content:
+def without(content: Content, place: FieldPath) -> Content:
     copy: Any = deepcopy(content)
     parent = reduce(getitem, place[:-1], copy)
     del parent[place[-1]]
@@ -248,7 +248,7 @@ def extra_fields(book: str) -> Iterator[tuple[int, int, Content]]:
     for number, at, right in sent_steps(book):
         steps = cases_of(book)[number].steps
         said = {place[1:]: value for step in steps[:at] for place, value in leaves(step.content)}
-        extras: dict[Place, str] = {("qualification", "details", "status"): "CLOTURE", ("status",): "ANNULEE"}
+        extras: dict[FieldPath, str] = {("qualification", "details", "status"): "CLOTURE", ("status",): "ANNULEE"}
         if (priority := ("qualification", "details", "priority")) in said:
             extras[priority] = "P3" if said[priority] != "P3" else "P0"
         if ("owner",) in said:
@@ -263,7 +263,7 @@ def extra_fields(book: str) -> Iterator[tuple[int, int, Content]]:
                 yield number, at, wrong
 
 
-def nested(path: Place, value: Any) -> Any:
+def nested(path: FieldPath, value: Any) -> Any:
     return {path[0]: nested(path[1:], value)} if path else value
 
 
