@@ -1,4 +1,5 @@
-"""Summarizes pip-audit's findings. Exits with 1 for a known vulnerability, or if the tool itself fails."""
+"""Summarizes pip-audit's findings. Exits with 1 for a known vulnerability, or if the tool itself
+fails."""
 
 import json
 import sys
@@ -10,18 +11,22 @@ SERVICE_FAILED = (
     "your network may be blocking this service",
     "no answer within",
 )
-"""Phrases that mean that the advisory service is unreachable or broken: from the pinned pip-audit, or from .ci/audit
-after a timeout."""
+"""Phrases that mean that the advisory service is unreachable or broken: from the pinned pip-audit,
+or from .ci/audit after a timeout.
+"""
 
 
 def verdict(found: str, said: str) -> tuple[int, list[str]]:
-    """Return the exit code and the lines to print, from pip-audit's JSON (`found`) and standard error (`said`)."""
+    """Return the exit code and the lines to print, from pip-audit's JSON (`found`) and standard
+    error (`said`)."""
     try:
         packages = json.loads(found)["dependencies"]
     except (ValueError, KeyError, TypeError):
         last = (said.strip().splitlines() or ["no word"])[-1][:200]
         if not any(words in said for words in SERVICE_FAILED):
-            return 1, [f"audit: pip-audit failed, and not for want of the advisory service ({last})"]
+            return 1, [
+                f"audit: pip-audit failed, and not for want of the advisory service ({last})"
+            ]
         return 0, [f"audit: the advisory service cannot be asked: nothing was audited ({last})"]
     audited = [package for package in packages if "vulns" in package]
     lines = [f"audit: {len(audited)} of {len(packages)} locked packages audited"]

@@ -1,7 +1,8 @@
 """Writes the release's list of components, in CycloneDX: .venv/bin/python .ci/sbom.py [FOLDER]
 
-Names, versions and hashes are those of the lock files. Python's locks have no licences and no graph: these come from
-the installed packages, which must be the locked ones. The same checkout gives the same list, but for its date and id.
+Names, versions and hashes are those of the lock files. Python's locks have no licences and no
+graph: these come from the installed packages, which must be the locked ones. The same checkout
+gives the same list, but for its date and id.
 """
 
 import base64
@@ -29,9 +30,14 @@ from router.settings.packs import pack_digest
 
 ROOT: Final = Path(__file__).parents[1]
 SCHEMA: Final = SchemaVersion.V1_6
-LOCKS: Final = {"requirements/otel.lock": ComponentScope.OPTIONAL, "requirements/hub.lock": ComponentScope.REQUIRED}
+LOCKS: Final = {
+    "requirements/otel.lock": ComponentScope.OPTIONAL,
+    "requirements/hub.lock": ComponentScope.REQUIRED,
+}
 """What an installation has. For a package in both, the later one counts."""
-_PIN: Final = re.compile(r"^([\w.-]+)==(\S+)(?: ; ([^\\]+))?((?:\s*\\\s+--hash=sha256:\w+)+)", re.MULTILINE)
+_PIN: Final = re.compile(
+    r"^([\w.-]+)==(\S+)(?: ; ([^\\]+))?((?:\s*\\\s+--hash=sha256:\w+)+)", re.MULTILINE
+)
 
 
 def components() -> Bom:
@@ -39,7 +45,11 @@ def components() -> Bom:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     licences = [LicenseFactory().make_from_string(project["license"])]
     hubex = Component(
-        type=ComponentType.APPLICATION, name="hubex", version=project["version"], bom_ref="hubex", licenses=licences
+        type=ComponentType.APPLICATION,
+        name="hubex",
+        version=project["version"],
+        bom_ref="hubex",
+        licenses=licences,
     )
     bom = Bom()
     bom.metadata.component = hubex
@@ -58,13 +68,25 @@ def _add_python(bom: Bom, direct: list[str]) -> list[Component]:
             if not marker or Requirement(f"{name}; {marker}").marker.evaluate():  # type: ignore[union-attr]
                 installed = distribution(name)
                 if installed.version != version:
-                    sys.exit(f"{name} {installed.version} is installed, not {version}: run ./hubex test --version")
-                digests = [(HashAlgorithm.SHA_256, digest) for digest in re.findall(r"sha256:(\w+)", hashes)]
+                    sys.exit(
+                        f"{name} {installed.version} is installed, not {version}: "
+                        "run ./hubex test --version"
+                    )
+                digests = [
+                    (HashAlgorithm.SHA_256, digest)
+                    for digest in re.findall(r"sha256:(\w+)", hashes)
+                ]
                 purl = PackageURL("pypi", name=name, version=version)
-                found[canonicalize_name(name)] = _library(name, purl, digests, _licences(installed), scope)
+                found[canonicalize_name(name)] = _library(
+                    name, purl, digests, _licences(installed), scope
+                )
 
     def among_found(requirements: Iterable[str]) -> list[Component]:
-        wanted = [each for each in map(Requirement, requirements) if not each.marker or each.marker.evaluate()]
+        wanted = [
+            each
+            for each in map(Requirement, requirements)
+            if not each.marker or each.marker.evaluate()
+        ]
         return [found[name] for each in wanted if (name := canonicalize_name(each.name)) in found]
 
     bom.components.update(found.values())
@@ -74,31 +96,55 @@ def _add_python(bom: Bom, direct: list[str]) -> list[Component]:
 
 
 def _licences(installed: Distribution) -> list[str]:
-    """Return a package's licences: by its SPDX expression, else its classifiers, else the first line of its text."""
+    """Return a package's licences: by its SPDX expression, else its classifiers, else the first
+    line of its text."""
     about = installed.metadata
-    classified = [each.rpartition(" :: ")[2] for each in about.get_all("Classifier", []) if each.startswith("License")]
-    return about.get_all("License-Expression") or classified or "".join(about.get_all("License", [])).splitlines()[:1]
+    classified = [
+        each.rpartition(" :: ")[2]
+        for each in about.get_all("Classifier", [])
+        if each.startswith("License")
+    ]
+    return (
+        about.get_all("License-Expression")
+        or classified
+        or "".join(about.get_all("License", [])).splitlines()[:1]
+    )
 
 
 def _add_javascript(bom: Bom) -> list[Component]:
     """Add the packages that web/vendor is made of, and return those that it asks for itself."""
-    locked: dict[str, Any] = json.loads((ROOT / "web/vendor/package-lock.json").read_text())["packages"]
+    locked: dict[str, Any] = json.loads((ROOT / "web/vendor/package-lock.json").read_text())[
+        "packages"
+    ]
     own = locked.pop("")
-    entries = {path.rpartition("node_modules/")[2]: entry for path, entry in locked.items() if not entry.get("dev")}
+    entries = {
+        path.rpartition("node_modules/")[2]: entry
+        for path, entry in locked.items()
+        if not entry.get("dev")
+    }
     found: dict[str, Component] = {}
     for name, entry in entries.items():
         scope, _, short = name.rpartition("/")
-        digest = HashAlgorithm.SHA_512, base64.b64decode(entry["integrity"].removeprefix("sha512-")).hex()
+        digest = (
+            HashAlgorithm.SHA_512,
+            base64.b64decode(entry["integrity"].removeprefix("sha512-")).hex(),
+        )
         purl = PackageURL("npm", scope or None, short, entry["version"])
         found[name] = _library(name, purl, [digest], [entry["license"]], ComponentScope.REQUIRED)
     bom.components.update(found.values())
     for name, entry in entries.items():
-        bom.register_dependency(found[name], [found[each] for each in entry.get("dependencies", ())])
+        bom.register_dependency(
+            found[name], [found[each] for each in entry.get("dependencies", ())]
+        )
     return [found[name] for name in own["dependencies"]]
 
 
 def _library(
-    name: str, purl: PackageURL, digests: list[tuple[HashAlgorithm, str]], licences: list[str], scope: ComponentScope
+    name: str,
+    purl: PackageURL,
+    digests: list[tuple[HashAlgorithm, str]],
+    licences: list[str],
+    scope: ComponentScope,
 ) -> Component:
     return Component(
         name=name,

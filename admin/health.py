@@ -14,7 +14,8 @@ TIMEOUT_SECONDS: Final = 10.0
 
 
 def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> HealthReport:
-    """Return the report of the router at `http.host`, or one that says DOWN if it does not answer."""
+    """Return the report of the router at `http.host`, or one that says DOWN if it does not
+    answer."""
     # A router that listens on every address is asked on this machine's own.
     host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(http.host, http.host)  # noqa: S104
     url = f"http://{host_and_port(host, http.port)}/health"

@@ -40,7 +40,9 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
     directory = rules.directory
     route = directory.route(recipient)
     if not (directory.routes.is_own(sender) or directory.routes.is_own(recipient)):
-        why = f"501: neither the sender nor the recipient is of this hub's force ({directory.force})"
+        why = (
+            f"501: neither the sender nor the recipient is of this hub's force ({directory.force})"
+        )
         return Answer(False, [("refused", why), *_reports(rules, client)])
     if route is None:
         why = f"501: {recipient} does not receive in the perimeter {directory.perimeter.name}"
@@ -54,15 +56,24 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
         ("conversion", "none" if other is None else other.conversion.name),
     ]
     forbidden: dict[str, list[str]] = {}
-    for use_case in filter(directory.carries, (case.model for case in rules.pack.manifest.use_cases)):
-        if refused := rules.sharing.refused(client.id, sender, route.reader.id, recipient, (use_case,), False):
+    for use_case in filter(
+        directory.carries, (case.model for case in rules.pack.manifest.use_cases)
+    ):
+        if refused := rules.sharing.refused(
+            client.id, sender, route.reader.id, recipient, (use_case,), False
+        ):
             forbidden.setdefault(refused.rule, []).append(use_case)
-    facts += [("forbidden", f"{', '.join(use_cases)} (rule {rule})") for rule, use_cases in forbidden.items()]
+    facts += [
+        ("forbidden", f"{', '.join(use_cases)} (rule {rule})")
+        for rule, use_cases in forbidden.items()
+    ]
     facts += [("declined", ", ".join(route.reader.declines))] * bool(route.reader.declines)
     return Answer(True, [*facts, *_reports(rules, client)])
 
 
-def describe_message(rules: Rules, client: Client, sender: str, recipient: str, body: bytes, now: datetime) -> Answer:
+def describe_message(
+    rules: Rules, client: Client, sender: str, recipient: str, body: bytes, now: datetime
+) -> Answer:
     """Describe what becomes of a whole message or a bare use case, sent now. Raises ClientError.
 
     The hub is taken to know nothing of the case's vehicles.
@@ -70,10 +81,15 @@ def describe_message(rules: Rules, client: Client, sender: str, recipient: str, 
     decision = decision_about(rules, client, _addressed(rules, sender, recipient, body, now), now)
     match decision:
         case Refuse():
-            facts = [("refused", f"{decision.code:d} {decision.code.name}"), ("cause", decision.cause)]
+            facts = [
+                ("refused", f"{decision.code:d} {decision.code.name}"),
+                ("cause", decision.cause),
+            ]
             facts += [("rule", decision.rule)] * bool(decision.rule)
             if decision.client is None:
-                return Answer(False, [*facts, ("parked", "nobody gets a report about an error report")])
+                return Answer(
+                    False, [*facts, ("parked", "nobody gets a report about an error report")]
+                )
             return Answer(False, [*facts, *_reports(rules, client)])
         case Forward():
             conversion = f"to {decision.converted_to}" if decision.converted_to else "none"
@@ -82,7 +98,9 @@ def describe_message(rules: Rules, client: Client, sender: str, recipient: str, 
         case Relay():
             conversion = f"{decision.conversion}, {decision.format}"
             facts = [("inbox", f"{decision.queue} in {decision.vhost}"), ("conversion", conversion)]
-            return Answer(True, [*facts, *_listed("lost", decision.lost), *_listed("filled", decision.filled)])
+            return Answer(
+                True, [*facts, *_listed("lost", decision.lost), *_listed("filled", decision.filled)]
+            )
         case Discard():
             return Answer(False, [("recorded", f"{decision.unread_by} reads no reports")])
     return Answer(False, [("retried", decision.reason)])
@@ -91,15 +109,18 @@ def describe_message(rules: Rules, client: Client, sender: str, recipient: str, 
 def decision_about(
     rules: Rules, client: Client, message: bytes, now: datetime
 ) -> Forward | Relay | Refuse | Retry | Discard:
-    """Return the router's decision if the client published this message now, as it stands and with the fitting key."""
+    """Return the router's decision if the client published this message now, as it stands and with
+    the fitting key."""
     read = summary(message)
     first, last = encode_halves(own(read.content_type), b"", None)
-    key, properties = publish_key(client, read.kind or names.MESSAGE), first + pack_number(0) + last
+    key = publish_key(client, read.kind or names.MESSAGE)
+    properties = first + pack_number(0) + last
     delivery = Delivery("", Role.DISPATCH, 1, False, names.ENTRANCE, key, properties, message, 0.0)
     decision = decide(delivery, rules, now.timestamp())
     if isinstance(decision, Convert):
         return convert_for_reader(decision, None, rules)
-    assert isinstance(decision, Forward | Refuse | Retry | Discard)  # a first delivery of a known client
+    # A first delivery of a known client.
+    assert isinstance(decision, Forward | Refuse | Retry | Discard)
     return decision
 
 
@@ -109,16 +130,26 @@ def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: date
     if document.whole:
         return fresh_body(body, sender, recipient, now)
     if document.json is None or not document.models:
-        raise ClientError("the file holds neither a message nor a use case: `hubex validate` says why")
+        raise ClientError(
+            "the file holds neither a message nor a use case: `hubex validate` says why"
+        )
     model = document.models[0]
     has_header = next(case.header for case in rules.pack.manifest.use_cases if case.model == model)
-    fresh, content = MessageIdentity(new_id(sender, "route"), sender, now), orjson.loads(document.json)
-    return new_message(fresh, recipient, _KINDS.get(model, "Report"), "Actual", content, has_header=has_header)
+    fresh = MessageIdentity(new_id(sender, "route"), sender, now)
+    content = orjson.loads(document.json)
+    return new_message(
+        fresh, recipient, _KINDS.get(model, "Report"), "Actual", content, has_header=has_header
+    )
 
 
 def _reports(rules: Rules, client: Client) -> Iterable[tuple[str, str]]:
     route = rules.directory.report_route(client)
-    yield "reports to", f"{route.inboxes[names.INFO]} in {route.vhost}" if client.reports else "the log: it reads none"
+    yield (
+        "reports to",
+        f"{route.inboxes[names.INFO]} in {route.vhost}"
+        if client.reports
+        else "the log: it reads none",
+    )
 
 
 def _listed(label: str, fields: Iterable[str]) -> list[tuple[str, str]]:

@@ -1,7 +1,7 @@
 """The load's connections: a client that publishes with confirms, or one that reads its inboxes.
 
-They use the hub's own AMQP reader and writer, because a slower load would measure itself. What a confirm or a delivery
-means is decided here and in `reading`.
+They use the hub's own AMQP reader and writer, because a slower load would measure itself. What a
+confirm or a delivery means is decided here and in `reading`.
 """
 
 import time
@@ -18,13 +18,16 @@ from router.amqp.reader import Confirm, Content, Event
 from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, amqp_url, broker_errors
 
 MAX_BODY_BYTES: Final = 16 * 1024 * 1024
-_CONTENT_TYPE, _DELIVERY_MODE, _MESSAGE_ID = 0x8000, 0x1000, 0x0080
+_CONTENT_TYPE = 0x8000
+_DELIVERY_MODE = 0x1000
+_MESSAGE_ID = 0x0080
 
 Note = TypeVar("Note")
 
 
 class Address(Struct, frozen=True):
-    """Where a load connects. With TLS `certificates` is a folder of `<user>.pem`, read at each connection."""
+    """Where a load connects. With TLS `certificates` is a folder of `<user>.pem`, read at each
+    connection."""
 
     host: str
     port: int
@@ -51,7 +54,8 @@ class Address(Struct, frozen=True):
 
 def properties(content_type: str, delivery_mode: int, message_id: str) -> bytes:
     """Encode an AMQP property list, flags first."""
-    kind, identifier = content_type.encode(), message_id.encode()[:255]
+    kind = content_type.encode()
+    identifier = message_id.encode()[:255]
     return b"".join(
         (
             (_CONTENT_TYPE | _DELIVERY_MODE | _MESSAGE_ID).to_bytes(2, "big"),
@@ -64,7 +68,8 @@ def properties(content_type: str, delivery_mode: int, message_id: str) -> bytes:
 
 
 class _Connection:
-    """A connection of the load. `on_lost` is called once with the reason, unless we close it ourselves."""
+    """A connection of the load. `on_lost` is called once with the reason, unless we close it
+    ourselves."""
 
     def __init__(self, url: URL, on_lost: Callable[[str], None]) -> None:
         self._link = Link(url, MAX_BODY_BYTES, self._events, self._set_writable, self._lost)
@@ -79,7 +84,8 @@ class _Connection:
         self.writable = writable
 
     def _lost(self, why: str) -> None:
-        on_lost, self._on_lost = self._on_lost, _ignore
+        on_lost = self._on_lost
+        self._on_lost = _ignore
         on_lost(why)
 
     def cut(self, why: str) -> None:
@@ -93,10 +99,13 @@ class _Connection:
 
 
 class Publisher(_Connection, Generic[Note]):
-    """A connection in confirm mode. `on_confirm(note, stored)` is called once for each publish that the broker
-    answers."""
+    """A connection in confirm mode. `on_confirm(note, stored)` is called once for each publish that
+    the broker answers.
+    """
 
-    def __init__(self, url: URL, on_confirm: Callable[[Note, bool], None], on_lost: Callable[[str], None]) -> None:
+    def __init__(
+        self, url: URL, on_confirm: Callable[[Note, bool], None], on_lost: Callable[[str], None]
+    ) -> None:
         super().__init__(url, on_lost)
         self._on_confirm = on_confirm
         self._channel = 0
@@ -121,7 +130,9 @@ class Publisher(_Connection, Generic[Note]):
         # The broker closes a channel when a right is missing or a property is refused.
         channel.closing.add_done_callback(lambda _: self.cut("channel closed"))
 
-    def publish(self, exchange: str, routing_key: str, raw_properties: bytes, body: bytes, note: Note) -> None:
+    def publish(
+        self, exchange: str, routing_key: str, raw_properties: bytes, body: bytes, note: Note
+    ) -> None:
         """Prepare a publish, which the next `flush` writes."""
         method = self._methods.get((exchange, routing_key))
         if method is None:
@@ -132,7 +143,9 @@ class Publisher(_Connection, Generic[Note]):
         self._tag += 1
         self._notes[self._tag] = note
         self._frames.append(method)
-        writer.content(self._channel, raw_properties, body, self._link.max_frame_bytes, self._frames)
+        writer.content(
+            self._channel, raw_properties, body, self._link.max_frame_bytes, self._frames
+        )
 
     def flush(self) -> None:
         """Write all prepared publishes at once."""
@@ -173,7 +186,8 @@ Taken = Callable[[str, bytes, bytes, bool], None]
 
 
 class Reader(_Connection):
-    """Consumes queues, with a channel for each, and acknowledges what it has handed to `on_delivery`."""
+    """Consumes queues, with a channel for each, and acknowledges what it has handed to
+    `on_delivery`."""
 
     def __init__(self, url: URL, on_delivery: Taken, on_lost: Callable[[str], None]) -> None:
         super().__init__(url, on_lost)
@@ -206,11 +220,14 @@ class Reader(_Connection):
                 self._on_delivery(queue, event.raw_properties, event.body, event.redelivered)
                 newest[event.channel] = event.tag
         if newest:
-            self._link.write(b"".join(writer.ack(channel, tag, True) for channel, tag in newest.items()))
+            self._link.write(
+                b"".join(writer.ack(channel, tag, True) for channel, tag in newest.items())
+            )
 
 
 async def peek(url: URL, queue: str, limit: int) -> list[bytes]:
-    """Return the first bodies of a small queue and requeue them, raising their delivery count. Raises BrokerError."""
+    """Return the first bodies of a small queue and requeue them, raising their delivery count.
+    Raises BrokerError."""
     found: list[bytes] = []
     async with broker_errors():
         connection = await aiormq.connect(url)

@@ -1,7 +1,7 @@
 """The messages of a load: thousands of different valid bodies, and invalid ones in ten named ways.
 
-The distributionID of a message is `<senderID>_<number>`. The same seed, times, client and number always give the same
-message.
+The distributionID of a message is `<senderID>_<number>`. The same seed, times, client and number
+always give the same message.
 """
 
 import json
@@ -24,7 +24,8 @@ from validators import load_pack
 
 BODIES_MIN: Final = 5_000
 """The number of different bodies in a mix: enough to defeat any cache in a router or broker."""
-JSON_TYPE, XML_TYPE = "application/json", "application/xml"
+JSON_TYPE = "application/json"
+XML_TYPE = "application/xml"
 PACK: Final = shipped_packs() / "v3"
 """The model pack of all samples."""
 NOBODY: Final = "fr.health.bench.nobody"
@@ -34,7 +35,11 @@ HEADLINE: Final[Mapping[str, float]] = {"rc-eda-road": 1.0, "rc-eda-fire": 1.0, 
 """RC-EDA of 3.3 KB on average."""
 FIRST_PACK: Final[Mapping[str, float]] = {**HEADLINE, "rc-ref": 1.5, "rs-error": 0.5}
 """The use cases of the first model pack."""
-MIXES: Final[Mapping[str, Mapping[str, float]]] = {"rc-eda": HEADLINE, "first": FIRST_PACK, "all": {}}
+MIXES: Final[Mapping[str, Mapping[str, float]]] = {
+    "rc-eda": HEADLINE,
+    "first": FIRST_PACK,
+    "all": {},
+}
 """Named mixes: sample -> weight; empty means every sample with the same weight."""
 
 INVALID: Final[Mapping[str, int]] = {
@@ -52,17 +57,21 @@ INVALID: Final[Mapping[str, int]] = {
 """Way of being invalid -> the status code of the refusal."""
 _WAYS: Final = tuple(INVALID)
 
-_ID, _FROM, _TO = "@ID@", "@FROM@", "@TO@"
+_ID = "@ID@"
+_FROM = "@FROM@"
+_TO = "@TO@"
 """Placeholders in a template."""
 _ESCAPED_SHARE: Final = 1 / 8
-"""Share of bodies with blanks after separators and escaped non-ASCII letters, as many JSON libraries write them."""
+"""Share of bodies with blanks after separators and escaped non-ASCII letters, as many JSON
+libraries write them."""
 _TAIL_BYTES: Final = 7
 """`}}}}}]}` ends every body: use case, message, three wrappers, content, envelope."""
 
 
 class LoadMessage(Struct, frozen=True):
-    """A message to publish. `kind` selects its key and inbox; `refusal` is the expected status code, 0 if it is
-    valid."""
+    """A message to publish. `kind` selects its key and inbox; `refusal` is the expected status
+    code, 0 if it is valid.
+    """
 
     body: bytes
     kind: str
@@ -72,7 +81,8 @@ class LoadMessage(Struct, frozen=True):
 
 
 class Template(Struct, frozen=True):
-    """A body with placeholders for the id, the sender and the recipient. Its dates are `offset_hours` ahead of UTC."""
+    """A body with placeholders for the id, the sender and the recipient. Its dates are
+    `offset_hours` ahead of UTC."""
 
     model: str
     kind: str
@@ -81,14 +91,17 @@ class Template(Struct, frozen=True):
 
     def filled(self, sender: str, recipient: str, number: int) -> bytes:
         body = self.body.replace(_ID.encode(), f"{sender}_{number}".encode())
-        return body.replace(_FROM.encode(), sender.encode()).replace(_TO.encode(), recipient.encode())
+        return body.replace(_FROM.encode(), sender.encode()).replace(
+            _TO.encode(), recipient.encode()
+        )
 
 
 class Bodies:
-    """The messages of a run. `started` (epoch seconds) is the dateTimeSent of those that get no other.
+    """The messages of a run. `started` (epoch seconds) is the dateTimeSent of those that get no
+    other.
 
-    Smaller bodies grow to `size_bytes` in a free text, if they have one. With `xml` each message can be had as XML too.
-    Raises ValueError for a mix with an unknown sample.
+    Smaller bodies grow to `size_bytes` in a free text, if they have one. With `xml` each message
+    can be had as XML too. Raises ValueError for a mix with an unknown sample.
     """
 
     def __init__(
@@ -101,7 +114,8 @@ class Bodies:
         size_bytes: int = 0,
         xml: bool = False,
     ) -> None:
-        self._seed, self._started = seed, int(started)
+        self._seed = seed
+        self._started = int(started)
         self._invalid_share = invalid_share
         self.templates = make_templates(seed, started, mix, count, size_bytes)
         self._as_xml: list[Template] = []
@@ -119,14 +133,16 @@ class Bodies:
         xml: bool = False,
         sent_at: float | None = None,
     ) -> LoadMessage:
-        """Return message `number` of the client with index `client`. For a resend, `like` is the original's number.
+        """Return message `number` of the client with index `client`. For a resend, `like` is the
+        original's number.
 
         `sent_at` is its dateTimeSent, in epoch seconds. Invalid messages are always JSON.
         """
         original = number if like is None else like
         # A prime step visits all bodies before it repeats one, and clients start far apart.
         at = (original * 7919 + client * 104_729) % len(self.templates)
-        # Never spoil an error report: nobody is told when one is refused, so the ledger would count it as lost.
+        # Never spoil an error report: nobody is told when one is refused, so the ledger would count
+        # it as lost.
         way = "" if self.templates[at].kind == INFO else self._way(client, original)
         in_xml = xml and not way
         template = (self._as_xml if in_xml else self.templates)[at]
@@ -134,12 +150,15 @@ class Bodies:
         if sent_at is not None:
             hours = template.offset_hours
             # The envelope's dateTimeSent, and the header's sentAt if it has one.
-            body = body.replace(_date(self._started, hours).encode(), _date(int(sent_at), hours).encode(), 2)
+            body = body.replace(
+                _date(self._started, hours).encode(), _date(int(sent_at), hours).encode(), 2
+            )
         message = LoadMessage(body, template.kind, XML_TYPE if in_xml else JSON_TYPE, 2, 0)
         return spoil(message, way) if way else message
 
     def _way(self, client: int, number: int) -> str:
-        """Return the way in which this message is invalid, or "". A hash spreads the invalid ones evenly."""
+        """Return the way in which this message is invalid, or "". A hash spreads the invalid ones
+        evenly."""
         mixed = crc32(f"{self._seed} {client} {number}".encode())
         is_invalid = (mixed & 0xFFFF) / 0x10000 < self._invalid_share
         return _WAYS[(mixed >> 16) % len(_WAYS)] if is_invalid else ""
@@ -159,7 +178,9 @@ def make_templates(
     return tuple(_distinct(samples[name], started, chance, seen, size_bytes) for name in names)
 
 
-def _distinct(sample: Sample, started: float, chance: Random, seen: set[bytes], size_bytes: int) -> Template:
+def _distinct(
+    sample: Sample, started: float, chance: Random, seen: set[bytes], size_bytes: int
+) -> Template:
     while True:
         offset_hours = chance.choice((0, 1, 2))
         document = _document(sample, int(started), offset_hours, chance)
@@ -168,12 +189,16 @@ def _distinct(sample: Sample, started: float, chance: Random, seen: set[bytes], 
         body = _write(document, chance)
         if body not in seen:
             seen.add(body)
-            return Template(sample.model, KIND_OF_DISTRIBUTION[document["distributionKind"]], body, offset_hours)
+            return Template(
+                sample.model, KIND_OF_DISTRIBUTION[document["distributionKind"]], body, offset_hours
+            )
 
 
 @lru_cache(maxsize=64)
 def _date(epoch_seconds: int, offset_hours: int) -> str:
-    return datetime.fromtimestamp(epoch_seconds, timezone(timedelta(hours=offset_hours))).isoformat()
+    return datetime.fromtimestamp(
+        epoch_seconds, timezone(timedelta(hours=offset_hours))
+    ).isoformat()
 
 
 def _document(sample: Sample, started: int, offset_hours: int, chance: Random) -> dict[str, Any]:
@@ -213,7 +238,9 @@ def _write(document: dict[str, Any], chance: Random) -> bytes:
 
 def spoil(message: LoadMessage, way: str) -> LoadMessage:
     """Make a valid message invalid in one of the ways of `INVALID`. Its id stays readable."""
-    body, content_type, mode = message.body, message.content_type, message.delivery_mode
+    body = message.body
+    content_type = message.content_type
+    mode = message.delivery_mode
     if way == "content_type":
         content_type = "application/octet-stream"
     elif way == "truncated":
@@ -243,7 +270,9 @@ def parse_mix(text: str) -> Mapping[str, float]:
     try:
         return dict(_weights(text.split(",")))
     except ValueError:
-        raise ValueError(f"a mix is one of {', '.join(MIXES)} or sample=weight,…, not {text!r}") from None
+        raise ValueError(
+            f"a mix is one of {', '.join(MIXES)} or sample=weight,…, not {text!r}"
+        ) from None
 
 
 def _weights(parts: Iterable[str]) -> Iterable[tuple[str, float]]:

@@ -1,4 +1,5 @@
-"""The forwarders that a bench compares, behind one interface: the router, the broker's shovel, and the rivals.
+"""The forwarders that a bench compares, behind one interface: the router, the broker's shovel, and
+the rivals.
 
 A forwarder is used inside `with`, which ends all that it started.
 """
@@ -40,11 +41,13 @@ MODULES: Final = {
 
 
 class Forwarder(ABC):
-    """One way of moving messages from the dispatch queues to the inboxes. Methods raise LoadError."""
+    """One way of moving messages from the dispatch queues to the inboxes. Methods raise
+    LoadError."""
 
     name: str
     routes_by_key = True
-    """Whether it finds the inbox by the routing key alone. The router reads the recipient from the body."""
+    """Whether it finds the inbox by the routing key alone. The router reads the recipient from the
+    body."""
 
     def __enter__(self) -> Self:
         return self
@@ -93,7 +96,9 @@ class RouterForwarder(Forwarder):
     routes_by_key = False
 
     def __init__(self, hub: BenchHub, folder: Path, options: Options, name: str = ROUTER) -> None:
-        self._hub, self._folder, self.name = hub, folder, name
+        self._hub = hub
+        self._folder = folder
+        self.name = name
         self._prefetch = options.prefetch
         workers = options.workers or worker_count(hub.config)
         self._worker_counts = share_out(workers, options.routers)
@@ -188,11 +193,11 @@ def _count_forwarded(log_file: Path, workers: int) -> tuple[int, ...]:
 
 
 class ShovelForwarder(Forwarder):
-    """The broker's own shovel: one for each dispatch queue, publishing with confirms to an exchange that has the same
-    routes as the router.
+    """The broker's own shovel: one for each dispatch queue, publishing with confirms to an exchange
+    that has the same routes as the router.
 
-    It checks, reports and marks nothing. `shovel` passes messages inside the node, `shovel-tcp` through AMQP on
-    loopback.
+    It checks, reports and marks nothing. `shovel` passes messages inside the node, `shovel-tcp`
+    through AMQP on loopback.
     """
 
     def __init__(self, name: str, hub: BenchHub, routes: Sequence[Route]) -> None:
@@ -200,12 +205,23 @@ class ShovelForwarder(Forwarder):
         self.name = name
         self._hub = hub
         self._queues = _dispatch_queues(routes)
-        api, vhost = hub.api, hub.vhost
+        api = hub.api
+        vhost = hub.vhost
         everything = {"configure": ".*", "write": ".*", "read": ".*"}
         api.put("permissions", vhost, hub.config.management.user, body=everything)
         api.put("exchanges", vhost, EXCHANGE, body={"type": "direct", "durable": True})
-        for key, inbox in {(route.keys[kind], route.inboxes[kind]) for route in routes for kind in route.keys}:
-            api.post("bindings", vhost, "e", EXCHANGE, "q", inbox, body={"routing_key": key, "arguments": {}})
+        for key, inbox in {
+            (route.keys[kind], route.inboxes[kind]) for route in routes for kind in route.keys
+        }:
+            api.post(
+                "bindings",
+                vhost,
+                "e",
+                EXCHANGE,
+                "q",
+                inbox,
+                body={"routing_key": key, "arguments": {}},
+            )
 
     def __exit__(self, *_: object) -> None:
         self.stop()
@@ -224,8 +240,12 @@ class ShovelForwarder(Forwarder):
                 "ack-mode": "on-confirm",
                 "reconnect-delay": 1,
             }
-            self._hub.api.put("parameters", "shovel", self._hub.vhost, f"bench-{queue}", body={"value": value})
-        if not wait_until(lambda: self._states().count("running") == len(self._queues), READY_SECONDS):
+            self._hub.api.put(
+                "parameters", "shovel", self._hub.vhost, f"bench-{queue}", body={"value": value}
+            )
+        if not wait_until(
+            lambda: self._states().count("running") == len(self._queues), READY_SECONDS
+        ):
             raise LoadError(f"the shovels are not running after {READY_SECONDS:.0f} s")
 
     def stop(self) -> None:
@@ -240,18 +260,22 @@ class ShovelForwarder(Forwarder):
     def check(self) -> None: ...
 
     def _states(self) -> list[str]:
-        return [str(shovel.get("state")) for shovel in self._hub.api.get("shovels", self._hub.vhost)]
+        return [
+            str(shovel.get("state")) for shovel in self._hub.api.get("shovels", self._hub.vhost)
+        ]
 
     def _uri(self) -> str:
-        management, broker = self._hub.config.management, self._hub.config.broker
+        management = self._hub.config.management
+        broker = self._hub.config.broker
         login = f"{quote(management.user, safe='')}:{quote(management.secret(), safe='')}"
         address = "" if self.name == SHOVEL else f"{broker.host}:{broker.port}"
         return f"amqp://{login}@{address}/{quote(self._hub.vhost, safe='')}"
 
 
 class RivalForwarder(Forwarder):
-    """A program of `bench.rivals`, in as many processes as the router has workers; each reads its share of the dispatch
-    queues."""
+    """A program of `bench.rivals`, in as many processes as the router has workers; each reads its
+    share of the dispatch queues.
+    """
 
     def __init__(self, name: str, hub: BenchHub, routes: Sequence[Route], folder: Path) -> None:
         self.name = name
@@ -260,7 +284,13 @@ class RivalForwarder(Forwarder):
         count = min(worker_count(hub.config), len(queues))
         inboxes = {route.keys[kind]: route.inboxes[kind] for route in routes for kind in route.keys}
         self._jobs = [
-            ForwardJob(hub.target, tuple(queues[first::count]), inboxes, hub.config.workers.prefetch, str(PACK))
+            ForwardJob(
+                hub.target,
+                tuple(queues[first::count]),
+                inboxes,
+                hub.config.workers.prefetch,
+                str(PACK),
+            )
             for first in range(count)
         ]
         self._processes: list[ChildProcess] = []

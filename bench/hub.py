@@ -1,4 +1,5 @@
-"""The hub that a bench runs on: its clients, its configuration, and its topology on a local cluster."""
+"""The hub that a bench runs on: its clients, its configuration, and its topology on a local
+cluster."""
 
 import contextlib
 from collections.abc import Sequence
@@ -43,13 +44,18 @@ def make_client(client_id: str, form: Format | None = None, vhosts: tuple[str, .
 def make_clients(count: int, xml_share: float = 0.0) -> list[Client]:
     """Create `count` health clients with the naming `in-out`, of which `xml_share` read XML."""
     return [
-        make_client(f"fr.health.bench.c{index:03d}", Format.XML if _is_due(index, xml_share) else None)
+        make_client(
+            f"fr.health.bench.c{index:03d}", Format.XML if _is_due(index, xml_share) else None
+        )
         for index in range(count)
     ]
 
 
-def with_older_recipients(pairs: Sequence[tuple[Client, Client]], share: float) -> list[tuple[Client, Client]]:
-    """Return the pairs with `share` of the recipients replaced by clients on an older version of the models."""
+def with_older_recipients(
+    pairs: Sequence[tuple[Client, Client]], share: float
+) -> list[tuple[Client, Client]]:
+    """Return the pairs with `share` of the recipients replaced by clients on an older version of
+    the models."""
     older = [make_client(f"{sender.id}.older", vhosts=(OLDER,)) for sender, _ in pairs]
     return [
         (sender, older[index] if _is_due(index, share) else recipient)
@@ -64,8 +70,9 @@ def _is_due(index: int, share: float) -> bool:
 class BenchHub:
     """A hub for `clients`, in a vhost of its own on a running cluster.
 
-    `all_packs` adds an idle vhost for each other shipped model pack, so that a worker loads all of them.
-    `vhosts` replace all of these. `sections` replace the sections of the same name in its configuration.
+    `all_packs` adds an idle vhost for each other shipped model pack, so that a worker loads all of
+    them. `vhosts` replace all of these. `sections` replace the sections of the same name in its
+    configuration.
     """
 
     def __init__(
@@ -84,13 +91,19 @@ class BenchHub:
         deadlines: Sequence[Deadline] = NO_DEADLINES,
         sections: dict[str, Any] | None = None,
     ) -> None:
-        self.cluster, self.folder, self.vhost = cluster, folder, vhost
-        self.clients = tuple(structs.replace(client, vhosts=client.vhosts or (vhost,)) for client in clients)
+        self.cluster = cluster
+        self.folder = folder
+        self.vhost = vhost
+        self.clients = tuple(
+            structs.replace(client, vhosts=client.vhosts or (vhost,)) for client in clients
+        )
         idle = [pack for pack in pack_folders(folder) if all_packs and pack != PACK.name]
         folder.mkdir(parents=True, exist_ok=True)
         idle_vhosts = (Vhost(f"{vhost}-{pack}", pack, HEALTH) for pack in idle)
         self.vhosts = tuple(vhosts) or (Vhost(vhost, PACK.name, HEALTH), *idle_vhosts)
-        write_directory(folder / "clients.toml", self.clients, vhosts=self.vhosts, deadlines=tuple(deadlines))
+        write_directory(
+            folder / "clients.toml", self.clients, vhosts=self.vhosts, deadlines=tuple(deadlines)
+        )
         self._sections: dict[str, Any] = {
             "hub": {"vhost": f"{vhost}-hub"},
             "ihm": {"vhosts": [each.name for each in self.vhosts]},
@@ -115,8 +128,9 @@ class BenchHub:
         return self.cluster.write_config(self.folder / f"{name}.toml", **self._sections | sections)
 
     def apply(self) -> None:
-        """Make queues, bindings and rights, and with TLS each client's certificate. Raises SettingsError,
-        ManagementError."""
+        """Make queues, bindings and rights, and with TLS each client's certificate. Raises
+        SettingsError, ManagementError.
+        """
         if self.cluster.certificates is not None:
             for client in self.clients:
                 self.cluster.certificates.client(client.id)
@@ -130,7 +144,8 @@ class BenchHub:
 
     @property
     def target(self) -> Target:
-        broker, certificates = self.config.broker, self.config.directory.clients_certificates
+        broker = self.config.broker
+        certificates = self.config.directory.clients_certificates
         return Target(
             Address(broker.host, broker.port, self.vhost, broker.ca_file, certificates),
             self.config.directory.clients_password(),
@@ -144,9 +159,11 @@ class BenchHub:
         return {"rabbitmq": overview["rabbitmq_version"], "erlang": overview["erlang_version"]}
 
     def is_idle(self) -> bool:
-        """Return whether the hub's dispatch, retry and dead-letter queues are empty, with nothing unacknowledged.
+        """Return whether the hub's dispatch, retry and dead-letter queues are empty, with nothing
+        unacknowledged.
 
-        The answer is as old as the broker's statistics: ask twice, an interval apart (`load.wait_idle`).
+        The answer is as old as the broker's statistics: ask twice, an interval apart
+        (`load.wait_idle`).
         """
         try:
             queues = self.api.get("queues", self.vhost)
@@ -163,5 +180,10 @@ class BenchHub:
 
 
 def _are_empty(depths: dict[str, int | None]) -> bool:
-    """Return whether all of the hub's working queues are known to be empty. An unknown depth is None."""
-    return all(depth == 0 for name, depth in depths.items() if name.startswith(HUB_PREFIXES) and name not in RESTING)
+    """Return whether all of the hub's working queues are known to be empty. An unknown depth is
+    None."""
+    return all(
+        depth == 0
+        for name, depth in depths.items()
+        if name.startswith(HUB_PREFIXES) and name not in RESTING
+    )

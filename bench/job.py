@@ -1,4 +1,5 @@
-"""The jobs of the load's processes: who sends what to whom, how fast, and where the journal is. Plain data."""
+"""The jobs of the load's processes: who sends what to whom, how fast, and where the journal is.
+Plain data."""
 
 from collections.abc import Mapping, Sequence
 
@@ -21,7 +22,8 @@ class Route(Struct, frozen=True):
     xml: bool = False
     """The sender writes XML."""
     converted: bool = False
-    """The recipient reads another format or version, so its bodies are not compared with the published ones."""
+    """The recipient reads another format or version, so its bodies are not compared with the
+    published ones."""
 
 
 class Target(Struct, frozen=True):
@@ -34,7 +36,8 @@ class Target(Struct, frozen=True):
 
 
 class SendJob(Struct, frozen=True):
-    """The job of `bench.senders`, with the options of `LoadRun`. Each sender starts counting at `first_number`."""
+    """The job of `bench.senders`, with the options of `LoadRun`. Each sender starts counting at
+    `first_number`."""
 
     target: Target
     routes: tuple[Route, ...]
@@ -54,7 +57,8 @@ class SendJob(Struct, frozen=True):
 
 
 class ReadJob(Struct, frozen=True):
-    """The job of `bench.recipients`. Arrivals numbered below `first_number` are left over from an earlier run."""
+    """The job of `bench.recipients`. Arrivals numbered below `first_number` are left over from an
+    earlier run."""
 
     target: Target
     reports: Mapping[str, str]
@@ -81,18 +85,28 @@ class ForwardJob(Struct, frozen=True):
     """Folder of the model pack."""
 
 
-def routes_of(pairs: Sequence[tuple[Client, Client]], xml_senders: float = 0.0) -> tuple[Route, ...]:
-    """Build a route for each (sender, recipient) pair. The first `xml_senders` share of the senders write XML."""
+def routes_of(
+    pairs: Sequence[tuple[Client, Client]], xml_senders: float = 0.0
+) -> tuple[Route, ...]:
+    """Build a route for each (sender, recipient) pair. The first `xml_senders` share of the senders
+    write XML."""
     writing_xml = round(len(pairs) * xml_senders)
     return tuple(
         Route(
             sender.id,
             recipient.id,
-            dict(zip(KINDS, sender.publish_keys * (1 if len(sender.publish_keys) > 1 else 3), strict=True)),
+            dict(
+                zip(
+                    KINDS,
+                    sender.publish_keys * (1 if len(sender.publish_keys) > 1 else 3),
+                    strict=True,
+                )
+            ),
             {kind: recipient.inbox(kind) for kind in KINDS},
             sender.inbox(INFO),
             index < writing_xml,
-            (recipient.wire_format is Format.XML) is not (index < writing_xml) or recipient.vhosts != sender.vhosts,
+            (recipient.wire_format is Format.XML) is not (index < writing_xml)
+            or recipient.vhosts != sender.vhosts,
         )
         for index, (sender, recipient) in enumerate(pairs)
     )

@@ -1,7 +1,8 @@
-"""The journal of a load process: what it published or received, in fixed-size records for the ledger.
+"""The journal of a load process: what it published or received, in fixed-size records for the
+ledger.
 
-Times are nanoseconds of CLOCK_MONOTONIC, which all processes of a machine share. A journal is complete when its process
-was not killed.
+Times are nanoseconds of CLOCK_MONOTONIC, which all processes of a machine share. A journal is
+complete when its process was not killed.
 """
 
 import time
@@ -16,7 +17,8 @@ from bench.ledger import REFUSED, Ledger
 _RECORD: Final = Packer("<BBHHBBHIQQQq")
 FLUSH_BYTES: Final = 256 * 1024
 NOWHERE: Final = 0xFFFF
-"""The `place` of a publish that must be refused, and the `client` of an arrival from an unknown sender."""
+"""The `place` of a publish that must be refused, and the `client` of an arrival from an unknown
+sender."""
 
 
 class RecordKind(IntEnum):
@@ -32,7 +34,8 @@ class RecordKind(IntEnum):
 
 
 class Record(NamedTuple):
-    """`client` is an index into the run's clients, `place` one into its inboxes, or a report's status code."""
+    """`client` is an index into the run's clients, `place` one into its inboxes, or a report's
+    status code."""
 
     kind: int
     marked: int
@@ -65,9 +68,19 @@ class JournalWriter:
     ) -> None:  # fmt: skip
         """Append a record. Its time is now unless `nanoseconds` is given."""
         self._buffer += _RECORD.pack(
-            kind, marked, client, place, redelivered, min(delivery_count, 0xFF), connection & 0xFFFF, digest, publish,
-            first_seen, number, nanoseconds or time.monotonic_ns(),
-        )  # fmt: skip
+            kind,
+            marked,
+            client,
+            place,
+            redelivered,
+            min(delivery_count, 0xFF),
+            connection & 0xFFFF,
+            digest,
+            publish,
+            first_seen,
+            number,
+            nanoseconds or time.monotonic_ns(),
+        )
         if len(self._buffer) >= FLUSH_BYTES:
             self.flush()
 
@@ -94,16 +107,22 @@ def records(path: Path, start: int = 0) -> Iterator[Record]:
 RECORD_BYTES: Final = _RECORD.size
 
 
-def feed(ledger: Ledger, clients: Sequence[str], inboxes: Sequence[str], found: Iterator[Record]) -> None:
-    """Give a journal's records to the ledger. `clients` and `inboxes` are the run's, in its order."""
+def feed(
+    ledger: Ledger, clients: Sequence[str], inboxes: Sequence[str], found: Iterator[Record]
+) -> None:
+    """Give a journal's records to the ledger. `clients` and `inboxes` are the run's, in its
+    order."""
     for record in found:
         client = clients[record.client] if record.client != NOWHERE else "?"
         kind = record.kind
         if kind == RecordKind.CONFIRMED:
             ledger.confirmed(client, record.number)
         elif kind == RecordKind.RECEIVED:
-            marked, redelivered = bool(record.marked), bool(record.redelivered)
-            ledger.received(client, record.number, marked, inboxes[record.place], record.digest, redelivered)
+            marked = bool(record.marked)
+            redelivered = bool(record.redelivered)
+            ledger.received(
+                client, record.number, marked, inboxes[record.place], record.digest, redelivered
+            )
         elif kind == RecordKind.PUBLISHED or kind == RecordKind.RESENT:
             inbox = inboxes[record.place] if record.place != NOWHERE else REFUSED
             tell = ledger.published if kind == RecordKind.PUBLISHED else ledger.resent

@@ -1,7 +1,8 @@
 """How long messages took, from the journals of a load, as HdrHistograms. Pure.
 
-A latency begins when a message was due, not when it was sent, so that a stall of the hub that holds up the senders is
-part of it (coordinated omission). Messages that were due within the measured time count, each by its first copy.
+A latency begins when a message was due, not when it was sent, so that a stall of the hub that holds
+up the senders is part of it (coordinated omission). Messages that were due within the measured time
+count, each by its first copy.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -37,15 +38,17 @@ class Latency(Struct, frozen=True, kw_only=True):
 def measure(
     sent: Iterable[Record], read: Iterable[Record], formats: Sequence[str], begin: int, end: int
 ) -> dict[str, Latency]:
-    """Return the latencies of the messages due between `begin` and `end` (ns), for each format and for reports.
+    """Return the latencies of the messages due between `begin` and `end` (ns), for each format and
+    for reports.
 
-    `formats`: the format of each of the run's inboxes. Reports with the code 500 do not count: they come when a
-    message has died, not when it was checked.
+    `formats`: the format of each of the run's inboxes. Reports with the code 500 do not count: they
+    come when a message has died, not when it was checked.
     """
     due = {
         (record.client, record.number): record.nanoseconds
         for record in sent
-        if record.kind in (RecordKind.PUBLISHED, RecordKind.RESENT) and begin <= record.nanoseconds < end
+        if record.kind in (RecordKind.PUBLISHED, RecordKind.RESENT)
+        and begin <= record.nanoseconds < end
     }
     found: dict[str, HdrHistogram] = {}
     for record in read:
@@ -55,7 +58,9 @@ def measure(
             histogram = found.get(name)
             if histogram is None:
                 histogram = found[name] = HdrHistogram(LOWEST_US, HIGHEST_US, DIGITS)
-            histogram.record_value(min(max((record.nanoseconds - at) // 1000, LOWEST_US), HIGHEST_US))
+            histogram.record_value(
+                min(max((record.nanoseconds - at) // 1000, LOWEST_US), HIGHEST_US)
+            )
     return {name: summarize(found[name]) for name in sorted(found)}
 
 
@@ -72,7 +77,9 @@ def summarize(histogram: HdrHistogram) -> Latency:
         mean_ms=round(histogram.get_mean_value() / 1000, 3),
         lowest_ms=histogram.get_min_value() / 1000,
         highest_ms=histogram.get_max_value() / 1000,
-        percentiles_ms={f"{at:g}": histogram.get_value_at_percentile(at) / 1000 for at in PERCENTILES},
+        percentiles_ms={
+            f"{at:g}": histogram.get_value_at_percentile(at) / 1000 for at in PERCENTILES
+        },
         histogram=histogram.encode().decode("ascii"),
     )
 

@@ -1,8 +1,9 @@
 """The ledger of every bench and chaos run: what was published against what arrived. Pure.
 
-It gets its facts from senders and recipients, never from the router. Every publish has a number in its body; a resend
-is a publish of its own. A confirmed publish that neither arrived nor was reported to its sender is lost. Copies of a
-publish must be marked, all but one. Order is judged by first arrivals, for each sender and inbox.
+It gets its facts from senders and recipients, never from the router. Every publish has a number in
+its body; a resend is a publish of its own. A confirmed publish that neither arrived nor was
+reported to its sender is lost. Copies of a publish must be marked, all but one. Order is judged by
+first arrivals, for each sender and inbox.
 """
 
 from collections import Counter
@@ -42,9 +43,11 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
     unmarked_duplicates: int
     marked_duplicates: int
     disorder: int
-    """Unmarked first arrivals that a later publish of the same client had overtaken in the same inbox."""
+    """Unmarked first arrivals that a later publish of the same client had overtaken in the same
+    inbox."""
     marked_disorder: int
-    """The same, but marked as a possible duplicate, or redelivered by the broker: that is allowed."""
+    """The same, but marked as a possible duplicate, or redelivered by the broker: that is
+    allowed."""
     refused_disorder: int
     """The same among refusals, for which no order is promised."""
     reread: int
@@ -76,13 +79,31 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
         return not (self.disorder or self.marked_disorder)
 
 
-FAULTS: Final = ("lost", "unmarked_duplicates", "disorder", "misdelivered", "wrongly_refused", "altered", "strangers")
+FAULTS: Final = (
+    "lost",
+    "unmarked_duplicates",
+    "disorder",
+    "misdelivered",
+    "wrongly_refused",
+    "altered",
+    "strangers",
+)
 
 
 class _Publish:
     """One publish. Deliveries, refusals and reports: for each copy, whether it was marked."""
 
-    __slots__ = ("confirmed", "deliveries", "digest", "inbox", "known", "parked", "refusals", "reports_500", "resent")
+    __slots__ = (
+        "confirmed",
+        "deliveries",
+        "digest",
+        "inbox",
+        "known",
+        "parked",
+        "refusals",
+        "reports_500",
+        "resent",
+    )
 
     def __init__(self) -> None:
         self.known = self.resent = self.confirmed = self.parked = False
@@ -94,7 +115,8 @@ class _Publish:
 
 
 class Ledger:
-    """Accounts for every publish. Facts may come in any order, except that each inbox's arrivals must be in order."""
+    """Accounts for every publish. Facts may come in any order, except that each inbox's arrivals
+    must be in order."""
 
     def __init__(self) -> None:
         self._publishes: dict[str, dict[int, _Publish]] = {}
@@ -108,13 +130,15 @@ class Ledger:
     def published(self, client: str, number: int, inbox: str = "", digest: int = 0) -> None:
         """Record a publish. A client's numbers must increase.
 
-        `inbox`: where it must arrive, REFUSED, or "" when that is not judged. `digest`: a checksum of its body, or 0.
-        Raises ValueError for a number used twice.
+        `inbox`: where it must arrive, REFUSED, or "" when that is not judged. `digest`: a checksum
+        of its body, or 0. Raises ValueError for a number used twice.
         """
         publish = self._publish(client, number)
         if publish.known:
             raise ValueError(f"{client} published number {number} twice")
-        publish.known, publish.inbox, publish.digest = True, inbox, digest
+        publish.known = True
+        publish.inbox = inbox
+        publish.digest = digest
 
     def resent(self, client: str, number: int, inbox: str = "", digest: int = 0) -> None:
         """Record the resend of an unconfirmed message, as a publish of its own."""
@@ -128,9 +152,16 @@ class Ledger:
     # ---- recipients ------------------------------------------------------------------------------
 
     def received(
-        self, client: str, number: int, marked: bool, recipient: str, digest: int = 0, redelivered: bool = False
+        self,
+        client: str,
+        number: int,
+        marked: bool,
+        recipient: str,
+        digest: int = 0,
+        redelivered: bool = False,
     ) -> None:
-        """Record that a copy of a publish was read from the queue `recipient`. `redelivered` is the broker's flag."""
+        """Record that a copy of a publish was read from the queue `recipient`. `redelivered` is the
+        broker's flag."""
         publish = self._publish(client, number)
         if publish.inbox and recipient != publish.inbox:
             self._fault("misdelivered", client, number)
@@ -174,7 +205,11 @@ class Ledger:
                 counts[name] += amount
                 if name in FAULTS and len(found := examples.setdefault(name, [])) < EXAMPLES_MAX:
                     found.append(f"{client}_{number}")
-        fields = (name for name in LedgerResult.__struct_fields__ if name not in ("examples", "reports_by_code"))
+        fields = (
+            name
+            for name in LedgerResult.__struct_fields__
+            if name not in ("examples", "reports_by_code")
+        )
         return LedgerResult(
             **{name: counts[name] for name in fields},
             reports_by_code=dict(sorted(self._codes.items())),
@@ -198,7 +233,8 @@ class Ledger:
                 yield client, number, publish
 
     def _overtaken(self, client: str, inbox: str, number: int) -> bool:
-        """Return whether a later publish arrived first; otherwise remember this one as the newest."""
+        """Return whether a later publish arrived first; otherwise remember this one as the
+        newest."""
         newest = self._newest.get((client, inbox), -1)
         if number < newest:
             return True
@@ -238,8 +274,8 @@ def _facts(publish: _Publish) -> Iterable[tuple[str, int]]:
         yield "parked", 1
     if _is_lost(publish):
         yield "lost", 1
-    # A delivery and a refusal of one publish are copies of each other. A 500 reports what became of a message later,
-    # so only several 500s are copies.
+    # A delivery and a refusal of one publish are copies of each other. A 500 reports what became of
+    # a message later, so only several 500s are copies.
     for copies in (publish.deliveries + publish.refusals, publish.reports_500):
         unmarked = max(0, copies.count(False) - 1)
         if unmarked:

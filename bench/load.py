@@ -1,4 +1,5 @@
-"""A load on a running hub, from its first publish to the ledger's verdict: for `hubex bench` and for tests.
+"""A load on a running hub, from its first publish to the ledger's verdict: for `hubex bench` and
+for tests.
 
     with LoadRun(target, ring(clients), folder, rate=1000) as load:
         load.start()
@@ -7,7 +8,8 @@
         verdict = load.finish(hub.is_idle)
     assert verdict.ok, verdict.faults
 
-The verdict uses only what senders and recipients have seen. There is none unless every inbox was read to its end.
+The verdict uses only what senders and recipients have seen. There is none unless every inbox was
+read to its end.
 """
 
 import ipaddress
@@ -57,7 +59,8 @@ class Progress(NamedTuple):
 
 def wait_idle(is_idle: Callable[[], bool], seconds: float) -> bool:
     """Wait until the hub is idle twice in a row; return False on timeout."""
-    deadline, answers = time.monotonic() + seconds, 0
+    deadline = time.monotonic() + seconds
+    answers = 0
     while answers < 2 and time.monotonic() < deadline:
         answers = answers + 1 if is_idle() else 0
         time.sleep(IDLE_SECONDS)
@@ -65,13 +68,15 @@ def wait_idle(is_idle: Callable[[], bool], seconds: float) -> bool:
 
 
 class LoadRun:
-    """One load. Use it inside `with`, which ends its processes. Methods raise LoadError when one of them failed.
+    """One load. Use it inside `with`, which ends its processes. Methods raise LoadError when one of
+    them failed.
 
-    `pairs` are (sender, recipient): clients that exist on the broker with the target's password, each one a sender
-    once, whose inboxes nobody else reads. Recipients may be on other vhosts. `rate` is messages a second over all
-    senders; 0 is as fast as confirms come, with `window` in flight for each. `count` is messages in all; 0 is until
-    `finish`. `publish_burst` sends `burst` more at once. `size_bytes` and `xml_senders` are explained in `Bodies` and
-    `routes_of`. Without `read_live` the inboxes are read only at the end. The broker must be on loopback or on the
+    `pairs` are (sender, recipient): clients that exist on the broker with the target's password,
+    each one a sender once, whose inboxes nobody else reads. Recipients may be on other vhosts.
+    `rate` is messages a second over all senders; 0 is as fast as confirms come, with `window` in
+    flight for each. `count` is messages in all; 0 is until `finish`. `publish_burst` sends `burst`
+    more at once. `size_bytes` and `xml_senders` are explained in `Bodies` and `routes_of`. Without
+    `read_live` the inboxes are read only at the end. The broker must be on loopback or on the
     bridge of a local cluster.
     """
 
@@ -98,18 +103,38 @@ class LoadRun:
             raise ValueError(f"{address} is not a loopback address: a load may not go there")
         folder.mkdir(parents=True, exist_ok=True)
         name = secrets.token_hex(4)
-        mailboxes, routes = mailboxes_of(pairs), routes_of(pairs, xml_senders)
+        mailboxes = mailboxes_of(pairs)
+        routes = routes_of(pairs, xml_senders)
         self._inboxes = inboxes_of(pairs)
         self._clients = [route.sender for route in routes]
-        read_as = {queue: client.wire_format.value for pair in pairs for client in pair for queue in client.inboxes}
+        read_as = {
+            queue: client.wire_format.value
+            for pair in pairs
+            for client in pair
+            for queue in client.inboxes
+        }
         self.formats = tuple(read_as[queue] for queue in self._inboxes)
-        """The format read from each inbox, `json` or `xml`, in the order of the journals' places."""
+        """The format read from each inbox, `json` or `xml`, in the order of the journals'
+        places."""
         # Messages that an earlier run left in an inbox have lower numbers.
         first = int(time.time()) * NUMBERS_PER_SECOND
         self._send = SendJob(
-            target, routes, self._inboxes, str(folder / f"{name}.sent"), seed, time.time(), mix or dict(HEADLINE),
-            invalid_share, rate, count, window, bodies, first, burst, size_bytes,
-        )  # fmt: skip
+            target,
+            routes,
+            self._inboxes,
+            str(folder / f"{name}.sent"),
+            seed,
+            time.time(),
+            mix or dict(HEADLINE),
+            invalid_share,
+            rate,
+            count,
+            window,
+            bodies,
+            first,
+            burst,
+            size_bytes,
+        )
         reports = {route.sender: route.reports for route in routes}
         home = target.address.vhost
         vhosts = {
@@ -118,9 +143,12 @@ class LoadRun:
             for client in pair
             if client.vhosts and home not in client.vhosts
         }
-        self._read = ReadJob(target, reports, mailboxes, self._inboxes, str(folder / f"{name}.read"), vhosts, first)
+        self._read = ReadJob(
+            target, reports, mailboxes, self._inboxes, str(folder / f"{name}.read"), vhosts, first
+        )
         self.journals = Path(self._send.journal), Path(self._read.journal)
-        """The senders' and the recipients' journals, complete once the inboxes are read to their end."""
+        """The senders' and the recipients' journals, complete once the inboxes are read to their
+        end."""
         self._read_live = read_live
         self._sending: ChildProcess | None = None
         self._reading: ChildProcess | None = None
@@ -141,10 +169,15 @@ class LoadRun:
         """Start sending, and wait until every connection has been up once."""
         if self._read_live:
             self._start_reading()
-        self._sending = ChildProcess("bench.senders", self._send, self.journals[0].with_suffix(".sent.stderr"))
+        self._sending = ChildProcess(
+            "bench.senders", self._send, self.journals[0].with_suffix(".sent.stderr")
+        )
         self._wait(
             "senders did not connect",
-            lambda: self.progress().senders_connected == len(self._clients) or self.progress().confirmed > 0,
+            lambda: (
+                self.progress().senders_connected == len(self._clients)
+                or self.progress().confirmed > 0
+            ),
             CONNECT_SECONDS,
         )
 
@@ -168,25 +201,38 @@ class LoadRun:
             sent["waiting"],
             sent["connected"],
             read["connected"],
-            next((process.why for process in (self._sending, self._reading) if process and process.why), ""),
+            next(
+                (
+                    process.why
+                    for process in (self._sending, self._reading)
+                    if process and process.why
+                ),
+                "",
+            ),
         )
 
     def wait_confirmed(self, count: int, seconds: float = 60.0) -> None:
-        """Wait until `count` publishes are confirmed. Raises LoadError when none is confirmed for `seconds`."""
-        self._wait_count("no publish was confirmed", lambda: self.progress().confirmed, count, seconds)
+        """Wait until `count` publishes are confirmed. Raises LoadError when none is confirmed for
+        `seconds`."""
+        self._wait_count(
+            "no publish was confirmed", lambda: self.progress().confirmed, count, seconds
+        )
 
     def wait_received(self, count: int, seconds: float = 60.0) -> None:
-        """Wait until `count` messages and reports have been read. Raises LoadError when none arrives for `seconds`."""
+        """Wait until `count` messages and reports have been read. Raises LoadError when none
+        arrives for `seconds`."""
         self._wait_count("no message arrived", lambda: self.progress().arrived, count, seconds)
 
     def wait_more(self, count: int, seconds: float = 60.0) -> None:
-        """Wait until `count` further messages and reports have been read. Raises as `wait_received`."""
+        """Wait until `count` further messages and reports have been read. Raises as
+        `wait_received`."""
         self.wait_received(self.progress().arrived + count, seconds)
 
     # ---- the end ---------------------------------------------------------------------------------
 
     def stop_sending(self, seconds: float = 60.0) -> bool:
-        """Stop sending new messages. Return whether those in flight, including resends, were confirmed in time."""
+        """Stop sending new messages. Return whether those in flight, including resends, were
+        confirmed in time."""
         self._sender.send(STOP)
         if self._sender.wait_done(seconds):
             return True
@@ -196,11 +242,17 @@ class LoadRun:
     def wait_sent(self, seconds: float) -> None:
         """Wait until all `count` messages are confirmed. Raises LoadError after `seconds`."""
         if not self._sender.wait_done(seconds):
-            raise LoadError(f"not all messages were confirmed in {seconds:.0f} s: {self.progress().why or 'no reason'}")
+            raise LoadError(
+                f"not all messages were confirmed in {seconds:.0f} s: "
+                f"{self.progress().why or 'no reason'}"
+            )
 
-    def finish(self, is_idle: Callable[[], bool] | None = None, *, settle_seconds: float = 90.0) -> LedgerResult:
-        """Stop sending, wait until everything confirmed has arrived and the hub is idle, read every inbox to its end,
-        and judge. A wait ends after `settle_seconds` without progress; the retry delays add up to 71 s.
+    def finish(
+        self, is_idle: Callable[[], bool] | None = None, *, settle_seconds: float = 90.0
+    ) -> LedgerResult:
+        """Stop sending, wait until everything confirmed has arrived and the hub is idle, read every
+        inbox to its end, and judge. A wait ends after `settle_seconds` without progress; the retry
+        delays add up to 71 s.
 
         The hub must be running. Raises LoadError when an inbox could not be read to its end.
         """
@@ -208,7 +260,9 @@ class LoadRun:
         if self._reading is None:
             self._start_reading()
         # A slow hub has lost nothing: go on as long as fewer are missing.
-        while (left := self.missing()) and wait_until(lambda: self.missing() < left, settle_seconds, LEDGER_SECONDS):
+        while (left := self.missing()) and wait_until(
+            lambda: self.missing() < left, settle_seconds, LEDGER_SECONDS
+        ):
             pass
         if is_idle is not None:
             wait_idle(is_idle, settle_seconds)
@@ -225,7 +279,9 @@ class LoadRun:
         reading.send(FENCE)
         if not reading.wait_done(FENCE_SECONDS):
             fenced = f"{reading.counts['fenced']} of {len(self._inboxes)} inboxes"
-            raise LoadError(f"only {fenced} could be read to their end: {reading.why or 'no reason'}")
+            raise LoadError(
+                f"only {fenced} could be read to their end: {reading.why or 'no reason'}"
+            )
         self._feed()
         return self._ledger.verdict()
 
@@ -252,18 +308,26 @@ class LoadRun:
         process.check()
         return process.counts
 
-    def _wait_count(self, what: str, counted: Callable[[], int], wanted: int, seconds: float) -> None:
+    def _wait_count(
+        self, what: str, counted: Callable[[], int], wanted: int, seconds: float
+    ) -> None:
         while (seen := counted()) < wanted:
             self._wait(f"after {seen} of {wanted}, {what}", lambda: counted() > seen, seconds)
 
     def _wait(self, what: str, test: Callable[[], bool], seconds: float) -> None:
         if not wait_until(test, seconds):
             progress = self.progress()
-            connected = f"{progress.senders_connected} senders and {progress.recipients_connected} recipients connected"
-            raise LoadError(f"{what} in {seconds:.0f} s: {connected}, {progress.why or 'no reason'}")
+            connected = (
+                f"{progress.senders_connected} senders and {progress.recipients_connected} "
+                "recipients connected"
+            )
+            raise LoadError(
+                f"{what} in {seconds:.0f} s: {connected}, {progress.why or 'no reason'}"
+            )
 
     def _feed(self) -> None:
-        """Give the ledger the journals' new records: senders first, or an arrival could look like a stranger."""
+        """Give the ledger the journals' new records: senders first, or an arrival could look like a
+        stranger."""
         for process, journal in zip((self._sending, self._reading), self.journals, strict=True):
             if process is not None:
                 found = list(records(journal, self._fed[journal]))

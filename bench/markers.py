@@ -1,9 +1,11 @@
-"""Marks where a drain begins and ends, with one message at the front and one at the back of each dispatch queue.
+"""Marks where a drain begins and ends, with one message at the front and one at the back of each
+dispatch queue.
 
-A marker is a message of the client that the queue belongs to, so it keeps its place there. Before the front markers
-comes a run-up, the same number of messages in each queue, during which the forwarder starts and connects. The first
-front marker to arrive begins the measured time, the last back marker ends it. Run-up and markers go to one inbox that
-is read meanwhile, so the number of run-up messages that arrive within the measured time is known exactly.
+A marker is a message of the client that the queue belongs to, so it keeps its place there. Before
+the front markers comes a run-up, the same number of messages in each queue, during which the
+forwarder starts and connects. The first front marker to arrive begins the measured time, the last
+back marker ends it. Run-up and markers go to one inbox that is read meanwhile, so the number of
+run-up messages that arrive within the measured time is known exactly.
 """
 
 import asyncio
@@ -25,13 +27,15 @@ from router.errors import BrokerError
 from router.names import ENTRANCE, KINDS, MESSAGE, SHARD_EXCHANGE, dispatch_queue
 
 FRONT: Final = 0
-"""Number of a front marker, counted from the round's first number. Its run-up has the numbers below."""
+"""Number of a front marker, counted from the round's first number. Its run-up has the numbers
+below."""
 BACK: Final = 1
 STORE_SECONDS: Final = 60.0
 BATCH: Final = 200
 """Run-up messages in flight on one connection: 660 KB of 3.3 KB bodies."""
 EARLIER_SECONDS: Final = 86_400
-"""Markers are numbered as if they were so much older, so that none shares its id with a message of the load."""
+"""Markers are numbered as if they were so much older, so that none shares its id with a message of
+the load."""
 
 
 class Moment(NamedTuple):
@@ -61,18 +65,23 @@ class Drain(NamedTuple):
 def with_own_key(route: Route) -> Route:
     """Return the route of markers for a forwarder that finds the inbox by the routing key alone.
 
-    The sender's own keys lead to the recipient of its load. The name of its dispatch queue is the only other key that
-    reaches that queue, through `SHARD_EXCHANGE`.
+    The sender's own keys lead to the recipient of its load. The name of its dispatch queue is the
+    only other key that reaches that queue, through `SHARD_EXCHANGE`.
     """
     keys = dict.fromkeys(KINDS, dispatch_queue(route.sender))
     return replace(route, keys=keys, inboxes=dict.fromkeys(KINDS, route.inboxes[MESSAGE]))
 
 
 class Markers:
-    """The markers and the run-up of one round. `routes`: one for each sender of the load, all to one recipient."""
+    """The markers and the run-up of one round. `routes`: one for each sender of the load, all to
+    one recipient."""
 
-    def __init__(self, target: Target, routes: Sequence[Route], bodies: Bodies, run_up: int) -> None:
-        self._target, self._routes, self._bodies = target, routes, bodies
+    def __init__(
+        self, target: Target, routes: Sequence[Route], bodies: Bodies, run_up: int
+    ) -> None:
+        self._target = target
+        self._routes = routes
+        self._bodies = bodies
         self._run_up = run_up // len(routes)
         self._first = (int(time.time()) - EARLIER_SECONDS) * NUMBERS_PER_SECOND
         self._fronts: set[str] = set()
@@ -85,12 +94,16 @@ class Markers:
         self._lost = ""
 
     async def publish_front(self) -> None:
-        """Publish the run-up and a front marker to each queue, with confirms. Raises BrokerError or TimeoutError."""
+        """Publish the run-up and a front marker to each queue, with confirms. Raises BrokerError or
+        TimeoutError."""
         for route in self._routes:
-            await self._publish(route, range(self._first + FRONT - self._run_up, self._first + FRONT + 1))
+            await self._publish(
+                route, range(self._first + FRONT - self._run_up, self._first + FRONT + 1)
+            )
 
     async def publish_back(self) -> None:
-        """Publish a back marker to each queue, with confirms. Raises BrokerError or TimeoutError."""
+        """Publish a back marker to each queue, with confirms. Raises BrokerError or
+        TimeoutError."""
         for route in self._routes:
             await self._publish(route, range(self._first + BACK, self._first + BACK + 1))
 
@@ -108,8 +121,12 @@ class Markers:
             for start in range(0, len(numbers), BATCH):
                 answered.clear()
                 for number in numbers[start : start + BATCH]:
-                    message = self._bodies.message(0, route.sender, route.recipient, number, sent_at=time.time())
-                    raw = properties(message.content_type, message.delivery_mode, f"{route.sender}_{number}")
+                    message = self._bodies.message(
+                        0, route.sender, route.recipient, number, sent_at=time.time()
+                    )
+                    raw = properties(
+                        message.content_type, message.delivery_mode, f"{route.sender}_{number}"
+                    )
                     publisher.publish(exchange, route.keys[message.kind], raw, message.body, None)
                 publisher.flush()
                 await asyncio.wait_for(answered.wait(), STORE_SECONDS)
@@ -119,19 +136,24 @@ class Markers:
             await publisher.close()
 
     def _way_in(self, route: Route) -> tuple[URL, str]:
-        """Return the login and the exchange for a route's keys. No client may use the key of `with_own_key`."""
+        """Return the login and the exchange for a route's keys. No client may use the key of
+        `with_own_key`."""
         if route.keys[MESSAGE] == dispatch_queue(route.sender):
             target = self._target
             return target.address.url(target.router_user, target.router_password), SHARD_EXCHANGE
         return self._url(route.sender), ENTRANCE
 
     async def watch(
-        self, begin: Callable[[], None], now: Callable[[], Moment], check: Callable[[], None], seconds: float
+        self,
+        begin: Callable[[], None],
+        now: Callable[[], Moment],
+        check: Callable[[], None],
+        seconds: float,
     ) -> Drain:
         """Read the markers' inbox, call `begin` (it may block), and wait for the last back marker.
 
-        `now` is called at both ends, `check` every second. Raises LoadError after `seconds`, BrokerError when the inbox
-        cannot be read, and what `begin` and `check` raise.
+        `now` is called at both ends, `check` every second. Raises LoadError after `seconds`,
+        BrokerError when the inbox cannot be read, and what `begin` and `check` raise.
         """
         self._now = now
         reader = Reader(self._url(self._routes[0].recipient), self._take, self._reader_lost)
@@ -144,8 +166,13 @@ class Markers:
                 if self._lost:
                     raise LoadError(f"the markers' inbox: {self._lost}")
                 if time.monotonic() > deadline:
-                    seen = f"{len(self._fronts)} front and {len(self._backs)} back markers of {len(self._routes)}"
-                    raise LoadError(f"the drain did not end in {seconds:.0f} s: {seen} have arrived")
+                    seen = (
+                        f"{len(self._fronts)} front and {len(self._backs)} back markers of "
+                        f"{len(self._routes)}"
+                    )
+                    raise LoadError(
+                        f"the drain did not end in {seconds:.0f} s: {seen} have arrived"
+                    )
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._done.wait(), 1.0)
         finally:
@@ -153,11 +180,14 @@ class Markers:
         return self.drain()
 
     def drain(self) -> Drain:
-        """Return the measurement, after the last back marker. Raises LoadError if run-up messages are missing."""
+        """Return the measurement, after the last back marker. Raises LoadError if run-up messages
+        are missing."""
         assert self._begin is not None and self._end is not None  # `_take` set both
         missing = len(self._routes) * (self._run_up + 2) - self._arrived
         if missing > 0:
-            raise LoadError(f"{missing} messages of the run-up did not arrive before the markers behind them")
+            raise LoadError(
+                f"{missing} messages of the run-up did not arrive before the markers behind them"
+            )
         return Drain(self._begin, self._end, self._arrived - self._arrived_before)
 
     def _url(self, user: str) -> URL:

@@ -1,6 +1,8 @@
-"""Latencies by percentile as one HTML page with an SVG in it, without scripts and without a network.
+"""Latencies by percentile as one HTML page with an SVG in it, without scripts and without a
+network.
 
-Each step of the horizontal axis is one more nine (90 %, 99 %, 99.9 %). The vertical axis has milliseconds, logarithmic.
+Each step of the horizontal axis is one more nine (90 %, 99 %, 99.9 %). The vertical axis has
+milliseconds, logarithmic.
 """
 
 import math
@@ -10,9 +12,22 @@ from typing import Final
 
 from bench.latency import PERCENTILES, Latency, merged
 
-WIDTH, HEIGHT = 960, 520
-LEFT, RIGHT, TOP, BOTTOM = 80, 230, 30, 50
-COLOURS: Final = ("#1f77b4", "#d62728", "#2ca02c", "#ff7f0e", "#9467bd", "#8c564b", "#17becf", "#7f7f7f")
+WIDTH = 960
+HEIGHT = 520
+LEFT = 80
+RIGHT = 230
+TOP = 30
+BOTTOM = 50
+COLOURS: Final = (
+    "#1f77b4",
+    "#d62728",
+    "#2ca02c",
+    "#ff7f0e",
+    "#9467bd",
+    "#8c564b",
+    "#17becf",
+    "#7f7f7f",
+)
 STEPS_PER_HALVING: Final = 5
 
 _PAGE: Final = """<!doctype html>
@@ -47,13 +62,18 @@ def _row(name: str, latency: Latency) -> str:
 
 
 def curve(latency: Latency) -> list[tuple[float, float]]:
-    """Return the points (nines, milliseconds) of a latency curve: 1.0 nines is 90 %, 2.0 is 99 %."""
+    """Return the points (nines, milliseconds) of a latency curve: 1.0 nines is 90 %, 2.0 is
+    99 %."""
     histogram = merged([latency])
     points = []
     iterator = histogram.get_percentile_iterator(STEPS_PER_HALVING)
     for item in iterator:
         level = item.percentile_level_iterated_to / 100
-        nines = math.log10(latency.count) if level >= 1 else min(-math.log10(1 - level), math.log10(latency.count))
+        nines = (
+            math.log10(latency.count)
+            if level >= 1
+            else min(-math.log10(1 - level), math.log10(latency.count))
+        )
         points.append((nines, max(item.value_iterated_to / 1000, 0.001)))
     return points
 
@@ -61,7 +81,8 @@ def curve(latency: Latency) -> list[tuple[float, float]]:
 def _svg(curves: Mapping[str, list[tuple[float, float]]]) -> str:
     nines = max(1, math.ceil(max(x for points in curves.values() for x, _ in points)))
     values = [y for points in curves.values() for _, y in points]
-    low, high = math.floor(math.log10(min(values))), math.ceil(math.log10(max(values)))
+    low = math.floor(math.log10(min(values)))
+    high = math.ceil(math.log10(max(values)))
     high = max(high, low + 1)
 
     def x_at(x: float) -> float:
@@ -74,17 +95,24 @@ def _svg(curves: Mapping[str, list[tuple[float, float]]]) -> str:
     for nine in range(nines + 1):
         label = "0 %" if nine == 0 else f"{100 - 100 / 10**nine:.{max(0, nine - 2)}f} %"
         parts.append(_line(x_at(nine), TOP, x_at(nine), HEIGHT - BOTTOM))
-        parts.append(f'<text x="{x_at(nine):.1f}" y="{HEIGHT - BOTTOM + 20}" text-anchor="middle">{label}</text>')
+        parts.append(
+            f'<text x="{x_at(nine):.1f}" y="{HEIGHT - BOTTOM + 20}" '
+            f'text-anchor="middle">{label}</text>'
+        )
     for power in range(low, high + 1):
         y = y_at(10.0**power)
         parts.append(_line(LEFT, y, WIDTH - RIGHT, y))
-        parts.append(f'<text x="{LEFT - 8}" y="{y + 4:.1f}" text-anchor="end">{10.0**power:g} ms</text>')
+        parts.append(
+            f'<text x="{LEFT - 8}" y="{y + 4:.1f}" text-anchor="end">{10.0**power:g} ms</text>'
+        )
     for index, (name, points) in enumerate(curves.items()):
         colour = COLOURS[index % len(COLOURS)]
         path = " ".join(f"{x_at(x):.1f},{y_at(y):.1f}" for x, y in points)
         parts.append(f'<polyline fill="none" stroke="{colour}" stroke-width="2" points="{path}"/>')
         y = TOP + 18 * (index + 1)
-        parts.append(f'<text x="{WIDTH - RIGHT + 15}" y="{y}" fill="{colour}">{escape(name)}</text>')
+        parts.append(
+            f'<text x="{WIDTH - RIGHT + 15}" y="{y}" fill="{colour}">{escape(name)}</text>'
+        )
     return "\n".join([*parts, "</svg>"])
 
 

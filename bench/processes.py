@@ -1,12 +1,13 @@
-"""Processes that take part in a run, from both sides: `ChildProcess` starts one, `main` is the entry point of its
-module.
+"""Processes that take part in a run, from both sides: `ChildProcess` starts one, `main` is the
+entry point of its module.
 
-A child reads its job (one line of JSON, so that no secret is on a command line) and then one-word commands from
-standard input, and writes its state as JSON lines to standard output. When its parent is gone, its input ends and so
-does the child.
+A child reads its job (one line of JSON, so that no secret is on a command line) and then one-word
+commands from standard input, and writes its state as JSON lines to standard output. When its parent
+is gone, its input ends and so does the child.
 
-Each child has a session of its own. Linux shares processors out among sessions (`sched_autogroup`), as systemd does
-among services: in the harness's session a router would get a tenth of a core beside three broker nodes (measured).
+Each child has a session of its own. Linux shares processors out among sessions (`sched_autogroup`),
+as systemd does among services: in the harness's session a router would get a tenth of a core beside
+three broker nodes (measured).
 """
 
 import asyncio
@@ -47,7 +48,9 @@ class LoadError(Exception):
     """The bench itself did not work: the run says nothing about the hub. One line."""
 
 
-def wait_until(test: Callable[[], bool], seconds: float, every_seconds: float = POLL_SECONDS) -> bool:
+def wait_until(
+    test: Callable[[], bool], seconds: float, every_seconds: float = POLL_SECONDS
+) -> bool:
     """Poll until `test` is true; return False on timeout."""
     deadline = time.monotonic() + seconds
     while not test():
@@ -92,7 +95,8 @@ class ChildProcess:
         assert self._process.stdout is not None
         for line in self._process.stdout:
             state = msgspec.json.decode(line, type=dict[str, int | bool | str])
-            self.why, self.done = str(state.pop("why")), bool(state.pop("done"))
+            self.why = str(state.pop("why"))
+            self.done = bool(state.pop("done"))
             self.counts = Counter({name: int(value) for name, value in state.items()})
 
     def send(self, command: str) -> None:
@@ -107,10 +111,13 @@ class ChildProcess:
         """Raise LoadError if the child has failed."""
         if code := self._process.poll():
             lines = self._errors.read_text(encoding="utf-8", errors="replace").strip().splitlines()
-            raise LoadError(f"{self._name} ended with {code}: {lines[-1] if lines else 'no output'}")
+            raise LoadError(
+                f"{self._name} ended with {code}: {lines[-1] if lines else 'no output'}"
+            )
 
     def wait_done(self, seconds: float) -> bool:
-        """Wait for the child to exit; return whether it finished its work in time. Raises LoadError if it failed."""
+        """Wait for the child to exit; return whether it finished its work in time. Raises LoadError
+        if it failed."""
         if not wait_until(self._has_ended, seconds):
             return False
         self._listener.join(END_SECONDS)
@@ -121,7 +128,8 @@ class ChildProcess:
         return self._process.poll() == 0
 
     def end(self) -> None:
-        """End the child now. After ten seconds kill it, which leaves its journal incomplete. Safe to repeat."""
+        """End the child now. After ten seconds kill it, which leaves its journal incomplete. Safe
+        to repeat."""
         self.send(END)
         try:
             self._process.wait(END_SECONDS)

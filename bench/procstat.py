@@ -1,7 +1,7 @@
 """CPU time and memory of processes, and a description of the machine. Linux only.
 
-The CPU time of a tree is that of a process and of all its descendants. The kernel adds the time of those that were
-waited for to their parent's. The resolution is 10 ms.
+The CPU time of a tree is that of a process and of all its descendants. The kernel adds the time of
+those that were waited for to their parent's. The resolution is 10 ms.
 """
 
 import os
@@ -51,7 +51,8 @@ def cpu_seconds(pid: int) -> float:
 
 
 def peak_rss_bytes(pid: int) -> int:
-    """Return the largest resident size so far, which psutil does not tell on Linux; 0 when the process has ended."""
+    """Return the largest resident size so far, which psutil does not tell on Linux; 0 when the
+    process has ended."""
     return int((_line(PROC / str(pid) / "status", "VmHWM") or "0").split()[0]) * 1024
 
 
@@ -100,9 +101,11 @@ def _versions() -> Iterable[tuple[str, str]]:
 def yardstick_us(body: bytes, seconds: float = 0.1) -> float:
     """Measure the CPU microseconds of one JSON parse of the body.
 
-    Other load on the same cores can double any CPU time, so compare figures of different days as ratios to this one.
+    Other load on the same cores can double any CPU time, so compare figures of different days as
+    ratios to this one.
     """
-    begun, count = time.process_time(), 0
+    begun = time.process_time()
+    count = 0
     while (used := time.process_time() - begun) < seconds:
         for _ in range(100):
             orjson.loads(body)

@@ -1,7 +1,7 @@
 """Extracts the ledger's facts from one delivery, JSON or XML. Pure.
 
-Only the names of headers come from the router's code: a bug in how it writes messages must not be hidden by the same
-bug in how they are read.
+Only the names of headers come from the router's code: a bug in how it writes messages must not be
+hidden by the same bug in how they are read.
 """
 
 import re
@@ -13,16 +13,21 @@ from router.names import HEADER_FIRST_SEEN, HEADER_POSSIBLE_DUPLICATE, HEADER_PU
 
 _ID: Final = re.compile(rb'["<]distributionID(?:": ?"|>)([^"<]{1,300})_(\d{1,18})["<]')
 _HUB: Final = re.compile(rb'["<]senderID(?:": ?"|>)[a-z0-9-]+\.[a-z0-9-]+\.hub["<]')
-_REFERENCE: Final = re.compile(rb'["<]referencedDistributionID(?:": ?"|>)([^"<]{1,300})_(\d{1,18})["<]')
+_REFERENCE: Final = re.compile(
+    rb'["<]referencedDistributionID(?:": ?"|>)([^"<]{1,300})_(\d{1,18})["<]'
+)
 _STATUS: Final = re.compile(rb'["<]statusCode(?:": ?|>)(\d{1,9})')
 _I64: Final = Packer(">q").unpack_from
 
-MARKED: Final = bytes((len(HEADER_POSSIBLE_DUPLICATE),)) + HEADER_POSSIBLE_DUPLICATE.encode() + b"t\x01"
+MARKED: Final = (
+    bytes((len(HEADER_POSSIBLE_DUPLICATE),)) + HEADER_POSSIBLE_DUPLICATE.encode() + b"t\x01"
+)
 """The possible-duplicate mark in AMQP's header table: name, type `t` (boolean), true."""
 
 
 class Arrival(NamedTuple):
-    """One delivery: a message from `client` if `status_code` is 0, else an error report about one."""
+    """One delivery: a message from `client` if `status_code` is 0, else an error report about
+    one."""
 
     client: str
     number: int
@@ -43,12 +48,15 @@ class Arrival(NamedTuple):
 
 
 def read(raw_properties: bytes, body: bytes) -> Arrival | None:
-    """Identify a delivery from its raw AMQP properties and body; return None if the body names no publish."""
+    """Identify a delivery from its raw AMQP properties and body; return None if the body names no
+    publish."""
     found = _ID.search(body)
     status_code = 0
-    # The id of a report is a UUID, whose last digits could look like a number; its sender is the hub.
+    # The id of a report is a UUID, whose last digits could look like a number; its sender is the
+    # hub.
     if _HUB.search(body, 0, 400) is not None:
-        found, status = _REFERENCE.search(body), _STATUS.search(body)
+        found = _REFERENCE.search(body)
+        status = _STATUS.search(body)
         if status is None:
             return None
         status_code = int(status[1])

@@ -1,7 +1,7 @@
 """The recipients of a load, in a process of their own: `python -m bench.recipients`.
 
-Every inbox is read to its end: a fence message is published into it and confirmed, and when it arrives, everything
-before it has been read. A returned fence means that the inbox is gone.
+Every inbox is read to its end: a fence message is published into it and confirmed, and when it
+arrives, everything before it has been read. A returned fence means that the inbox is gone.
 """
 
 import asyncio
@@ -24,8 +24,10 @@ from router.names import INBOX_EXCHANGE, PARKED
 
 BACK_OFF_SECONDS: Final = 0.3
 QUIET_SECONDS: Final = 60.0
-"""Reconnect after this much silence, as docs/protocol.md#reading-your-inboxes advises. It is shorter than a real
-client's, but longer than every limit of a chaos run, so that a reader stuck on a lost node is noticed."""
+"""Reconnect after this much silence, as docs/protocol.md#reading-your-inboxes advises. It is
+shorter than a real client's, but longer than every limit of a chaos run, so that a reader stuck on
+a lost node is noticed.
+"""
 CONNECTING_AT_ONCE: Final = 8
 FENCE_BODY: Final = b'{"fence":'
 FENCE_CONFIRM_SECONDS: Final = 10.0
@@ -48,14 +50,20 @@ class Recipients:
 
     async def run(self, commands: Commands) -> None:
         """Read the inboxes until END, or after FENCE until each is read to its end."""
-        tasks = [asyncio.create_task(self._live(user, inboxes)) for user, inboxes in self.job.mailboxes.items()]
+        tasks = [
+            asyncio.create_task(self._live(user, inboxes))
+            for user, inboxes in self.job.mailboxes.items()
+        ]
         fencing: list[asyncio.Task[None]] = []
         complete = False
         try:
             while not commands.has(END):
                 self._report()
                 if commands.has(FENCE) and not fencing:
-                    fencing = [asyncio.create_task(self._put_fences(*each)) for each in self._by_vhost().items()]
+                    fencing = [
+                        asyncio.create_task(self._put_fences(*each))
+                        for each in self._by_vhost().items()
+                    ]
                 if len(self._fenced) == len(self.job.inboxes):
                     await self._look_at_parked()
                     complete = True
@@ -68,7 +76,8 @@ class Recipients:
 
     async def _live(self, user: str, inboxes: tuple[str, ...]) -> None:
         """Read one client's inboxes, over as many connections as it takes."""
-        address, password = self._address(self._vhost(user)), self.job.target.clients_password
+        address = self._address(self._vhost(user))
+        password = self.job.target.clients_password
         while True:
             lost = asyncio.Event()
 
@@ -105,20 +114,28 @@ class Recipients:
             if body == self._fence:  # not one of an earlier run
                 self._fenced.add(queue)
             return
-        arrival, place = read(raw_properties, body), self._places[queue]
+        arrival = read(raw_properties, body)
+        place = self._places[queue]
         if arrival is None:
             self._note(RecordKind.RECEIVED, NOWHERE, 0, place)
             return
         if arrival.number < self.job.first_number:
             self._counts["leftovers"] += 1
             return
-        # A broker that missed an acknowledgement delivers the entry again, with the flag `redelivered`, which the hub
-        # cannot set: a node that died took the acknowledgement along, or the recipient's node was frozen for too long.
-        seen, entry = self._seen[queue], hash(arrival.entry)
+        # A broker that missed an acknowledgement delivers the entry again, with the flag
+        # `redelivered`, which the hub cannot set: a node that died took the acknowledgement along,
+        # or the recipient's node was frozen for too long.
+        seen = self._seen[queue]
+        entry = hash(arrival.entry)
         kind = RecordKind.REREAD if redelivered and entry in seen else RecordKind.RECEIVED
         seen.add(entry)
-        if kind is RecordKind.RECEIVED and arrival.status_code and queue == self.job.reports.get(arrival.client):
-            kind, place = RecordKind.REPORTED, arrival.status_code
+        if (
+            kind is RecordKind.RECEIVED
+            and arrival.status_code
+            and queue == self.job.reports.get(arrival.client)
+        ):
+            kind = RecordKind.REPORTED
+            place = arrival.status_code
         self._note(
             kind,
             self._clients.get(arrival.client, NOWHERE),
@@ -153,7 +170,8 @@ class Recipients:
     # ---- the end ---------------------------------------------------------------------------------
 
     async def _put_fences(self, vhost: str, missing: set[str]) -> None:
-        """Publish a fence into each of these inboxes, over as many connections as it takes until all are confirmed."""
+        """Publish a fence into each of these inboxes, over as many connections as it takes until
+        all are confirmed."""
         target = self.job.target
         url = self._address(vhost).url(target.router_user, target.router_password)
         raw = properties("application/json", 2, "fence")
@@ -190,7 +208,11 @@ class Recipients:
         url = target.address.url(target.router_user, target.router_password)
         for body in await peek(url, PARKED, self.job.parked_max):
             arrival = read(b"", body)
-            if arrival is not None and arrival.client in self._clients and arrival.number >= self.job.first_number:
+            if (
+                arrival is not None
+                and arrival.client in self._clients
+                and arrival.number >= self.job.first_number
+            ):
                 self._note(RecordKind.PARKED, self._clients[arrival.client], arrival.number, 0)
 
     def _report(self, done: bool = False) -> None:

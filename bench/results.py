@@ -1,6 +1,7 @@
 """The results of a bench, as they are written to a file.
 
-A rate with a lost message is not a rate: each round has its ledger's verdict beside it, each median its spread.
+A rate with a lost message is not a rate: each round has its ledger's verdict beside it, each median
+its spread.
 """
 
 import time
@@ -78,15 +79,18 @@ class Options(Struct, frozen=True, kw_only=True):
 
 
 class Round(Struct, frozen=True, kw_only=True):
-    """One drain or one load. The measured time of a drain is between its first front marker and its last back marker,
-    that of a load between the end of its run-up and the end of its sending. `messages` arrived in that time."""
+    """One drain or one load. The measured time of a drain is between its first front marker and its
+    last back marker, that of a load between the end of its run-up and the end of its sending.
+    `messages` arrived in that time.
+    """
 
     number: int
     forwarder: str
     messages: int
     seconds: float
     cpu_seconds: float
-    """User and system time of the forwarder's processes; 0 for the shovel, which runs inside the broker."""
+    """User and system time of the forwarder's processes; 0 for the shovel, which runs inside the
+    broker."""
     broker_cpu_seconds: float
     yardstick_us: float
     """CPU time of one JSON parse of one body: the mean of just before and just after."""
@@ -148,25 +152,34 @@ class Result(ResultFile, frozen=True, kw_only=True):
         return tuple(each for each in self.rounds if each.forwarder == forwarder)
 
     def spread(self, forwarder: str, figure: Callable[[Round], float]) -> Spread:
-        """Return the median and range of a figure over a forwarder's rounds. Raises ValueError if it has none."""
+        """Return the median and range of a figure over a forwarder's rounds. Raises ValueError if
+        it has none."""
         values = [figure(each) for each in self.of(forwarder)]
         return Spread(median(values), min(values), max(values))
 
     def ratio(self, forwarder: str) -> Spread:
-        """Return the router's rate divided by another forwarder's, round by round. Raises ValueError without rounds."""
+        """Return the router's rate divided by another forwarder's, round by round. Raises
+        ValueError without rounds."""
         others = {each.number: each.rate for each in self.of(forwarder)}
-        values = [each.rate / others[each.number] for each in self.of(ROUTER) if each.number in others]
+        values = [
+            each.rate / others[each.number] for each in self.of(ROUTER) if each.number in others
+        ]
         return Spread(median(values), min(values), max(values))
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """Broken promises in the rounds of the router, and of the shovel, where they would mean a broken bench."""
-        return tuple(fault for each in self.rounds if each.forwarder not in RIVALS for fault in _faults(each))
+        """Broken promises in the rounds of the router, and of the shovel, where they would mean a
+        broken bench."""
+        return tuple(
+            fault for each in self.rounds if each.forwarder not in RIVALS for fault in _faults(each)
+        )
 
     @property
     def rivals_faults(self) -> tuple[str, ...]:
         """The rivals' losses, duplicates and reorderings, which do not fail the run."""
-        return tuple(fault for each in self.rounds if each.forwarder in RIVALS for fault in _faults(each))
+        return tuple(
+            fault for each in self.rounds if each.forwarder in RIVALS for fault in _faults(each)
+        )
 
 
 class ResultSet(ResultFile, frozen=True, kw_only=True):

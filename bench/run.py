@@ -1,7 +1,9 @@
-"""`hubex bench run` and `compare`: the same messages through each forwarder in turns, as a backlog or as a load.
+"""`hubex bench run` and `compare`: the same messages through each forwarder in turns, as a backlog
+or as a load.
 
-A backlog is published while the forwarder is down, drained while the load is off, and read afterwards. With a load all
-run together, and what counts is the time of each message. Start-up and a run-up come before the measured time.
+A backlog is published while the forwarder is down, drained while the load is off, and read
+afterwards. With a load all run together, and what counts is the time of each message. Start-up and
+a run-up come before the measured time.
 """
 
 import asyncio
@@ -15,7 +17,14 @@ from msgspec.structs import replace
 
 from bench.bodies import Bodies, parse_mix
 from bench.forwarders import Forwarder, RivalForwarder, RouterForwarder, ShovelForwarder
-from bench.hub import DEFAULT_INBOX_MAX_BYTES, MARKER_INBOX, BenchHub, make_client, make_clients, with_older_recipients
+from bench.hub import (
+    DEFAULT_INBOX_MAX_BYTES,
+    MARKER_INBOX,
+    BenchHub,
+    make_client,
+    make_clients,
+    with_older_recipients,
+)
 from bench.job import ring, routes_of
 from bench.journal import RecordKind, records
 from bench.latency import measure
@@ -33,7 +42,8 @@ from router.settings.sections import MIB
 DRAIN_SECONDS: Final = 600.0
 IDLE_WAIT_SECONDS: Final = 60.0
 STALL_SECONDS: Final = 30.0
-"""A load of a number of messages ends when none has arrived for so long; the ledger then names the lost ones."""
+"""A load of a number of messages ends when none has arrived for so long; the ledger then names the
+lost ones."""
 LOOK_SECONDS: Final = 0.05
 RUN_UP_SHARE: Final = 0.1
 """The run-up of a load lasts this share of the measured time."""
@@ -49,11 +59,13 @@ Finished = Callable[[Round], None]
 
 
 class Bench:
-    """Rounds on a running cluster, in a vhost that is made for them and removed. `folder` gets the hub's files, its log
-    and the journals. Errors of any part pass; no part is tried again."""
+    """Rounds on a running cluster, in a vhost that is made for them and removed. `folder` gets the
+    hub's files, its log and the journals. Errors of any part pass; no part is tried again.
+    """
 
     def __init__(self, cluster: LocalCluster, folder: Path, options: Options, say: Say) -> None:
-        self.folder, self.options = folder, options
+        self.folder = folder
+        self.options = options
         self._say = say
         self._finished_rounds = 0
         self._broker_pids = tuple(cluster.status().pids.values())
@@ -61,12 +73,16 @@ class Bench:
         # The run-up must cost as much as what follows: when everybody reads XML, so does its inbox.
         form = Format.XML if options.xml_share == 1 else None
         inbox = make_client(MARKER_INBOX, form)
-        self._bodies = Bodies(options.seed, time.time(), parse_mix(options.mix), size_bytes=options.size_bytes)
+        self._bodies = Bodies(
+            options.seed, time.time(), parse_mix(options.mix), size_bytes=options.size_bytes
+        )
         self._pairs = ring(clients)
         self._converted_pairs = with_older_recipients(self._pairs, options.converted_share)
         older = [recipient for _, recipient in self._converted_pairs if recipient not in clients]
         self._marker_routes = routes_of([(sender, inbox) for sender in clients])
-        backlog_bytes = options.planned * (BYTES_PER_MESSAGE + 2 * options.size_bytes) // options.clients
+        backlog_bytes = (
+            options.planned * (BYTES_PER_MESSAGE + 2 * options.size_bytes) // options.clients
+        )
         unread_bytes = 0 if options.live else backlog_bytes
         self.hub = BenchHub(
             cluster,
@@ -119,8 +135,10 @@ class Bench:
                 self.hub.remove()
 
     def _result(self, command: str, rounds: Callable[[], Iterable[Round]]) -> Result:
-        load_before, started = load_average(), time.strftime("%Y-%m-%dT%H:%M:%S%z")
-        found, machine = tuple(rounds()), describe_machine(self.hub.versions())
+        load_before = load_average()
+        started = time.strftime("%Y-%m-%dT%H:%M:%S%z")
+        found = tuple(rounds())
+        machine = describe_machine(self.hub.versions())
         count = len(self._bodies.templates)
         return Result(
             command=command,
@@ -139,7 +157,11 @@ class Bench:
             first = (number - 1) % len(forwarders)
             for forwarder in forwarders[first:] + forwarders[:first]:
                 with forwarder:
-                    each = self._live_round(number, forwarder) if self.options.live else self._drain(number, forwarder)
+                    each = (
+                        self._live_round(number, forwarder)
+                        if self.options.live
+                        else self._drain(number, forwarder)
+                    )
                 self._finished_rounds += 1
                 finished(each)
                 yield each
@@ -147,7 +169,10 @@ class Bench:
     def _forwarder(self, name: str) -> Forwarder:
         if name in (ROUTER, UNCONVERTED):
             return RouterForwarder(self.hub, self.folder, self.options, name)
-        routes = [*routes_of(self._pairs, self.options.xml_senders), *map(with_own_key, self._marker_routes)]
+        routes = [
+            *routes_of(self._pairs, self.options.xml_senders),
+            *map(with_own_key, self._marker_routes),
+        ]
         if name in RIVALS:
             return RivalForwarder(name, self.hub, routes, self.folder)
         return ShovelForwarder(name, self.hub, routes)
@@ -163,7 +188,10 @@ class Bench:
             nonlocal ready_seconds
             ready_seconds = _start(forwarder)
 
-        routes = [with_own_key(route) if forwarder.routes_by_key else route for route in self._marker_routes]
+        routes = [
+            with_own_key(route) if forwarder.routes_by_key else route
+            for route in self._marker_routes
+        ]
         with self._load(forwarder, count=self.options.messages, read_live=False) as load:
             markers = Markers(self.hub.target, routes, self._bodies, self.options.run_up)
             asyncio.run(markers.publish_front())
@@ -172,7 +200,11 @@ class Bench:
             asyncio.run(markers.publish_back())
             say("draining", 0.4)
             before = self._yardstick_us()
-            drain = asyncio.run(markers.watch(begin, lambda: self._moment(forwarder), forwarder.check, DRAIN_SECONDS))
+            drain = asyncio.run(
+                markers.watch(
+                    begin, lambda: self._moment(forwarder), forwarder.check, DRAIN_SECONDS
+                )
+            )
             rss = forwarder.rss_bytes()
             if not wait_idle(self.hub.is_idle, IDLE_WAIT_SECONDS):
                 raise LoadError("messages are left in the hub's queues after the drain")
@@ -205,20 +237,32 @@ class Bench:
 
     def load_round(self, number: int, forwarder: Forwarder, ready_seconds: float = 0.0) -> Round:
         """Measure one load on a running forwarder, and leave it running."""
-        options, say = self.options, self._teller(number, forwarder)
+        options = self.options
+        say = self._teller(number, forwarder)
         before = self._yardstick_us()
-        with self._load(forwarder, count=0 if options.seconds else options.planned, rate=options.rate) as load:
+        with self._load(
+            forwarder, count=0 if options.seconds else options.planned, rate=options.rate
+        ) as load:
 
             def until(doing: str, seconds: float, arrivals: int) -> Moment:
-                """Wait for `seconds`, or in a load of a fixed size for `arrivals` messages; return that moment."""
+                """Wait for `seconds`, or in a load of a fixed size for `arrivals` messages; return
+                that moment."""
                 begun = changed_at = time.monotonic()
                 arrived = 0
                 while True:
                     forwarder.check()
-                    now, progress = time.monotonic(), load.progress()
+                    now = time.monotonic()
+                    progress = load.progress()
                     if progress.arrived != arrived:
-                        arrived, changed_at = progress.arrived, now
-                    share = (now - begun) / seconds if options.seconds else arrived / arrivals if arrivals else 1.0
+                        arrived = progress.arrived
+                        changed_at = now
+                    share = (
+                        (now - begun) / seconds
+                        if options.seconds
+                        else arrived / arrivals
+                        if arrivals
+                        else 1.0
+                    )
                     if share >= 1 or (not options.seconds and now - changed_at > STALL_SECONDS):
                         return self._moment(forwarder)
                     say(doing, share)
@@ -265,12 +309,16 @@ class Bench:
 
         def say(doing: str, share: float) -> None:
             rounds = self.options.rounds * len(self.options.forwarders)
-            self._say(f"round {number} {forwarder.name}: {doing}", (self._finished_rounds + share) / rounds)
+            self._say(
+                f"round {number} {forwarder.name}: {doing}",
+                (self._finished_rounds + share) / rounds,
+            )
 
         return say
 
     def _moment(self, forwarder: Forwarder) -> Moment:
-        """Return the current time and the CPU time used so far by the broker and by the forwarder."""
+        """Return the current time and the CPU time used so far by the broker and by the
+        forwarder."""
         broker = sum(cpu_seconds(pid) for pid in self._broker_pids)
         return Moment(time.monotonic(), broker, forwarder.cpu_seconds())
 

@@ -1,8 +1,8 @@
 """The senders of a load, in a process of their own: `python -m bench.senders`.
 
-A publish that is not confirmed is sent again, with a number of its own. Each has the time of its publish as its
-dateTimeSent. At a rate, messages are due by the clock: one that waits for its connection, or is sent again, keeps the
-time at which it was due.
+A publish that is not confirmed is sent again, with a number of its own. Each has the time of its
+publish as its dateTimeSent. At a rate, messages are due by the clock: one that waits for its
+connection, or is sent again, keeps the time at which it was due.
 """
 
 import asyncio
@@ -45,10 +45,13 @@ class Note(NamedTuple):
 
 
 class Sender:
-    """One client. `due` has the times (ns) of its unsent messages, `again` the publishes that must be sent again."""
+    """One client. `due` has the times (ns) of its unsent messages, `again` the publishes that must
+    be sent again."""
 
     def __init__(self, index: int, route: Route, run: "Load") -> None:
-        self._index, self._route, self._run = index, route, run
+        self._index = index
+        self._route = route
+        self._run = run
         self._number = run.job.first_number - 1
         self.due: deque[int] = deque()
         self.remaining = 0
@@ -78,7 +81,8 @@ class Sender:
         backoff = Backoff(BACK_OFF_MOST_SECONDS)
         while True:
             lost: asyncio.Future[str] = asyncio.get_running_loop().create_future()
-            user, password = self._route.sender, self._run.job.target.clients_password
+            user = self._route.sender
+            password = self._run.job.target.clients_password
             url = self._run.job.target.address.url(user, password)
             publisher: Publisher[Note] = Publisher(url, self._answered, _once(lost))
             try:
@@ -102,8 +106,9 @@ class Sender:
             await asyncio.sleep(backoff.seconds())
 
     def give_up_on_silence(self) -> None:
-        """Connect again when no confirm comes, as every client must: after a node was frozen, the broker may never
-        answer."""
+        """Connect again when no confirm comes, as every client must: after a node was frozen, the
+        broker may never answer.
+        """
         if self._publisher is not None and self._publisher.silent_seconds > CONFIRM_TIMEOUT_SECONDS:
             self._publisher.cut("no confirm came")
 
@@ -137,8 +142,11 @@ class Sender:
             return False
         return True
 
-    def _publish(self, publisher: Publisher[Note], kind: RecordKind, like: int, due_nanoseconds: int) -> None:
-        run, route = self._run, self._route
+    def _publish(
+        self, publisher: Publisher[Note], kind: RecordKind, like: int, due_nanoseconds: int
+    ) -> None:
+        run = self._run
+        route = self._route
         self._number += 1
         number = self._number
         note = Note(number, like or number, due_nanoseconds)
@@ -182,7 +190,8 @@ class Load:
         self.senders = [Sender(index, route, self) for index, route in enumerate(job.routes)]
 
     async def run(self, commands: Commands) -> None:
-        """Send until END, or until every publish is confirmed after STOP or after `count` messages."""
+        """Send until END, or until every publish is confirmed after STOP or after `count`
+        messages."""
         tasks = [asyncio.create_task(sender.live()) for sender in self.senders]
         tasks.append(asyncio.create_task(self._pace(commands)))
         try:
@@ -219,11 +228,15 @@ class Load:
             self._share_out(job.count or ENDLESS)
             return
         await self.all_connected.wait()
-        begun, planned, bursts = time.monotonic_ns(), 0, set[asyncio.Task[None]]()
+        begun = time.monotonic_ns()
+        planned = 0
+        bursts = set[asyncio.Task[None]]()
         interval = 1_000_000_000 / job.rate
         while not commands.has(STOP) and not (job.count and planned >= job.count):
             now = time.monotonic_ns()
-            while (due := begun + int(planned * interval)) <= now and not (job.count and planned >= job.count):
+            while (due := begun + int(planned * interval)) <= now and not (
+                job.count and planned >= job.count
+            ):
                 self._make_due(planned, due)
                 planned += 1
             if len(bursts) < commands.count(BURST):
@@ -234,10 +247,13 @@ class Load:
     async def _burst(self, due: int) -> None:
         """Make `burst` messages due now, a few of each sender at a time.
 
-        If each sender published its share at once, the last recipient's wait would look like a gap caused by the fault.
+        If each sender published its share at once, the last recipient's wait would look like a gap
+        caused by the fault.
         """
         for at in range(BURST_ROUNDS):
-            for index in range(self.job.burst * at // BURST_ROUNDS, self.job.burst * (at + 1) // BURST_ROUNDS):
+            for index in range(
+                self.job.burst * at // BURST_ROUNDS, self.job.burst * (at + 1) // BURST_ROUNDS
+            ):
                 self._make_due(index, due)
             await asyncio.sleep(BURST_SECONDS / BURST_ROUNDS)
 

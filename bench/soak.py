@@ -1,6 +1,8 @@
-"""`hubex bench soak`: hours of load on one router that is never restarted, and whether its processes grow.
+"""`hubex bench soak`: hours of load on one router that is never restarted, and whether its
+processes grow.
 
-The load comes in segments, each with a ledger of its own, so that memory and disk of the bench itself stay bounded.
+The load comes in segments, each with a ledger of its own, so that memory and disk of the bench
+itself stay bounded.
 """
 
 import os
@@ -50,7 +52,14 @@ class Soak(ResultFile, frozen=True, kw_only=True):
     growing: tuple[str, ...]
 
 
-def soak(cluster: LocalCluster, folder: Path, options: Options, seconds: float, say: Say, finished: Finished) -> Soak:
+def soak(
+    cluster: LocalCluster,
+    folder: Path,
+    options: Options,
+    seconds: float,
+    say: Say,
+    finished: Finished,
+) -> Soak:
     """Run a load at `options.rate` for `seconds`, sampling the router's processes."""
     begun = time.monotonic()
     segments = max(1, round(seconds / SEGMENT_SECONDS))
@@ -88,7 +97,9 @@ class Sampler:
     """Appends memory and descriptors of a process tree to `samples`, in a thread, inside `with`."""
 
     def __init__(self, pid: int, every_seconds: float, samples: list[Sample]) -> None:
-        self._pid, self._every_seconds, self._samples = pid, every_seconds, samples
+        self._pid = pid
+        self._every_seconds = every_seconds
+        self._samples = samples
         self._end = threading.Event()
         self._thread = threading.Thread(target=self._run, daemon=True)
 
@@ -110,7 +121,8 @@ class Sampler:
 
 
 def find_growth(samples: Iterable[Sample]) -> Iterable[str]:
-    """Yield a line for each process that grew, by linear regression, or that did not run the whole time."""
+    """Yield a line for each process that grew, by linear regression, or that did not run the whole
+    time."""
     found = list(samples)
     last = max((sample.seconds for sample in found), default=0.0)
     late = [sample for sample in found if sample.seconds >= last * RUN_UP_SHARE]
@@ -125,8 +137,11 @@ def find_growth(samples: Iterable[Sample]) -> Iterable[str]:
             continue
         times = [sample.seconds for sample in own]
         span = times[-1] - times[0]
-        sizes, counts = [sample.rss_bytes for sample in own], [sample.descriptors for sample in own]
-        memory, files = (linear_regression(times, values).slope * span for values in (sizes, counts))
+        sizes = [sample.rss_bytes for sample in own]
+        counts = [sample.descriptors for sample in own]
+        memory, files = (
+            linear_regression(times, values).slope * span for values in (sizes, counts)
+        )
         if memory > max(GROWTH_BYTES, GROWTH_SHARE * median(sizes)):
             yield f"process {pid} grew by {memory / MIB:.1f} MiB in {span / 3600:.2f} h"
         if files > GROWTH_DESCRIPTORS:

@@ -26,8 +26,13 @@ HEADING: Final = (
 )
 
 
-def combinations(options: Options, workers: Sequence[int], prefetch: Sequence[int]) -> list[Options]:
-    return [replace(options, workers=count, prefetch=window) for count, window in product(workers, prefetch)]
+def combinations(
+    options: Options, workers: Sequence[int], prefetch: Sequence[int]
+) -> list[Options]:
+    return [
+        replace(options, workers=count, prefetch=window)
+        for count, window in product(workers, prefetch)
+    ]
 
 
 def sweep(

@@ -10,10 +10,27 @@ from bench.results import FORWARDERS, ROUTER, UNCONVERTED, Options, Result, Roun
 from router.settings.sections import MIB
 
 HEADING: Final = (
-    "round", "forwarder", "msg/s", "seconds", "CPU µs/msg", "broker µs/msg", "lost", "dup unmarked", "dup marked",
-    "disorder", "RSS MiB/worker", "ready in s",
-)  # fmt: skip
-LATENCY_HEADING: Final = ("round", "ms", "count", "mean", *(f"p{at:g}" for at in PERCENTILES), "max")
+    "round",
+    "forwarder",
+    "msg/s",
+    "seconds",
+    "CPU µs/msg",
+    "broker µs/msg",
+    "lost",
+    "dup unmarked",
+    "dup marked",
+    "disorder",
+    "RSS MiB/worker",
+    "ready in s",
+)
+LATENCY_HEADING: Final = (
+    "round",
+    "ms",
+    "count",
+    "mean",
+    *(f"p{at:g}" for at in PERCENTILES),
+    "max",
+)
 
 
 def row(each: Round) -> tuple[str, ...]:
@@ -27,7 +44,15 @@ def row(each: Round) -> tuple[str, ...]:
         f"{each.seconds:.2f}",
         f"{each.cpu_us:.1f}" if each.cpu_seconds else "-",
         f"{each.broker_cpu_us:.1f}",
-        *(str(n) for n in (verdict.lost, verdict.unmarked_duplicates, verdict.marked_duplicates, verdict.disorder)),
+        *(
+            str(n)
+            for n in (
+                verdict.lost,
+                verdict.unmarked_duplicates,
+                verdict.marked_duplicates,
+                verdict.disorder,
+            )
+        ),
         rss,
         f"{each.ready_seconds:.2f}" if each.ready_seconds else "-",
     )
@@ -37,7 +62,8 @@ def table(rows: Sequence[Sequence[str]], heading: Sequence[str] = HEADING) -> st
     """Format rows under their heading, right-aligned."""
     widths = [max(map(len, column)) for column in zip(heading, *rows, strict=True)]
     lines = (
-        "  ".join(cell.rjust(width) for cell, width in zip(cells, widths, strict=True)) for cells in (heading, *rows)
+        "  ".join(cell.rjust(width) for cell, width in zip(cells, widths, strict=True))
+        for cells in (heading, *rows)
     )
     return "\n".join(lines)
 
@@ -54,7 +80,11 @@ def _amount(options: Options) -> str:
     amount = f"{options.seconds:g} s" if options.seconds else f"{options.messages} messages"
     if not options.live:
         return f"a backlog of {amount}"
-    return f"{amount} at {options.rate:g} msg/s" if options.rate else f"{amount} as fast as confirms come"
+    return (
+        f"{amount} at {options.rate:g} msg/s"
+        if options.rate
+        else f"{amount} as fast as confirms come"
+    )
 
 
 def latency_rows(rounds: Iterable[Round]) -> list[tuple[str, ...]]:
@@ -64,7 +94,10 @@ def latency_rows(rounds: Iterable[Round]) -> list[tuple[str, ...]]:
             str(each.number),
             f"{each.forwarder} {name}",
             str(of_name.count),
-            *(f"{value:.2f}" for value in (of_name.mean_ms, *of_name.percentiles_ms.values(), of_name.highest_ms)),
+            *(
+                f"{value:.2f}"
+                for value in (of_name.mean_ms, *of_name.percentiles_ms.values(), of_name.highest_ms)
+            ),
         )
         for each in rounds
         for name, of_name in each.latencies.items()
@@ -73,18 +106,23 @@ def latency_rows(rounds: Iterable[Round]) -> list[tuple[str, ...]]:
 
 def summary(result: Result) -> Iterable[str]:
     """Yield the lines that follow the table: machine, versions, medians and verdict."""
-    machine, options = result.machine, result.options
+    machine = result.machine
+    options = result.options
     yield (
-        f"machine: {machine.cpu_model}, {machine.cores} cores, {machine.memory_bytes / MIB / 1024:.1f} GiB, Linux "
+        f"machine: {machine.cpu_model}, {machine.cores} cores, "
+        f"{machine.memory_bytes / MIB / 1024:.1f} GiB, Linux "
         f"{machine.kernel}, load before {result.load_before:.2f}"
     )
     yield (
         f"versions: Python {machine.python}, "
-        + ", ".join(f"{name} {version}" for name, version in {**machine.broker, **machine.packages}.items())
+        + ", ".join(
+            f"{name} {version}" for name, version in {**machine.broker, **machine.packages}.items()
+        )
     )
     yield (
         f"load: {_amount(options)} of {options.clients} clients, mix {options.mix}, "
-        f"{result.body_bytes_mean:.0f} bytes on average as JSON, {options.invalid_share:.0%} invalid, "
+        f"{result.body_bytes_mean:.0f} bytes on average as JSON, "
+        f"{options.invalid_share:.0%} invalid, "
         f"{options.xml_senders:.0%} of the clients write and {options.xml_share:.0%} read XML, "
         f"{options.converted_share:.0%} write to an older version, nodes {options.nodes}, "
         f"{'with' if options.tls else 'without'} TLS, "
@@ -93,7 +131,10 @@ def summary(result: Result) -> Iterable[str]:
     for forwarder in (*FORWARDERS, UNCONVERTED):
         if result.of(forwarder):
             rates = result.spread(forwarder, lambda each: each.rate)
-            yield f"{forwarder}: median {rates.median:.0f} msg/s ({rates.lowest:.0f}–{rates.highest:.0f})"
+            yield (
+                f"{forwarder}: median {rates.median:.0f} msg/s "
+                f"({rates.lowest:.0f}–{rates.highest:.0f})"
+            )
     if result.of(ROUTER):
         cpu = result.spread(ROUTER, lambda each: each.cpu_us)
         yield f"router CPU: median {cpu.median:.1f} µs/message ({cpu.lowest:.1f}–{cpu.highest:.1f})"
@@ -108,7 +149,11 @@ def summary(result: Result) -> Iterable[str]:
             yield f"router / {forwarder}: {result.ratio(forwarder)}"
     if result.rivals_faults:
         yield f"rivals: {'; '.join(result.rivals_faults)}"
-    yield "kept: nothing lost, unmarked or out of order" if not result.faults else f"BROKEN: {'; '.join(result.faults)}"
+    yield (
+        "kept: nothing lost, unmarked or out of order"
+        if not result.faults
+        else f"BROKEN: {'; '.join(result.faults)}"
+    )
 
 
 def round_tables(result: Result) -> Iterable[str]:
@@ -119,10 +164,13 @@ def round_tables(result: Result) -> Iterable[str]:
 
 
 def write_page(result: Result, path: Path) -> Path | None:
-    """Write the latencies as an HTML page beside the result; return its path, or None without any. Raises OSError."""
+    """Write the latencies as an HTML page beside the result; return its path, or None without any.
+    Raises OSError."""
     latencies = by_name((each.forwarder, each.latencies) for each in result.rounds)
     if not latencies:
         return None
     page_file = path.with_suffix(".html")
-    page_file.write_text(page(f"hubex bench {result.command}, {result.started}", latencies, summary(result)), "utf-8")
+    page_file.write_text(
+        page(f"hubex bench {result.command}, {result.started}", latencies, summary(result)), "utf-8"
+    )
     return page_file

@@ -1,8 +1,9 @@
 """Makes many different bodies from the samples in `examples/messages/load/*.json`.
 
-A sample is a message with these conventions. A key with `?` at its end is present in about every second body. A key
-with `*` has a list, of which one to three elements are taken. `{a|b}` in a string becomes a or b, `{word}` a random
-word, like all names in `POOLS`. The whole string `{#lat}` becomes a number, like all names in `NUMBERS`.
+A sample is a message with these conventions. A key with `?` at its end is present in about every
+second body. A key with `*` has a list, of which one to three elements are taken. `{a|b}` in a
+string becomes a or b, `{word}` a random word, like all names in `POOLS`. The whole string `{#lat}`
+becomes a number, like all names in `NUMBERS`.
 """
 
 import re
@@ -19,13 +20,53 @@ DROP_SHARE: Final = 0.47
 REPEATS: Final = (1, 1, 1, 2, 2, 3)
 """The possible lengths of a list. Three is the smallest limit in the models."""
 
-_FIRST: Final = ("Zoé", "Noël", "Inès", "Maël", "Chloé", "Hélène", "Gaëtan", "Léa", "Yanis", "Anouk", "Tarek", "Odile")
-_LAST: Final = ("Lefèvre", "N'Guyen", "Béranger", "Da Silva", "Kermarrec", "O'Brien", "Ouattara", "Müller", "Tissot")
+_FIRST: Final = (
+    "Zoé",
+    "Noël",
+    "Inès",
+    "Maël",
+    "Chloé",
+    "Hélène",
+    "Gaëtan",
+    "Léa",
+    "Yanis",
+    "Anouk",
+    "Tarek",
+    "Odile",
+)
+_LAST: Final = (
+    "Lefèvre",
+    "N'Guyen",
+    "Béranger",
+    "Da Silva",
+    "Kermarrec",
+    "O'Brien",
+    "Ouattara",
+    "Müller",
+    "Tissot",
+)
 _STREETS: Final = (
-    "rue de l'Écluse", "quai des Brumes", "allée des Tilleuls", "boulevard du Général-Custine", "chemin du Vieux-Four",
-    "place de la Halle-aux-Blés", "route départementale 906", "impasse Sainte-Odile", "avenue de la Résistance",
-)  # fmt: skip
-_CITIES: Final = ("Arvent", "Saint-Lô", "Besançon", "Mâcon", "L'Haÿ-les-Roses", "Cosne", "Épinal", "Quimper", "Sète")
+    "rue de l'Écluse",
+    "quai des Brumes",
+    "allée des Tilleuls",
+    "boulevard du Général-Custine",
+    "chemin du Vieux-Four",
+    "place de la Halle-aux-Blés",
+    "route départementale 906",
+    "impasse Sainte-Odile",
+    "avenue de la Résistance",
+)
+_CITIES: Final = (
+    "Arvent",
+    "Saint-Lô",
+    "Besançon",
+    "Mâcon",
+    "L'Haÿ-les-Roses",
+    "Cosne",
+    "Épinal",
+    "Quimper",
+    "Sète",
+)
 _PHRASES: Final = (
     "Accès par la cour, le portail est fermé à clé.",
     "L'appelant a raccroché avant la fin ; rappel sans réponse.",
@@ -42,11 +83,23 @@ _PHRASES: Final = (
 )
 _PHRASE_BYTES_MIN: Final = min(map(len, _PHRASES))
 _INJURIES: Final = (
-    "fracture fermée de l'avant-bras", "plaie du cuir chevelu", "douleur thoracique qui irradie", "brûlures des mains",
-    "malaise, pâleur, sueurs", "trouble de la parole depuis 20 min", "entorse du genou", "gêne respiratoire modérée",
-)  # fmt: skip
-_ORGS: Final = ("fr.health.samu21a", "fr.health.samu58b", "fr.fire.nexsis.sdis-71x", "fr.health.samu25c")
-_CONSONANTS, _VOWELS = "bcdfgjlmnprstvz", "aeiou"
+    "fracture fermée de l'avant-bras",
+    "plaie du cuir chevelu",
+    "douleur thoracique qui irradie",
+    "brûlures des mains",
+    "malaise, pâleur, sueurs",
+    "trouble de la parole depuis 20 min",
+    "entorse du genou",
+    "gêne respiratoire modérée",
+)
+_ORGS: Final = (
+    "fr.health.samu21a",
+    "fr.health.samu58b",
+    "fr.fire.nexsis.sdis-71x",
+    "fr.health.samu25c",
+)
+_CONSONANTS = "bcdfgjlmnprstvz"
+_VOWELS = "aeiou"
 
 
 def _digits(chance: Random, count: int) -> str:
@@ -59,12 +112,18 @@ def _uuid(chance: Random) -> str:
 
 
 def _word(chance: Random) -> str:
-    return "".join(chance.choice(_CONSONANTS) + chance.choice(_VOWELS) for _ in range(chance.randint(2, 4)))
+    return "".join(
+        chance.choice(_CONSONANTS) + chance.choice(_VOWELS) for _ in range(chance.randint(2, 4))
+    )
 
 
 def _time(chance: Random) -> str:
-    month, day, zone = chance.randint(1, 9), chance.randint(1, 28), chance.randint(1, 2)
-    hour, minute, second = chance.randrange(24), chance.randrange(60), chance.randrange(60)
+    month = chance.randint(1, 9)
+    day = chance.randint(1, 28)
+    zone = chance.randint(1, 2)
+    hour = chance.randrange(24)
+    minute = chance.randrange(60)
+    second = chance.randrange(60)
     return f"2026-0{month}-{day:02d}T{hour:02d}:{minute:02d}:{second:02d}+0{zone}:00"
 
 
@@ -87,7 +146,10 @@ POOLS: Final[Mapping[str, Callable[[Random], str]]] = {
     "floor": lambda chance: str(chance.randint(1, 12)),
     "number": lambda chance: str(chance.randint(1, 180)),
     "digit": lambda chance: _digits(chance, 1).replace("0", "1"),
-    **{f"digits{count}": lambda chance, count=count: _digits(chance, count) for count in (2, 4, 5, 8, 9, 14)},  # type: ignore[misc]
+    **{
+        f"digits{count}": lambda chance, count=count: _digits(chance, count)
+        for count in (2, 4, 5, 8, 9, 14)
+    },  # type: ignore[misc]
 }
 NUMBERS: Final[Mapping[str, Callable[[Random], float]]] = {
     "lat": lambda chance: round(chance.uniform(43.0, 50.0), chance.randint(3, 7)),
@@ -138,7 +200,9 @@ def grow(message: Any, missing_bytes: int, chance: Random) -> None:
     """Lengthen the first free text in a message by about so many bytes."""
     place = _with_free_text(message)
     if place is not None and missing_bytes > 0:
-        text = " ".join(chance.choice(_PHRASES) for _ in range(missing_bytes // _PHRASE_BYTES_MIN + 1)).encode()
+        text = " ".join(
+            chance.choice(_PHRASES) for _ in range(missing_bytes // _PHRASE_BYTES_MIN + 1)
+        ).encode()
         place["freetext"] += " " + text[:missing_bytes].decode(errors="ignore")
 
 
@@ -159,7 +223,10 @@ def _fill_fields(fields: dict[str, Any], chance: Random) -> Any:
             if chance.random() >= DROP_SHARE:
                 yield name[:-1], fill(value, chance)
         elif name.endswith("*"):
-            yield name[:-1], [fill(chance.choice(value), chance) for _ in range(chance.choice(REPEATS))]
+            yield (
+                name[:-1],
+                [fill(chance.choice(value), chance) for _ in range(chance.choice(REPEATS))],
+            )
         else:
             yield name, fill(value, chance)
 

@@ -1,6 +1,8 @@
-"""The console script `hubex`. Each word after it has a file of its name in this folder, with `register(app)`.
+"""The console script `hubex`. Each word after it has a file of its name in this folder, with
+`register(app)`.
 
-Only the file of the command that is called is loaded, so that no command waits for the imports of the others.
+Only the file of the command that is called is loaded, so that no command waits for the imports of
+the others.
 """
 
 import sys
@@ -17,7 +19,15 @@ from cli.parts.terminal import say
 
 COMMANDS: Final = {
     "To begin": ("demo", "local"),
-    "For editors of control-room software": ("validate", "convert", "send", "recv", "recette", "specs", "asyncapi"),
+    "For editors of control-room software": (
+        "validate",
+        "convert",
+        "send",
+        "recv",
+        "recette",
+        "specs",
+        "asyncapi",
+    ),
     "For operators: run the hub": ("run", "watch", "ihm", "topology", "clients", "pki", "schemas"),
     "For operators: find out what happens": ("health", "trace", "route", "parked"),
     "For developers of hubex": ("test", "bench"),
@@ -41,7 +51,8 @@ class _InOrder(TyperGroup):
 
 
 def assemble(arguments: list[str]) -> typer.Typer:
-    """Build the command line with only the command that the arguments name, or else with all commands."""
+    """Build the command line with only the command that the arguments name, or else with all
+    commands."""
     app = typer.Typer(
         cls=_InOrder,
         no_args_is_help=True,
@@ -59,7 +70,8 @@ def assemble(arguments: list[str]) -> typer.Typer:
 
 
 def add_group(app: typer.Typer, name: str, help: str, *commands: Callable[..., None]) -> None:
-    """Add `hubex <name>` with these subcommands, each named after its function without a final `_`."""
+    """Add `hubex <name>` with these subcommands, each named after its function without a final
+    `_`."""
     group = typer.Typer(no_args_is_help=True, help=help)
     for command in commands:
         group.command(command.__name__.rstrip("_"))(command)
@@ -74,7 +86,10 @@ def _tell_version(asked: bool) -> None:
 
 def _options(
     version: Annotated[
-        bool, typer.Option("--version", help="Show the version and exit.", is_eager=True, callback=_tell_version)
+        bool,
+        typer.Option(
+            "--version", help="Show the version and exit.", is_eager=True, callback=_tell_version
+        ),
     ] = False,
 ) -> None:
     """Accept the options that come before a command."""
@@ -85,6 +100,7 @@ HELP = "hubex: a message hub for emergency services, on RabbitMQ."
 
 def main() -> None:
     """Run the console script."""
-    if isinstance(sys.stdout, TextIOWrapper):  # a character that the terminal lacks must not end a command
+    # A character that the terminal lacks must not end a command.
+    if isinstance(sys.stdout, TextIOWrapper):
         sys.stdout.reconfigure(errors="replace")
     assemble(sys.argv[1:])()

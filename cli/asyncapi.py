@@ -21,13 +21,20 @@ def register(app: typer.Typer) -> None:
 
 def asyncapi(
     pack: PackName = "v3",
-    client: Annotated[str, typer.Option(metavar="ID", help="With this client's own names, as the broker has it.")] = "",
+    client: Annotated[
+        str, typer.Option(metavar="ID", help="With this client's own names, as the broker has it.")
+    ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Print an AsyncAPI 3 document: servers, queues and keys, every message with schema and example, error codes."""
+    """Print an AsyncAPI 3 document: servers, queues and keys, every message with schema and
+    example, error codes."""
     with failing(ClientError):
         settings = settings_of(config)
-        content = asyncio.run(directory_in_force(settings)).content if client else listed_content(settings)
+        content = (
+            asyncio.run(directory_in_force(settings)).content
+            if client
+            else listed_content(settings)
+        )
     clients = {each.id: each for each in content.clients}
     if client and client not in clients:
         fail(unknown("the hub has no client", client, clients))

@@ -52,7 +52,8 @@ from router.broker.management import ManagementError
 from router.errors import BrokerError
 
 DEFAULT_RESULTS: Final = Path("bench/results")
-DEFAULT_MESSAGES, DRAIN_ROUNDS = 50_000, 5
+DEFAULT_MESSAGES = 50_000
+DRAIN_ROUNDS = 5
 INCOMPLETE: Final = 3
 """Exit code of `bench chaos`; 2 is for a command that cannot be done."""
 AGAINST: Final = {
@@ -64,9 +65,13 @@ AGAINST: Final = {
 }
 
 Results = Annotated[Path, typer.Option(help="Folder of the result file.")]
-Rate = Annotated[float, typer.Option(min=0, max=1e6, help="Messages a second; 0: as fast as confirms come.")]
+Rate = Annotated[
+    float, typer.Option(min=0, max=1e6, help="Messages a second; 0: as fast as confirms come.")
+]
 Nodes = Annotated[int, typer.Option(help="Nodes of the broker: 1, or 3 behind a balancer.")]
-Messages = Annotated[int, typer.Option(min=100, max=2_000_000, help="Messages measured in each round.")]
+Messages = Annotated[
+    int, typer.Option(min=100, max=2_000_000, help="Messages measured in each round.")
+]
 Rounds = Annotated[int, typer.Option(min=1, max=50, help="Times that each measurement is made.")]
 Seconds = Annotated[float, typer.Option(min=1, max=86_400, help="Time of each load at --rate.")]
 Values = Annotated[str, typer.Option(help="Numbers, with commas between.")]
@@ -74,34 +79,68 @@ Values = Annotated[str, typer.Option(help="Numbers, with commas between.")]
 
 def register(app: typer.Typer) -> None:
     add_group(
-        app, "bench", "Measure the hub on a private broker on this machine.", run, compare, sweep, soak, chaos, micro
+        app,
+        "bench",
+        "Measure the hub on a private broker on this machine.",
+        run,
+        compare,
+        sweep,
+        soak,
+        chaos,
+        micro,
     )
 
 
 def run(
-    messages: Annotated[int, typer.Option(min=0, max=2_000_000, help="Messages in each round; 0: 50000.")] = 0,
-    seconds: Annotated[float, typer.Option(min=0, max=86_400, help="Time of a load, instead of messages.")] = 0.0,
+    messages: Annotated[
+        int, typer.Option(min=0, max=2_000_000, help="Messages in each round; 0: 50000.")
+    ] = 0,
+    seconds: Annotated[
+        float, typer.Option(min=0, max=86_400, help="Time of a load, instead of messages.")
+    ] = 0.0,
     rate: Rate = 0.0,
-    prefill: Annotated[bool, typer.Option("--prefill", help="Drain a backlog instead of a load.")] = False,
-    rounds: Annotated[int, typer.Option(min=0, max=50, help="0: 5 for a backlog, 1 for a load.")] = 0,
-    clients: Annotated[int, typer.Option(min=2, max=500, help="Clients, each sending to the next.")] = 50,
-    workers: Annotated[int, typer.Option(min=0, max=64, help="Worker processes; 0: one a core.")] = 0,
+    prefill: Annotated[
+        bool, typer.Option("--prefill", help="Drain a backlog instead of a load.")
+    ] = False,
+    rounds: Annotated[
+        int, typer.Option(min=0, max=50, help="0: 5 for a backlog, 1 for a load.")
+    ] = 0,
+    clients: Annotated[
+        int, typer.Option(min=2, max=500, help="Clients, each sending to the next.")
+    ] = 50,
+    workers: Annotated[
+        int, typer.Option(min=0, max=64, help="Worker processes; 0: one a core.")
+    ] = 0,
     prefetch: Annotated[
         int, typer.Option(min=1, max=2000, help="Unacknowledged messages of each client.")
     ] = DEFAULT_PREFETCH,
     seed: Annotated[int, typer.Option(help="The same seed gives the same messages.")] = 1,
-    mix: Annotated[str, typer.Option(help="rc-eda (3.3 KB), first, all, or sample=weight,...")] = "rc-eda",
-    invalid_share: Annotated[float, typer.Option(min=0, max=1, help="Share of invalid messages.")] = 0.0,
-    xml_share: Annotated[float, typer.Option(min=0, max=1, help="Share of the clients that read XML.")] = 0.0,
-    xml_senders: Annotated[float, typer.Option(min=0, max=1, help="Share of the clients that write XML.")] = 0.0,
-    converted_share: Annotated[
-        float, typer.Option(min=0, max=1, help="Share of the clients that write to an older version.")
+    mix: Annotated[
+        str, typer.Option(help="rc-eda (3.3 KB), first, all, or sample=weight,...")
+    ] = "rc-eda",
+    invalid_share: Annotated[
+        float, typer.Option(min=0, max=1, help="Share of invalid messages.")
     ] = 0.0,
-    size: Annotated[int, typer.Option(min=0, max=10_000_000, help="Bytes that smaller bodies grow to.")] = 0,
+    xml_share: Annotated[
+        float, typer.Option(min=0, max=1, help="Share of the clients that read XML.")
+    ] = 0.0,
+    xml_senders: Annotated[
+        float, typer.Option(min=0, max=1, help="Share of the clients that write XML.")
+    ] = 0.0,
+    converted_share: Annotated[
+        float,
+        typer.Option(min=0, max=1, help="Share of the clients that write to an older version."),
+    ] = 0.0,
+    size: Annotated[
+        int, typer.Option(min=0, max=10_000_000, help="Bytes that smaller bodies grow to.")
+    ] = 0,
     against: Annotated[
         str,
         typer.Option(
-            help="shovel, shovel-tcp, both, unconverted or none; if not given, both for a backlog, none for a load."
+            help=(
+                "shovel, shovel-tcp, both, unconverted or none; if not given, both for a backlog, "
+                "none for a load."
+            )
         ),
     ] = "",
     results: Results = DEFAULT_RESULTS,
@@ -112,7 +151,9 @@ def run(
     Exit code 1 when a message was lost, came twice without a mark, or came out of order.
     """
     routers_alone = invalid_share or xml_share or xml_senders or converted_share
-    against = against or ("unconverted" if converted_share else "both" if prefill and not routers_alone else "none")
+    against = against or (
+        "unconverted" if converted_share else "both" if prefill and not routers_alone else "none"
+    )
     if against not in AGAINST:
         fail(f"bench run: --against is one of {', '.join(AGAINST)}, not {against!r}")
     if prefill and (rate or seconds):
@@ -120,7 +161,10 @@ def run(
     if seconds and messages:
         fail("bench run: give --seconds or a number of messages, not both")
     if routers_alone and AGAINST[against] not in ((), (UNCONVERTED,)):
-        fail("bench run: only the router refuses and converts: with invalid messages or XML say --against none")
+        fail(
+            "bench run: only the router refuses and converts: "
+            "with invalid messages or XML say --against none"
+        )
     if converted_share and mix == "rc-eda":
         fail("bench run: RC-EDA has no older version: with --converted-share say --mix rs-eda")
     try:
@@ -168,7 +212,8 @@ def compare(
     """Measure throughput and latency: the router with a realistic mix over TLS, then the router,
     the broker's shovel and FastStream with plain JSON cases.
 
-    Exit code 1 when the router or the shovel broke a promise. FastStream is a development dependency.
+    Exit code 1 when the router or the shovel broke a promise. FastStream is a development
+    dependency.
     """
     chosen = tuple(forwarders.split(",")) if forwarders else FORWARDERS
     if unknown := sorted(set(chosen) - set(FORWARDERS)):
@@ -233,7 +278,8 @@ def sweep(
     with _broker("sweep", _shape("sweep", options)) as (broker, folder, console):
         found = sweep_points(broker, folder, points, console, console.finished)
         path = write(found, results)
-    machine, load_before = found.results[0].machine, found.results[0].load_before
+    machine = found.results[0].machine
+    load_before = found.results[0].load_before
     about = f"machine: {machine.cpu_model}, {machine.cores} cores, load before {load_before:.2f}"
     _end((*markdown(found), about, f"written: {path}"), 1 if found.faults else 0)
 
@@ -243,10 +289,11 @@ def soak(
     hours: Annotated[float, typer.Option(min=0.005, max=240, help="How long.")] = 1.0,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Put a load on one router for hours and watch the memory and the open descriptors of its processes.
+    """Put a load on one router for hours and watch the memory and the open descriptors of its
+    processes.
 
-    Exit code 1 when one grows by more than 5 % and 2 MiB, or by more than 2 descriptors, or is restarted; and when a
-    promise was broken.
+    Exit code 1 when one grows by more than 5 % and 2 MiB, or by more than 2 descriptors, or is
+    restarted; and when a promise was broken.
     """
     with _broker("soak") as (broker, folder, console):
         options = Options(live=True, rate=rate)
@@ -258,19 +305,28 @@ def soak(
 
 
 def chaos(
-    seed: Annotated[int, typer.Option(help="The same seed gives the same faults in the same order.")] = 1,
-    minutes: Annotated[float, typer.Option(min=0.1, max=1440, help="Each kind of fault strikes at least once.")] = 10.0,
-    rate: Annotated[float, typer.Option(min=1, max=1e6, help="Messages a second; stay below overload.")] = RATE,
-    clients: Annotated[int, typer.Option(min=2, max=1000, help="Every second one only reads.")] = CLIENTS,
+    seed: Annotated[
+        int, typer.Option(help="The same seed gives the same faults in the same order.")
+    ] = 1,
+    minutes: Annotated[
+        float, typer.Option(min=0.1, max=1440, help="Each kind of fault strikes at least once.")
+    ] = 10.0,
+    rate: Annotated[
+        float, typer.Option(min=1, max=1e6, help="Messages a second; stay below overload.")
+    ] = RATE,
+    clients: Annotated[
+        int, typer.Option(min=2, max=1000, help="Every second one only reads.")
+    ] = CLIENTS,
     nodes: Nodes = 3,
     results: Results = DEFAULT_RESULTS,
 ) -> None:
-    """Kill, freeze and cut off each part of the hub under load, one after the other, cut the power of all, and account
-    for every message that was confirmed to its sender.
+    """Kill, freeze and cut off each part of the hub under load, one after the other, cut the power
+    of all, and account for every message that was confirmed to its sender.
 
-    Exit code 1 when one was lost or came twice without a mark, when the hub did not recover, or when it did not go on
-    without a frozen or cut-off node. Exit code 3 when nothing was broken, but a kind of fault was left out or never met
-    enough messages. In both cases the logs are kept beside the result.
+    Exit code 1 when one was lost or came twice without a mark, when the hub did not recover, or
+    when it did not go on without a frozen or cut-off node. Exit code 3 when nothing was broken, but
+    a kind of fault was left out or never met enough messages. In both cases the logs are kept
+    beside the result.
     """
     if nodes not in (1, NODES):
         fail(f"bench chaos: --nodes is 1 or {NODES}")
@@ -282,7 +338,9 @@ def chaos(
 
         whole = False
         kinds = kinds_of(victims_of(cluster))
-        options = ChaosOptions(seed=seed, seconds=minutes * 60, kinds=kinds, clients=clients, rate=rate)
+        options = ChaosOptions(
+            seed=seed, seconds=minutes * 60, kinds=kinds, clients=clients, rate=rate
+        )
         chaos_run = ChaosRun(cluster, folder, options, console)
         try:
             found = chaos_run.run(struck)
@@ -291,7 +349,10 @@ def chaos(
         finally:
             if not whole:
                 console.clear()
-                say(f"seed {seed}: logs and journals are in {chaos_run.keep_evidence(results)}", err=True)
+                say(
+                    f"seed {seed}: logs and journals are in {chaos_run.keep_evidence(results)}",
+                    err=True,
+                )
     timeline = table([timeline_row(each) for each in found.strikes], TIMELINE_HEADING)
     code = 1 if found.faults else INCOMPLETE if found.unshown else 0
     _end(("", timeline, *chaos_summary(found), f"written: {path}"), code)
@@ -345,7 +406,8 @@ class Console:
     """Progress on standard error: a bar on a terminal, else a line for each new step."""
 
     def __init__(self, bar: Callable[[str, float], None] | None) -> None:
-        self._bar, self._last = bar, ""
+        self._bar = bar
+        self._last = ""
 
     def __call__(self, text: str, share: float) -> None:
         """Show that `share` of the whole is done, 0 to 1."""
@@ -366,11 +428,20 @@ class Console:
 
 
 @contextmanager
-def _broker(command: str, shape: Shape | None = None) -> Iterator[tuple[LocalCluster, Path, Console]]:
+def _broker(
+    command: str, shape: Shape | None = None
+) -> Iterator[tuple[LocalCluster, Path, Console]]:
     """Yield a new local cluster of this shape, a folder for the bench's files, and the console."""
     # SIGTERM must end the router and the broker too.
     when_terminated(lambda number, _: sys.exit(128 + number))
-    errors = (LocalClusterError, BrokerNotFound, LoadError, BrokerError, ManagementError, ValueError)
+    errors = (
+        LocalClusterError,
+        BrokerNotFound,
+        LoadError,
+        BrokerError,
+        ManagementError,
+        ValueError,
+    )
     with (
         failing(*errors, prefix=f"bench {command}: "),
         progress_bar() as bar,
@@ -395,15 +466,21 @@ def _end(lines: Iterable[str], code: int) -> None:
 
 def _numbers(name: str, text: str, most: int) -> list[int]:
     parts = text.split(",")
-    values = [int(part) for part in parts if part.isascii() and part.isdigit() and 1 <= int(part) <= most]
+    values = [
+        int(part) for part in parts if part.isascii() and part.isdigit() and 1 <= int(part) <= most
+    ]
     if len(values) != len(parts):
-        fail(f"bench sweep: --{name} is a list of numbers from 1 to {most}, with commas between, not {text!r}")
+        fail(
+            f"bench sweep: --{name} is a list of numbers from 1 to {most}, with commas between, "
+            f"not {text!r}"
+        )
     return values
 
 
 def _chaos_shape(nodes: int) -> Shape:
-    """Return the cluster shape for chaos: with network namespaces, needed for partitions, if the machine allows
-    them."""
+    """Return the cluster shape for chaos: with network namespaces, needed for partitions, if the
+    machine allows them.
+    """
     if nodes == 1:
         return Shape()
     try:

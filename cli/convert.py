@@ -42,9 +42,12 @@ To = Annotated[
         help="A format, a model pack or a perimeter; may be repeated to ask for one of each.",
     ),
 ]
-Out = Annotated[Path | None, typer.Option(help="A folder for the results; due for more than one file.")]
+Out = Annotated[
+    Path | None, typer.Option(help="A folder for the results; due for more than one file.")
+]
 Format = Literal["json", "xml"]
-EXAMPLE_SAMU, EXAMPLE_SDIS = "fr.health.exemple.samu", "fr.fire.exemple.sdis"
+EXAMPLE_SAMU = "fr.health.exemple.samu"
+EXAMPLE_SDIS = "fr.fire.exemple.sdis"
 EXAMPLE_TIME = "2000-01-01T00:00:00+00:00"
 
 
@@ -60,7 +63,8 @@ def convert(
     model: ModelName = None,
     config: ConfigFile = None,
 ) -> None:
-    """Convert messages to another format, model version or perimeter: one file to standard output, or all to a folder.
+    """Convert messages to another format, model version or perimeter: one file to standard output,
+    or all to a folder.
 
     A file holds a whole message or a bare use case; one that is in the wanted
     format already keeps its bytes. A bare use case has no sender and no
@@ -100,7 +104,8 @@ def convert(
 
 
 class _Wanted(Struct):
-    """The target that `--to` names. `fleets` has the vehicles of the earlier files, by sender, recipient and case."""
+    """The target that `--to` names. `fleets` has the vehicles of the earlier files, by sender,
+    recipient and case."""
 
     format: Format | None
     rootless: UseCase | None
@@ -140,8 +145,11 @@ def _check_folder(files: list[str], out: Path) -> None:
         fail("convert: two results would have the same name: convert them into different folders")
 
 
-def _results(file: str, body: bytes, pack: Pack, wanted: _Wanted) -> list[tuple[Format, bytes]] | None:
-    """Convert one file; return each result with its format. Print the reasons and return None if that fails."""
+def _results(
+    file: str, body: bytes, pack: Pack, wanted: _Wanted
+) -> list[tuple[Format, bytes]] | None:
+    """Convert one file; return each result with its format. Print the reasons and return None if
+    that fails."""
     document = judge(pack, body, wanted.rootless)
     form = wanted.format or document.format
     if document.faults:
@@ -149,8 +157,16 @@ def _results(file: str, body: bytes, pack: Pack, wanted: _Wanted) -> list[tuple[
         return None
     if wanted.conversion is None and form == document.format:
         return [(form, body)]
-    texts = _convert_models(file, document, wanted.conversion, wanted.fleets) if wanted.conversion else None
-    made = [document] if wanted.conversion is None else [judge(wanted.pack, text) for text in texts or ()]
+    texts = (
+        _convert_models(file, document, wanted.conversion, wanted.fleets)
+        if wanted.conversion
+        else None
+    )
+    made = (
+        [document]
+        if wanted.conversion is None
+        else [judge(wanted.pack, text) for text in texts or ()]
+    )
     results: list[tuple[Format, bytes]] = []
     for result in made:
         if result.faults:
@@ -172,8 +188,11 @@ def _write_format(file: str, document: Document, form: Format, wanted: _Wanted) 
     return xml
 
 
-def _convert_models(file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]) -> Sequence[bytes]:
-    """Return the JSON of what a document becomes in the other version or perimeter; none if it is refused."""
+def _convert_models(
+    file: str, document: Document, conversion: Conversion, fleets: dict[str, Fleet]
+) -> Sequence[bytes]:
+    """Return the JSON of what a document becomes in the other version or perimeter; none if it is
+    refused."""
     assert document.json is not None  # it is valid
     text = document.json if document.whole else _add_envelope(document.json, conversion)
     key = hash_case(text)
@@ -196,7 +215,8 @@ def _convert_models(file: str, document: Document, conversion: Conversion, fleet
 def _add_envelope(use_case: bytes, conversion: Conversion) -> bytes:
     """Put a bare use case into an envelope between example parties."""
     sender, recipient = (
-        EXAMPLE_SDIS if side.is_fire else EXAMPLE_SAMU for side in (conversion.source, conversion.target)
+        EXAMPLE_SDIS if side.is_fire else EXAMPLE_SAMU
+        for side in (conversion.source, conversion.target)
     )
     return orjson.dumps(
         {
@@ -208,9 +228,14 @@ def _add_envelope(use_case: bytes, conversion: Conversion) -> bytes:
             "distributionKind": "Report",
             "descriptor": {
                 "language": "fr-FR",
-                "explicitAddress": {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient},
+                "explicitAddress": {
+                    "explicitAddressScheme": "hubex",
+                    "explicitAddressValue": recipient,
+                },
             },
-            "content": [{"jsonContent": {"embeddedJsonContent": {"message": orjson.Fragment(use_case)}}}],
+            "content": [
+                {"jsonContent": {"embeddedJsonContent": {"message": orjson.Fragment(use_case)}}}
+            ],
         }
     )
 

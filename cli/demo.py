@@ -1,4 +1,5 @@
-"""`hubex demo`: run a hub on this machine, play the ten steps and the story, then stay up for one's own messages."""
+"""`hubex demo`: run a hub on this machine, play the ten steps and the story, then stay up for one's
+own messages."""
 
 import asyncio
 import shutil
@@ -37,19 +38,29 @@ def register(app: typer.Typer) -> None:
 
 
 def demo(
-    once: Annotated[bool, typer.Option("--once", help="End after the story instead of staying up.")] = False,
+    once: Annotated[
+        bool, typer.Option("--once", help="End after the story instead of staying up.")
+    ] = False,
     no_tls: Annotated[
         bool, typer.Option("--no-tls", help="Passwords instead of certificates, for experiments.")
     ] = False,
     mesh: Annotated[
-        bool, typer.Option("--mesh", help="Two linked hubs: SDIS 50 on that of the fire service, SAMU 50 on its own.")
+        bool,
+        typer.Option(
+            "--mesh",
+            help="Two linked hubs: SDIS 50 on that of the fire service, SAMU 50 on its own.",
+        ),
     ] = False,
-    root: Annotated[Path | None, typer.Option(help="Where the demo keeps its folder; as a rule .hubex.")] = None,
+    root: Annotated[
+        Path | None, typer.Option(help="Where the demo keeps its folder; as a rule .hubex.")
+    ] = None,
 ) -> None:
     """Start a private hub, and show a case on its way from a fire service to a SAMU.
 
-    First one message and its acknowledgement, in ten steps. Then a whole rescue between control rooms that speak
-    different models. The demo speaks French if the locale does. With --once, the exit code is 0 only if all arrived."""
+    First one message and its acknowledgement, in ten steps. Then a whole rescue between control
+    rooms that speak different models. The demo speaks French if the locale does. With --once, the
+    exit code is 0 only if all arrived.
+    """
     _obey_signals()
     errors = (ClientError, ManagementError, LocalClusterError, BrokerNotFound, PkiError)
     if mesh:
@@ -76,7 +87,10 @@ def _play(hub: DemoHub) -> list[Handled]:
     """Play the ten steps and the story. Return what their clients wrote and read."""
     broker = hub.config.broker
     _say("")
-    _say(f"SDIS 50 → SAMU 50, vhost {VHOSTS[0].name}, broker {host_and_port(broker.host, broker.port)}")
+    _say(
+        f"SDIS 50 → SAMU 50, vhost {VHOSTS[0].name}, "
+        f"broker {host_and_port(broker.host, broker.port)}"
+    )
     _say("")
     started = time.monotonic()
     played = asyncio.run(play(hub.config, sample_case(), LogTail(hub.log_path), _say))
@@ -96,13 +110,18 @@ def _play(hub: DemoHub) -> list[Handled]:
 
 
 def _show_on_pages(config: Config, played: list[Handled]) -> None:
-    """Give the pages the bodies that the demo's clients have written, and have taken out of their inboxes."""
+    """Give the pages the bodies that the demo's clients have written, and have taken out of their
+    inboxes."""
     from web.sandbox.contents import message_of  # only a demo that stays up needs them
     from web.sandbox.history import History
 
     with closing(History(config.ihm.file)) as history:
         for each in played:
-            history.keep_body(message_of(each.body, each.pack, each.vhost, each.publisher), each.client_id, each.body)
+            history.keep_body(
+                message_of(each.body, each.pack, each.vhost, each.publisher),
+                each.client_id,
+                each.body,
+            )
 
 
 def _mesh(root: Path, once: bool) -> None:
@@ -113,7 +132,13 @@ def _mesh(root: Path, once: bool) -> None:
         _say("")
         if not once:
             configurations = (f"  --config {quote(str(hub.config_path))}" for hub in hubs)
-            _stay_up([translate("Les deux hubs restent en marche :", "Both hubs stay up:"), *configurations], *hubs)
+            _stay_up(
+                [
+                    translate("Les deux hubs restent en marche :", "Both hubs stay up:"),
+                    *configurations,
+                ],
+                *hubs,
+            )
         _say(translate("Arrêt…", "Stopping…"))
 
 
@@ -130,7 +155,8 @@ def _stay_up(advice: list[str], *hubs: DemoHub) -> None:
 
 
 def _invitation(config: Config) -> str:
-    """Return a link into the test interface, as the demo's clients and as an operator. It opens on the rescue."""
+    """Return a link into the test interface, as the demo's clients and as an operator. It opens on
+    the rescue."""
     from web.shared.access import Access  # only a demo that stays up needs it
 
     access = Access(config.ihm.file)
@@ -142,7 +168,8 @@ def _invitation(config: Config) -> str:
 
 
 def _advice(hub: DemoHub, invitation: str) -> list[str]:
-    hubex, config = _command(), f"--config {quote(str(hub.config_path))}"
+    hubex = _command()
+    config = f"--config {quote(str(hub.config_path))}"
     console = f"{hub.cluster.management_url} ({hub.cluster.admin_user})"
     return [
         translate("Le hub reste en marche.", "The hub stays up."),
@@ -154,15 +181,23 @@ def _advice(hub: DemoHub, invitation: str) -> list[str]:
         f"    {hub.config.ihm.address}/exploitation",
         "",
         translate("Dans un autre terminal :", "In another terminal:"),
-        translate("  SDIS 50 envoie votre message (éditez-le) :", "  SDIS 50 sends a message of your own (edit it):"),
-        f"    {hubex} send {quote(str(hub.message_path))} --as {SDIS} --to {ROBOTS[0].id} --fresh {config}",
         translate(
-            "  Il lit les réponses, si sa page ne le fait pas :", "  It reads the answers, unless its page does:"
+            "  SDIS 50 envoie votre message (éditez-le) :",
+            "  SDIS 50 sends a message of your own (edit it):",
+        ),
+        f"    {hubex} send {quote(str(hub.message_path))} --as {SDIS} --to {ROBOTS[0].id} "
+        f"--fresh {config}",
+        translate(
+            "  Il lit les réponses, si sa page ne le fait pas :",
+            "  It reads the answers, unless its page does:",
         ),
         f"    {hubex} recv --as {SDIS} --ack {config}",
         translate("  Journal du hub :", "  The hub's log:"),
         f"    {hub.log_path}",
-        translate("  Console du broker, et son mot de passe :", "  The broker's console, and its password:"),
+        translate(
+            "  Console du broker, et son mot de passe :",
+            "  The broker's console, and its password:",
+        ),
         f"    {console}",
         f"    {hub.config.management.password_file}",
     ]
@@ -182,7 +217,8 @@ def _say(text: str) -> None:
 
 
 def _obey_signals() -> None:
-    """Make every stop signal act as Ctrl-C. (asyncio ends tasks properly only under Python's own handler.)"""
+    """Make every stop signal act as Ctrl-C. (asyncio ends tasks properly only under Python's own
+    handler.)"""
     signal.signal(signal.SIGINT, signal.default_int_handler)
     when_terminated(_interrupt)
 

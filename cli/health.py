@@ -23,7 +23,8 @@ def health(
 ) -> None:
     """Show whether the hub and each of its dependencies is UP, DEGRADED or DOWN, and why.
 
-    Exit code 0 when messages pass (UP, DEGRADED), 1 when they do not (DOWN): what Docker and Kubernetes want.
+    Exit code 0 when messages pass (UP, DEGRADED), 1 when they do not (DOWN): what Docker and
+    Kubernetes want.
     """
     with failing():
         settings = settings_of(config)
@@ -32,6 +33,9 @@ def health(
         typer.echo(msgspec.json.encode(found))
     else:
         say(found.health)
-        rows = [(each.health, each.kind, printable(f"{each.name}  {each.why}".rstrip())) for each in found.parts]
+        rows = [
+            (each.health, each.kind, printable(f"{each.name}  {each.why}".rstrip()))
+            for each in found.parts
+        ]
         print_table(rows, wrap_last=True)
     raise typer.Exit(1 if found.health is Health.DOWN else 0)

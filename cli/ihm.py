@@ -32,8 +32,9 @@ def register(app: typer.Typer) -> None:
 def run(context: typer.Context, config: ConfigFile = None) -> None:
     """Serve the web pages: the operators' overview and search, and the test interface.
 
-    Without a further command it serves the pages until Ctrl-C. Guests enter by invitation; operators too, unless
-    `login.issuer` names their identity provider."""
+    Without a further command it serves the pages until Ctrl-C. Guests enter by invitation;
+    operators too, unless `login.issuer` names their identity provider.
+    """
     context.obj = config
     if context.invoked_subcommand is not None:
         return
@@ -47,12 +48,18 @@ def run(context: typer.Context, config: ConfigFile = None) -> None:
 
 def invite(
     context: typer.Context,
-    clients: Annotated[list[str] | None, typer.Argument(metavar="CLIENT…", help="Whom they may act as.")] = None,
-    guest: Annotated[str, typer.Option("--for", help="Who is invited: a name, for the audit log.")] = "",
+    clients: Annotated[
+        list[str] | None, typer.Argument(metavar="CLIENT…", help="Whom they may act as.")
+    ] = None,
+    guest: Annotated[
+        str, typer.Option("--for", help="Who is invited: a name, for the audit log.")
+    ] = "",
     operator: Annotated[
         bool, typer.Option("--operator", help="Also the overview and the states of all messages.")
     ] = False,
-    days: Annotated[int, typer.Option(min=1, max=366, help="How long it lasts; longer for an editor's CI.")] = 7,
+    days: Annotated[
+        int, typer.Option(min=1, max=366, help="How long it lasts; longer for an editor's CI.")
+    ] = 7,
     config: ConfigFile = None,
 ) -> None:
     """Print an invitation link. Anybody who has it may enter until it ends."""
@@ -62,19 +69,28 @@ def invite(
         fail("name at least one client, or say --operator")
     with _access(context, config) as (settings, access):
         if operator and settings.login.issuer:
-            fail(f"operators log in by the identity provider, not by invitation: {settings.ihm.address}/login")
+            fail(
+                "operators log in by the identity provider, not by invitation: "
+                f"{settings.ihm.address}/login"
+            )
         _note(settings, "ihm invite", guest=guest, clients=clients or [], operator=operator)
-        say(f"{settings.ihm.address}/#{access.invite(guest, tuple(clients or ()), operator, days * 86_400)}")
+        say(
+            f"{settings.ihm.address}/#{access.invite(guest, tuple(clients or ()), operator, days * 86_400)}"
+        )
 
 
 def revoke(
-    context: typer.Context, guest: Annotated[str, typer.Argument(metavar="NAME")], config: ConfigFile = None
+    context: typer.Context,
+    guest: Annotated[str, typer.Argument(metavar="NAME")],
+    config: ConfigFile = None,
 ) -> None:
     """End all invitations and logins of a name, at once, in every browser.
 
     If several machines serve the operators' pages, run it on each (docs/how-to/open-the-pages.md).
 
-    Also lists the keys that this guest downloaded, even after the invitation has expired: they work until revoked."""
+    Also lists the keys that this guest downloaded, even after the invitation has expired: they work
+    until revoked.
+    """
     from router.observe.audit import Audit
     from web.sandbox.downloads import downloaded_keys
 
@@ -82,7 +98,11 @@ def revoke(
         _note(settings, "ihm revoke", guest=guest)
         ended = access.revoke(guest)
         if ended:
-            say(f"{ended} invitations or logins ended" if ended > 1 else "1 invitation or login ended")
+            say(
+                f"{ended} invitations or logins ended"
+                if ended > 1
+                else "1 invitation or login ended"
+            )
         keys = downloaded_keys(Audit.of(settings), guest)
     if keys:
         with failing(PkiError):
@@ -94,13 +114,16 @@ def revoke(
 
 
 def _key_advice(settings: Config, keys: list["Download"]) -> Iterator[str]:
-    """Yield the certificates that a guest holds, then the commands that end those that may still be valid."""
+    """Yield the certificates that a guest holds, then the commands that end those that may still be
+    valid."""
     from cli.parts.authority import authority_of
 
-    authority, now = authority_of(None, settings), datetime.now(UTC)
+    authority = authority_of(None, settings)
+    now = datetime.now(UTC)
     issued = {each.serial: each for each in authority.issued()} if authority.exists() else {}
     served_folder = Path(settings.directory.clients_certificates).resolve()
-    exposed: dict[str, list[str | None]] = {}  # client -> the logins to revoke; None: `hubex pki` did not issue it
+    # Client -> the logins to revoke; None: `hubex pki` did not issue it.
+    exposed: dict[str, list[str | None]] = {}
     yield "This guest downloaded these certificates, with their private keys:"
     for key in keys:
         known = issued.get(key.serial)

@@ -18,23 +18,36 @@ WhichNode = Annotated[str, typer.Argument(metavar="NODE", help="Its number, or i
 
 def register(app: typer.Typer) -> None:
     add_group(
-        app, "local", "A private RabbitMQ on this machine, for this machine only.", up, down, status, drain, revive
+        app,
+        "local",
+        "A private RabbitMQ on this machine, for this machine only.",
+        up,
+        down,
+        status,
+        drain,
+        revive,
     )
 
 
 def up(
     name: Name = "default",
-    nodes: Annotated[int, typer.Option(help="1 or 3, on 127.0.0.11 to 13.", show_default="as it was made, or 1")] = 0,
+    nodes: Annotated[
+        int, typer.Option(help="1 or 3, on 127.0.0.11 to 13.", show_default="as it was made, or 1")
+    ] = 0,
     lb: Annotated[bool, typer.Option("--lb", help="HAProxy before the three.")] = False,
-    netns: Annotated[bool, typer.Option("--netns", help="A network namespace for each of the three (root).")] = False,
+    netns: Annotated[
+        bool, typer.Option("--netns", help="A network namespace for each of the three (root).")
+    ] = False,
     no_tls: Annotated[
         bool, typer.Option("--no-tls", help="Passwords instead of certificates, for experiments.")
     ] = False,
     address: Annotated[
-        list[str] | None, typer.Option(help="Another loopback address of a node, once for each.", metavar="IP")
+        list[str] | None,
+        typer.Option(help="Another loopback address of a node, once for each.", metavar="IP"),
     ] = None,
 ) -> None:
-    """Start or repair the local broker, and write a configuration, two test clients and a message for it."""
+    """Start or repair the local broker, and write a configuration, two test clients and a message
+    for it."""
     with _failing():
         own = tuple(address or ())
         shape = Shape(nodes or len(own) or 1, lb=lb, netns=netns, tls=not no_tls, addresses=own)
@@ -47,7 +60,9 @@ def up(
 
 def down(
     name: Name = "default",
-    wipe: Annotated[bool, typer.Option("--wipe", help="Also delete its messages, secrets and logs.")] = False,
+    wipe: Annotated[
+        bool, typer.Option("--wipe", help="Also delete its messages, secrets and logs.")
+    ] = False,
 ) -> None:
     """Stop the local broker. Its data stay, unless --wipe is given."""
     with _failing():
@@ -68,7 +83,8 @@ def status(name: Name = "default") -> None:
 
 
 def drain(node: WhichNode, name: Name = "default") -> None:
-    """Put a node into maintenance: no clients, no leaders. Refused when a queue would lose its majority."""
+    """Put a node into maintenance: no clients, no leaders. Refused when a queue would lose its
+    majority."""
     with _failing():
         cluster = LocalCluster.open(state_root(), name)
         cluster.drain(cluster.node(node))

@@ -23,14 +23,26 @@ from router.observe.audit import Audit
 from router.settings.config import Config
 
 Vhost = Annotated[str, typer.Option(help="Only this one; by default all.")]
-Reason = Annotated[str, typer.Option(metavar="R", help="Only those that were parked for this reason.")]
-Body = Annotated[bool, typer.Option("--body", help="Print the payload too; this is written to the audit file.")]
-Ids = Annotated[list[str], typer.Argument(metavar="ID...", help="As `hubex parked list` shows them.")]
+Reason = Annotated[
+    str, typer.Option(metavar="R", help="Only those that were parked for this reason.")
+]
+Body = Annotated[
+    bool, typer.Option("--body", help="Print the payload too; this is written to the audit file.")
+]
+Ids = Annotated[
+    list[str], typer.Argument(metavar="ID...", help="As `hubex parked list` shows them.")
+]
 
 
 def register(app: typer.Typer) -> None:
     add_group(
-        app, "parked", "Messages that the hub keeps because it could not deliver them.", list_, show, replay_, drop_
+        app,
+        "parked",
+        "Messages that the hub keeps because it could not deliver them.",
+        list_,
+        show,
+        replay_,
+        drop_,
     )
 
 
@@ -48,12 +60,16 @@ def list_(reason: Reason = "", vhost: Vhost = "", config: ConfigFile = None) -> 
 
 
 def show(
-    id: Annotated[str, typer.Argument(metavar="ID", help="As `hubex parked list` shows it, or a distributionID.")],
+    id: Annotated[
+        str,
+        typer.Argument(metavar="ID", help="As `hubex parked list` shows it, or a distributionID."),
+    ],
     body: Body = False,
     vhost: Vhost = "",
     config: ConfigFile = None,
 ) -> None:
-    """Show a parked message; all of them, when it was parked more than once. No payload without --body."""
+    """Show a parked message; all of them, when it was parked more than once. No payload without
+    --body."""
 
     async def work(settings: Config) -> bool:
         found = False
@@ -81,15 +97,18 @@ async def _look(settings: Config, vhost: str) -> AsyncGenerator[Held, None]:
 
 def replay_(
     ids: Annotated[list[str] | None, typer.Argument(metavar="[ID...]", help="Which ones.")] = None,
-    all_: Annotated[bool, typer.Option("--all", help="All of them, or all of one --reason.")] = False,
+    all_: Annotated[
+        bool, typer.Option("--all", help="All of them, or all of one --reason.")
+    ] = False,
     reason: Reason = "",
     vhost: Vhost = "",
     config: ConfigFile = None,
 ) -> None:
     """Send parked messages through the hub again, marked as possible duplicates.
 
-    An expired one is refused, and its sender gets a report. Exit code 1 when one could not be replayed; it stays
-    parked."""
+    An expired one is refused, and its sender gets a report. Exit code 1 when one could not be
+    replayed; it stays parked.
+    """
     wanted = set(ids or ())
     if bool(wanted) == all_ or (reason and not all_):
         fail("no messages chosen: give ID..., or --all, or --all --reason R")
@@ -112,11 +131,15 @@ def replay_(
         raise typer.Exit(1)
 
 
-async def _replay_all(settings: Config, vhost: str, chosen: Callable[[Parked], bool]) -> tuple[int, int]:
+async def _replay_all(
+    settings: Config, vhost: str, chosen: Callable[[Parked], bool]
+) -> tuple[int, int]:
     version = await directory_in_force(settings)
     done = failed = 0
     for name in _vhosts(version, vhost):
-        async with aclosing(replay(settings, version.directories(settings.hub.id)[name], chosen, tell)) as results:
+        async with aclosing(
+            replay(settings, version.directories(settings.hub.id)[name], chosen, tell)
+        ) as results:
             async for result in results:
                 name_of = f"{result.parked.id}  {printable(result.parked.reference)}"
                 if result.why:
@@ -130,7 +153,8 @@ async def _replay_all(settings: Config, vhost: str, chosen: Callable[[Parked], b
 
 def drop_(ids: Ids, vhost: Vhost = "", config: ConfigFile = None) -> None:
     """Delete parked messages for good. Their senders get no further report."""
-    wanted, seen = set(ids), set[str]()
+    wanted = set(ids)
+    seen = set[str]()
 
     def chosen(parked: Parked) -> bool:
         if parked.id in wanted:
@@ -163,7 +187,11 @@ def _vhosts(version: Version, vhost: str) -> list[str]:
 
 def _note(audit: Audit, action: str, parked: Parked) -> None:
     names = ("vhost", "id", "client", "reason", "body_sha256")
-    audit.note(action, reference=redact(parked.reference), **{name: getattr(parked, name) for name in names})
+    audit.note(
+        action,
+        reference=redact(parked.reference),
+        **{name: getattr(parked, name) for name in names},
+    )
 
 
 def _missing(ids: set[str]) -> None:

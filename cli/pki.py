@@ -1,4 +1,5 @@
-"""`hubex pki`: certificates of a private authority, checks of any certificate, and revocation lists."""
+"""`hubex pki`: certificates of a private authority, checks of any certificate, and revocation
+lists."""
 
 import re
 import stat
@@ -36,9 +37,14 @@ LIST_FILE: Final = re.compile(r"\.r[0-9]+$")
 
 Folder = Annotated[
     Path | None,
-    typer.Option(help="The authority's folder.", show_default="that of broker.ca_file if its books are there, or pki"),
+    typer.Option(
+        help="The authority's folder.",
+        show_default="that of broker.ca_file if its books are there, or pki",
+    ),
 ]
-Name = Annotated[str, typer.Argument(metavar="LOGIN", help="The CN: a client's id, or one of its `logins`.")]
+Name = Annotated[
+    str, typer.Argument(metavar="LOGIN", help="The CN: a client's id, or one of its `logins`.")
+]
 
 
 def register(app: typer.Typer) -> None:
@@ -61,14 +67,18 @@ def init(folder: Folder = None, config: ConfigFile = None) -> None:
     with _failing():
         authority = local_authority(folder, settings_of(config))
         made = authority.init()
-    say(f"{authority.folder}: {'made' if made else 'is there already'}; to be trusted: {authority.bundle}")
+    say(
+        f"{authority.folder}: {'made' if made else 'is there already'}; to be trusted: "
+        f"{authority.bundle}"
+    )
 
 
 def issue(
     login: Name,
     folder: Folder = None,
     host: Annotated[
-        list[str] | None, typer.Option(help="Of a server: a name or address that clients reach it by. Repeatable.")
+        list[str] | None,
+        typer.Option(help="Of a server: a name or address that clients reach it by. Repeatable."),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
@@ -79,18 +89,28 @@ def issue(
 
 
 def renew(
-    login: Annotated[str, typer.Argument(metavar="[LOGIN]", help="Whose certificate; nobody's with an option.")] = "",
+    login: Annotated[
+        str, typer.Argument(metavar="[LOGIN]", help="Whose certificate; nobody's with an option.")
+    ] = "",
     folder: Folder = None,
-    ca: Annotated[bool, typer.Option("--ca", help="A new authority, beside the one before it.")] = False,
-    lists: Annotated[bool, typer.Option("--lists", help="The authority's revocation lists.")] = False,
+    ca: Annotated[
+        bool, typer.Option("--ca", help="A new authority, beside the one before it.")
+    ] = False,
+    lists: Annotated[
+        bool, typer.Option("--lists", help="The authority's revocation lists.")
+    ] = False,
     learn_from: Annotated[
         Path | None,
-        typer.Option(metavar="DIR", help="With --lists, after a restore: add what the nodes' lists in DIR revoke."),
+        typer.Option(
+            metavar="DIR",
+            help="With --lists, after a restore: add what the nodes' lists in DIR revoke.",
+        ),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Replace a certificate and its key; the one before stays valid to its end. The hub shows the new one from its next
-    connection on, the broker within five seconds."""
+    """Replace a certificate and its key; the one before stays valid to its end. The hub shows the
+    new one from its next connection on, the broker within five seconds.
+    """
     if ca + lists + bool(login) != 1:
         fail("give either a client or --ca or --lists")
     if learn_from is not None and not lists:
@@ -98,12 +118,23 @@ def renew(
     with _failing():
         authority = local_authority(folder, settings_of(config))
         if ca:
-            say(f"{authority.renew_authority()} signs from now on; give everybody {authority.bundle}")
+            say(
+                f"{authority.renew_authority()} signs from now on; "
+                f"give everybody {authority.bundle}"
+            )
         elif learn_from is not None:
-            node_lists = [file.read_bytes() for file in learn_from.iterdir() if LIST_FILE.search(file.name)]
+            node_lists = [
+                file.read_bytes() for file in learn_from.iterdir() if LIST_FILE.search(file.name)
+            ]
             if not node_lists:
-                fail(f"{learn_from} has no revocation list: it needs a node's files whose names end in .r0, .r1 …")
-            say(f"{authority.learn_revocations(node_lists)} revocations learned from {len(node_lists)} lists")
+                fail(
+                    f"{learn_from} has no revocation list: "
+                    "it needs a node's files whose names end in .r0, .r1 …"
+                )
+            say(
+                f"{authority.learn_revocations(node_lists)} revocations learned from "
+                f"{len(node_lists)} lists"
+            )
         elif lists:
             authority.renew_lists()
             say(f"{authority.crl_folder} is new")
@@ -112,14 +143,18 @@ def renew(
 
 
 def revoke(
-    login: Annotated[str, typer.Argument(metavar="[LOGIN]", help="Whose certificates; nobody's with --ca.")] = "",
+    login: Annotated[
+        str, typer.Argument(metavar="[LOGIN]", help="Whose certificates; nobody's with --ca.")
+    ] = "",
     folder: Folder = None,
     config: ConfigFile = None,
     ca: Annotated[bool, typer.Option("--ca", help="Trust none but the newest authority.")] = False,
 ) -> None:
-    """Revoke a login's certificates, and block each client that it acts for (`hubex clients block`).
+    """Revoke a login's certificates, and block each client that it acts for
+    (`hubex clients block`).
 
-    A certificate of another authority is that one's to revoke; the clients are blocked all the same.
+    A certificate of another authority is that one's to revoke; the clients are blocked all the
+    same.
     """
     if ca == bool(login):
         fail("give either a client or --ca")
@@ -128,9 +163,13 @@ def revoke(
         if ca:
             authority = local_authority(folder, loaded)
             gone = authority.retire_authorities()
-            say(f"trusted no more: {', '.join(gone) or 'none was left'}; give everybody {authority.bundle}")
+            say(
+                f"trusted no more: {', '.join(gone) or 'none was left'}; "
+                f"give everybody {authority.bundle}"
+            )
             return
-        # Blocking comes first: it works on a full disk. The certificates are revoked whatever the broker answers.
+        # Blocking comes first: it works on a full disk. The certificates are revoked whatever the
+        # broker answers.
         blocked, is_client = _block_clients_of(loaded, login)
         authority = local_authority(folder, loaded)
         count = authority.revoke(login)
@@ -144,8 +183,9 @@ def revoke(
 
 
 def _block_clients_of(config: Config, login: str) -> tuple[bool, bool]:
-    """Block the clients that a login acts for, or else the client of that name. Return whether none was left out, and
-    False if the name is that of another broker user."""
+    """Block the clients that a login acts for, or else the client of that name. Return whether none
+    was left out, and False if the name is that of another broker user.
+    """
     try:
         api = management_of(config)
         served = clients_by_login(api)
@@ -154,7 +194,9 @@ def _block_clients_of(config: Config, login: str) -> tuple[bool, bool]:
         return False, True
     blocked = True
     for client_id in sorted(served.get(login) or [login]):
-        if others := sorted(other for other, ids in served.items() if client_id in ids and other != login):
+        if others := sorted(
+            other for other, ids in served.items() if client_id in ids and other != login
+        ):
             tell(f"{client_id} also logs in as {', '.join(others)}: that is not revoked")
         try:
             block(config, api, client_id, say)
@@ -171,7 +213,8 @@ def _block_clients_of(config: Config, login: str) -> tuple[bool, bool]:
 def list_(folder: Folder = None, config: ConfigFile = None) -> None:
     """List every issued certificate with the days that it has left."""
     with _failing():
-        issued, now = local_authority(folder, settings_of(config)).issued(), datetime.now(UTC)
+        issued = local_authority(folder, settings_of(config)).issued()
+        now = datetime.now(UTC)
     print_table([_row(each, now) for each in issued])
 
 
@@ -189,12 +232,16 @@ def _row(each: Issued, now: datetime) -> tuple[str, ...]:
 
 def check_(
     files: Annotated[
-        list[Path], typer.Argument(metavar="FILE…", help="PEM: a certificate, then what leads to its CA.")
+        list[Path],
+        typer.Argument(metavar="FILE…", help="PEM: a certificate, then what leads to its CA."),
     ],
-    ca: Annotated[Path | None, typer.Option(help="The trusted authorities (PEM); as a rule `broker.ca_file`.")] = None,
+    ca: Annotated[
+        Path | None, typer.Option(help="The trusted authorities (PEM); as a rule `broker.ca_file`.")
+    ] = None,
     config: ConfigFile = None,
 ) -> None:
-    """Check certificates: show their use, their expiry and every fault. Exit code 1 if one has a fault.
+    """Check certificates: show their use, their expiry and every fault. Exit code 1 if one has a
+    fault.
 
     A client's CN must be a login of the directory, or one of the hub's own users.
     """
@@ -212,7 +259,9 @@ def check_(
     wrong = False
     for file in files:
         try:
-            found = check(read_certificates(file), trusted, logins, now, lists if lists.is_dir() else None)
+            found = check(
+                read_certificates(file), trusted, logins, now, lists if lists.is_dir() else None
+            )
             faults = [*found.faults, *_file_faults(file, ca_file)]
             say(_summary(file, found))
         except PkiError as error:
@@ -228,20 +277,31 @@ def fetch(
         list[str] | None,
         typer.Argument(
             metavar="[SOURCE…]",
-            help="A client's certificate that names a distribution point, a URL, or a folder of such files.",
+            help=(
+                "A client's certificate that names a distribution point, a URL, "
+                "or a folder of such files."
+            ),
             show_default="broker.certificate_file",
         ),
     ] = None,
-    ca: Annotated[Path | None, typer.Option(help="The trusted authorities (PEM); as a rule `broker.ca_file`.")] = None,
-    into: Annotated[Path | None, typer.Option(help="The lists' folder.", show_default="crl, beside --ca")] = None,
-    config_map: Annotated[str, typer.Option(help="In a pod: the ConfigMap that has the lists.")] = "",
-    proxy: Annotated[str, typer.Option(metavar="URL", help="An HTTP proxy for the downloads.")] = "",
+    ca: Annotated[
+        Path | None, typer.Option(help="The trusted authorities (PEM); as a rule `broker.ca_file`.")
+    ] = None,
+    into: Annotated[
+        Path | None, typer.Option(help="The lists' folder.", show_default="crl, beside --ca")
+    ] = None,
+    config_map: Annotated[
+        str, typer.Option(help="In a pod: the ConfigMap that has the lists.")
+    ] = "",
+    proxy: Annotated[
+        str, typer.Option(metavar="URL", help="An HTTP proxy for the downloads.")
+    ] = "",
     config: ConfigFile = None,
 ) -> None:
     """Rebuild the broker's folder of revocation lists from their distribution points.
 
-    A source that fails keeps its last list, and the exit code is 2. The broker decides whether a fetched list comes
-    into force: `hubex health` has its verdict.
+    A source that fails keeps its last list, and the exit code is 2. The broker decides whether a
+    fetched list comes into force: `hubex health` has its verdict.
     """
     with _failing():
         loaded = settings_of(config)
@@ -266,7 +326,9 @@ def _logins(config: Config) -> set[str] | None:
     directory = config.directory
     if not directory.file.exists():
         return None
-    return {login for client in read_directory(directory.file, config.ids) for login in client.users}
+    return {
+        login for client in read_directory(directory.file, config.ids) for login in client.users
+    }
 
 
 def _file_faults(file: Path, ca_file: Path) -> Iterator[str]:

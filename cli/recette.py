@@ -1,4 +1,5 @@
-"""`hubex recette`: check an acceptance book, play it against an editor's software, or play the editor."""
+"""`hubex recette`: check an acceptance book, play it against an editor's software, or play the
+editor."""
 
 import asyncio
 import os
@@ -35,7 +36,10 @@ LATE_SECONDS: Final = 1.0
 
 ClientId = Annotated[str, typer.Option("--client", metavar="ID", help="The editor's test client.")]
 Files = Annotated[
-    Path | None, typer.Option("--files", metavar="DIR", help="Where the book's files are; by default beside it.")
+    Path | None,
+    typer.Option(
+        "--files", metavar="DIR", help="Where the book's files are; by default beside it."
+    ),
 ]
 Invitation = Annotated[
     str,
@@ -49,19 +53,30 @@ Invitation = Annotated[
 
 
 def register(app: typer.Typer) -> None:
-    add_group(app, "recette", "The acceptance book: prove that software speaks with the hub.", import_, run, play)
+    add_group(
+        app,
+        "recette",
+        "The acceptance book: prove that software speaks with the hub.",
+        import_,
+        run,
+        play,
+    )
 
 
 def import_(
     book: Annotated[Path, typer.Argument(help="A book in the public format (JSON).")],
     files: Files = None,
     pack: Annotated[str, typer.Option(help="The models that its files must be valid in.")] = "v3",
-    name: Annotated[str, typer.Option(help="Its name in pages and reports; by default its file's.")] = "",
+    name: Annotated[
+        str, typer.Option(help="Its name in pages and reports; by default its file's.")
+    ] = "",
     config: ConfigFile = None,
 ) -> None:
     """Check a book, and name all that is wrong with it by case and step.
 
-    With a hub's configuration, a book without errors is offered to all guests. Exit code 1 if it has errors."""
+    With a hub's configuration, a book without errors is offered to all guests. Exit code 1 if it
+    has errors.
+    """
     from router.settings.config import find_config
     from validators import load_pack
     from web.sandbox.recette.book import find_files, read_book
@@ -70,14 +85,23 @@ def import_(
     folder = models_of(pack, config).folder
     with failing():
         text = book.read_bytes()
-        read, findings = read_book(name or book.stem, text, find_files(text, files or book.parent), [load_pack(folder)])
+        read, findings = read_book(
+            name or book.stem, text, find_files(text, files or book.parent), [load_pack(folder)]
+        )
     for finding in findings:
-        say(printable(f"{'error' if finding.is_error else 'warning'}: {finding.place}: {finding.text}"))
+        say(
+            printable(
+                f"{'error' if finding.is_error else 'warning'}: {finding.place}: {finding.text}"
+            )
+        )
     errors = sum(finding.is_error for finding in findings)
     say(f"{_count(errors, 'error')}, {_count(len(findings) - errors, 'warning')}")
     if read is None:
         raise typer.Exit(1)
-    say(f"{_count(len(read.cases), 'case')}, {_count(sum(len(case.steps) for case in read.cases), 'step')}")
+    say(
+        f"{_count(len(read.cases), 'case')}, "
+        f"{_count(sum(len(case.steps) for case in read.cases), 'step')}"
+    )
     say(f"SHA-256 {read.edition.sha256}")
     with failing():
         if find_config(config, os.environ) is not None:
@@ -89,15 +113,28 @@ def import_(
 
 def run(
     client: ClientId,
-    book: Annotated[Path | None, typer.Option(metavar="FILE", help="By default hubex's own book.")] = None,
-    files: Files = None,
-    case: Annotated[str, typer.Option(metavar="TEXT", help="Only cases with this in their category or label.")] = "",
-    skip: Annotated[
-        list[str] | None, typer.Option(metavar="TEXT", help="No cases with this, such as another role's; repeatable.")
+    book: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="By default hubex's own book.")
     ] = None,
-    timeout: Annotated[float, typer.Option(min=0.1, max=3600, metavar="S", help="Seconds for each step.")] = 60,
-    report: Annotated[Path | None, typer.Option(metavar="DIR", help="Write report.html, .json and .xml.")] = None,
-    software: Annotated[str, typer.Option(help="Name and version of your software, for the report.")] = "",
+    files: Files = None,
+    case: Annotated[
+        str, typer.Option(metavar="TEXT", help="Only cases with this in their category or label.")
+    ] = "",
+    skip: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="TEXT", help="No cases with this, such as another role's; repeatable."
+        ),
+    ] = None,
+    timeout: Annotated[
+        float, typer.Option(min=0.1, max=3600, metavar="S", help="Seconds for each step.")
+    ] = 60,
+    report: Annotated[
+        Path | None, typer.Option(metavar="DIR", help="Write report.html, .json and .xml.")
+    ] = None,
+    software: Annotated[
+        str, typer.Option(help="Name and version of your software, for the report.")
+    ] = "",
     invitation: Invitation = "",
     config: ConfigFile = None,
 ) -> None:
@@ -110,12 +147,25 @@ def run(
         if report is not None:
             report.mkdir(parents=True, exist_ok=True)
         listed = _listed_book(remote, book, files)
-        chosen = [each for each in listed["cases"] if _has(each, case) and not any(_has(each, x) for x in skip or ())]
+        chosen = [
+            each
+            for each in listed["cases"]
+            if _has(each, case) and not any(_has(each, x) for x in skip or ())
+        ]
         for each in (each for each in chosen if not each["partner"]):
             say(printable(f"not for this client: {each['label']}: {each['why']}"))
         if not (playable := [each for each in chosen if each["partner"]]):
-            fail(f"{client} can play none of these cases" if chosen else "--case and --skip leave no case")
-        asked = {"book": listed["key"], "is_attended": False, "timeout_seconds": timeout, "software": software}
+            fail(
+                f"{client} can play none of these cases"
+                if chosen
+                else "--case and --skip leave no case"
+            )
+        asked = {
+            "book": listed["key"],
+            "is_attended": False,
+            "timeout_seconds": timeout,
+            "software": software,
+        }
         try:
             played = [*_play_cases(remote, playable, asked)]
             time.sleep(LATE_SECONDS)
@@ -128,10 +178,15 @@ def run(
             if old["verdict"] != step["verdict"]:
                 say(printable(f"a later message changes {now['category']}: {now['label']}"))
                 _say_step(step)
-    steps = ", ".join(f"{number} {verdict}" for verdict, number in summary["steps"].items() if number)
+    steps = ", ".join(
+        f"{number} {verdict}" for verdict, number in summary["steps"].items() if number
+    )
     say(f"\n{summary['verdict']}: {_count(len(playable), 'case')}; steps: {steps}")
     say(printable(f"book {summary['book']['origin']}: {summary['book']['name']}"))
-    say(f"{summary['values_compared']} values compared; nobody has looked at {summary['values_unseen']} shown values")
+    say(
+        f"{summary['values_compared']} values compared; "
+        f"nobody has looked at {summary['values_unseen']} shown values"
+    )
     say(f"the hub confirms this report at {summary['confirmation']}")
     if report is not None:
         say(f"report: {report / 'report.html'}")
@@ -139,7 +194,8 @@ def run(
 
 
 def _write_reports(remote: "Remote", runs: str, folder: Path | None) -> dict[str, Any]:
-    """Return the report, and write its files. Begin again if a late answer changes a verdict meanwhile."""
+    """Return the report, and write its files. Begin again if a late answer changes a verdict
+    meanwhile."""
     while True:
         summary: dict[str, Any] = remote.ask(f"/report.json?run={runs}")
         if folder is None:
@@ -156,7 +212,12 @@ def _say_step(step: dict[str, Any]) -> None:
     seconds = f"{step['ended_at'] - step['began_at']:6.1f} s" if step["ended_at"] else ""
     what = f"{step['id']:<4} {step['type']:<7} {step['model']:<15} {seconds}"
     say(printable(f"  {SIGNS[step['verdict']]} {what}  {'; '.join(origin_of(step))}"))
-    wrong = [line for each in step["values"] if each["verdict"] == "non conforme" for line in lines_of(each)]
+    wrong = [
+        line
+        for each in step["values"]
+        if each["verdict"] == "non conforme"
+        for line in lines_of(each)
+    ]
     for line in (*wrong, *(f"note: {printable(remark['text'])}" for remark in step["remarks"])):
         say(f"       {line}")
 
@@ -166,7 +227,8 @@ def _has(case: dict[str, Any], text: str) -> bool:
 
 
 def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dict[str, Any]:
-    """Return a book as the hub lists it. Send it first, unless its files are elsewhere and it has been imported."""
+    """Return a book as the hub lists it. Send it first, unless its files are elsewhere and it has
+    been imported."""
     from web.sandbox.recette.book import OWN_BOOK, find_files
 
     text = b"" if book is None else book.read_bytes()
@@ -181,14 +243,22 @@ def _listed_book(remote: "Remote", book: Path | None, files: Path | None) -> dic
     return next(each for each in remote.ask("")["books"] if each["key"] == key)
 
 
-def _play_cases(remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]) -> Iterator[dict[str, Any]]:
+def _play_cases(
+    remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, Any]
+) -> Iterator[dict[str, Any]]:
     """Play each case, and yield its run as it ended."""
     vhosts = Counter(case["vhost"] for case in cases)
-    is_there = {vhost: remote.wait_for_software(vhost, asked["timeout_seconds"]) for vhost in vhosts}
+    is_there = {
+        vhost: remote.wait_for_software(vhost, asked["timeout_seconds"]) for vhost in vhosts
+    }
     for vhost in (vhost for vhost in vhosts if not is_there[vhost]):
-        tell(f"your software is not connected to {vhost}: {_count(vhosts[vhost], 'case')} not played")
+        tell(
+            f"your software is not connected to {vhost}: {_count(vhosts[vhost], 'case')} not played"
+        )
     for case in cases:
-        started = remote.ask("/runs", asked | {"number": case["number"], "is_skipped": not is_there[case["vhost"]]})
+        started = remote.ask(
+            "/runs", asked | {"number": case["number"], "is_skipped": not is_there[case["vhost"]]}
+        )
         if not is_there[case["vhost"]]:
             yield started
             continue
@@ -203,7 +273,9 @@ def _play_cases(remote: "Remote", cases: list[dict[str, Any]], asked: dict[str, 
 
 def play(
     client: ClientId,
-    wrong: Annotated[str, typer.Option(metavar="STEP", help="Get one value wrong in the steps with this id.")] = "",
+    wrong: Annotated[
+        str, typer.Option(metavar="STEP", help="Get one value wrong in the steps with this id.")
+    ] = "",
     seed: Annotated[int, typer.Option(help="Chooses that value.")] = 0,
     invitation: Invitation = "",
     config: ConfigFile = None,
@@ -214,7 +286,11 @@ def play(
     from clientlib.connect import ClientError
     from web.sandbox.recette.play import Editor, Mistake
 
-    with _remote(invitation, client, config) as remote, failing(ClientError), suppress(KeyboardInterrupt):
+    with (
+        _remote(invitation, client, config) as remote,
+        failing(ClientError),
+        suppress(KeyboardInterrupt),
+    ):
         settings = settings_of(config)
         remote.take_from_page()
         editor = Editor(settings, remote, Mistake(wrong, seed) if wrong else None, say, tell)
@@ -223,7 +299,8 @@ def play(
 
 @contextmanager
 def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remote"]:
-    """Yield the API. Without an invitation, invite whoever can write the hub's own file, for as long as this lasts."""
+    """Yield the API. Without an invitation, invite whoever can write the hub's own file, for as
+    long as this lasts."""
     from router.observe.audit import Audit
     from router.observe.person import account, command_person
     from router.settings.config import find_config
@@ -236,14 +313,22 @@ def _remote(invitation: str, client: str, config: Path | None) -> Iterator["Remo
             yield Remote(invitation, client, tell)
             return
         if find_config(config, os.environ) is None:
-            fail("which hub? Give --invitation LINK (or HUBEX_INVITATION), or on the hub's machine --config")
-        settings, clients = settings_of(config), (client.partition("@")[0],)
+            fail(
+                "which hub? Give --invitation LINK (or HUBEX_INVITATION), "
+                "or on the hub's machine --config"
+            )
+        settings = settings_of(config)
+        clients = (client.partition("@")[0],)
         person = command_person()
-        name = f"{account() if person.source == 'none' else person.name} (hubex recette {os.getpid()})"
+        name = (
+            f"{account() if person.source == 'none' else person.name} (hubex recette {os.getpid()})"
+        )
         Audit.of(settings).note("ihm invite", guest=name, clients=list(clients), operator=False)
         access = Access(settings.ihm.file)
         try:
-            token = access.invite(name, clients, is_operator=False, valid_seconds=INVITATION_SECONDS)
+            token = access.invite(
+                name, clients, is_operator=False, valid_seconds=INVITATION_SECONDS
+            )
             yield Remote(f"{settings.ihm.address}/#{token}", client, tell)
         finally:
             access.revoke(name)

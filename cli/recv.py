@@ -17,14 +17,25 @@ def register(app: typer.Typer) -> None:
 
 
 def run(
-    client: Annotated[str, typer.Option("--as", metavar="CLIENT", help="Which client reads; marked test = true.")],
+    client: Annotated[
+        str, typer.Option("--as", metavar="CLIENT", help="Which client reads; marked test = true.")
+    ],
     ack: Annotated[
-        bool, typer.Option("--ack", help="Answer each message by its functional acknowledgement (RC-REF).")
+        bool,
+        typer.Option(
+            "--ack", help="Answer each message by its functional acknowledgement (RC-REF)."
+        ),
     ] = False,
     body: Annotated[bool, typer.Option("--body", help="Print the bodies too.")] = False,
-    count: Annotated[int, typer.Option(min=0, metavar="N", help="End after so many; 0: at Ctrl-C.")] = 0,
-    timeout: Annotated[float | None, typer.Option(min=0, metavar="S", help="End after so many seconds.")] = None,
-    vhost: Annotated[str, typer.Option(help="By default the first one that the client is on.")] = "",
+    count: Annotated[
+        int, typer.Option(min=0, metavar="N", help="End after so many; 0: at Ctrl-C.")
+    ] = 0,
+    timeout: Annotated[
+        float | None, typer.Option(min=0, metavar="S", help="End after so many seconds.")
+    ] = None,
+    vhost: Annotated[
+        str, typer.Option(help="By default the first one that the client is on.")
+    ] = "",
     config: ConfigFile = None,
 ) -> None:
     """Print what arrives for a test client and acknowledge it. Never beside another consumer.

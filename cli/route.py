@@ -22,22 +22,34 @@ def register(app: typer.Typer) -> None:
 
 
 def route(
-    sender: Annotated[str, typer.Option("--from", metavar="ID", help="A client, or somebody behind a partner hub.")],
+    sender: Annotated[
+        str,
+        typer.Option("--from", metavar="ID", help="A client, or somebody behind a partner hub."),
+    ],
     recipient: Annotated[str, typer.Option("--to", metavar="ID", help="The recipient.")],
-    file: Annotated[Path | None, typer.Argument(metavar="[FILE]", help="A message, or a bare use case.")] = None,
-    vhost: Annotated[str, typer.Option(help="Where it is sent; by default each vhost of the sender.")] = "",
+    file: Annotated[
+        Path | None, typer.Argument(metavar="[FILE]", help="A message, or a bare use case.")
+    ] = None,
+    vhost: Annotated[
+        str, typer.Option(help="Where it is sent; by default each vhost of the sender.")
+    ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Say where a message would go: inbox, conversion and lost fields, or the refusal and its rule. Sends nothing.
+    """Say where a message would go: inbox, conversion and lost fields, or the refusal and its rule.
+    Sends nothing.
 
-    The message gets a new id, new dates and these two parties. Exit code 0: it would be delivered from at least one
-    vhost; 1: from none.
+    The message gets a new id, new dates and these two parties. Exit code 0: it would be delivered
+    from at least one vhost; 1: from none.
     """
     with failing(ClientError):
-        settings, body = settings_of(config), None if file is None else file.read_bytes()
-        version, files = asyncio.run(directory_in_force(settings)), Packs(settings.packs.folder)
+        settings = settings_of(config)
+        body = None if file is None else file.read_bytes()
+        version = asyncio.run(directory_in_force(settings))
+        files = Packs(settings.packs.folder)
         all_rules = rules_of(
-            settings, version, {each.name: files.load(each.pack)[1] for each in version.content.vhosts}
+            settings,
+            version,
+            {each.name: files.load(each.pack)[1] for each in version.content.vhosts},
         )
         passes = []
         for rules in all_rules.values():
@@ -47,10 +59,15 @@ def route(
             if body is None:
                 answer = describe_route(rules, client, sender, recipient)
             else:
-                answer = describe_message(rules, client, sender, recipient, body, datetime.now().astimezone())
+                answer = describe_message(
+                    rules, client, sender, recipient, body, datetime.now().astimezone()
+                )
             say(f"sent on {rules.vhost} ({rules.directory.perimeter.name}, {rules.pack.name})")
             blocked = [("refused", f"{client.id} is blocked: it cannot connect")] * client.blocked
-            print_table([("", label, printable(text)) for label, text in blocked or answer.facts], wrap_last=True)
+            print_table(
+                [("", label, printable(text)) for label, text in blocked or answer.facts],
+                wrap_last=True,
+            )
             passes.append(answer.passes and not blocked)
     if not passes:
         fail(f"{sender} cannot send on {vhost or 'any vhost'}: see `hubex clients list`")

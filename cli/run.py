@@ -33,7 +33,8 @@ def register(app: typer.Typer) -> None:
 def run(
     config: Annotated[Path | None, typer.Option(help="The configuration file (TOML).")] = None,
 ) -> None:
-    """Run the hub. SIGTERM drains, a second one closes at once, SIGHUP reads the model packs again."""
+    """Run the hub. SIGTERM drains, a second one closes at once, SIGHUP reads the model packs
+    again."""
     try:
         path = find_config(config, os.environ)
         settings = load_config(path, os.environ)
@@ -45,7 +46,8 @@ def run(
 
 
 def check(settings: Config) -> None:
-    """Run the quick checks of what every worker needs, before any is started. Raises SettingsError or typer.Exit.
+    """Run the quick checks of what every worker needs, before any is started. Raises SettingsError
+    or typer.Exit.
 
     Model packs take longer to check, so the workers report on those.
     """
@@ -60,9 +62,12 @@ def check(settings: Config) -> None:
 def serve(settings: Config, path: Path | None) -> int:
     """Run the hub with checked settings, read from `path` if given, and return its exit code.
 
-    Raises typer.Exit if the workers cannot use the settings, or SettingsError if a file has disappeared since.
+    Raises typer.Exit if the workers cannot use the settings, or SettingsError if a file has
+    disappeared since.
     """
-    host, port, target = settings.http.host, settings.http.port, settings.log.target
+    host = settings.http.host
+    port = settings.http.port
+    target = settings.log.target
     try:
         check_target(target)
     except OSError as error:
@@ -77,7 +82,9 @@ def serve(settings: Config, path: Path | None) -> int:
     checks: list[PeriodicChecks] = []
     try:
         supervisor = Supervisor(supervision_of(settings), log)
-        broker = BrokerReader(settings, monitor, supervisor.status.replica, lambda: supervisor.status.layout)
+        broker = BrokerReader(
+            settings, monitor, supervisor.status.replica, lambda: supervisor.status.layout
+        )
         checks.append(PeriodicChecks(log.event, PERIOD_SECONDS, broker.check, stuck.check))
         checks.append(PeriodicChecks(log.event, SLOW_PERIOD_SECONDS, broker.certificates.check))
         for each in checks:
@@ -95,7 +102,8 @@ def serve(settings: Config, path: Path | None) -> int:
         registry = registry_of(metrics, supervisor.metrics)
         probe: Probe = Probe(settings, path, broker.parts, registry, lambda: supervisor.status)
         checks.append(PeriodicChecks(log.event, BACKGROUND_SECONDS, probe.check))
-        checks[-1].start(BACKGROUND_SECONDS)  # not at once: the workers need the CPU for their start
+        # Not at once: the workers need the CPU for their start.
+        checks[-1].start(BACKGROUND_SECONDS)
         health.serve(router_routes(registry, lambda: supervisor.status, probe.report))
         code = supervisor.run()
     finally:

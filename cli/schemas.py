@@ -34,21 +34,33 @@ _XSD_FOLDER: Final = "xsd"
 _ROOT_AND_NAMESPACE: Final = re.compile(r"(?:([\w.-]+)=)?(.*)", re.DOTALL)
 
 Language = Annotated[Lang, typer.Option("--lang", help="Of labels and sentences.")]
-Packs = Annotated[list[str] | None, typer.Argument(metavar="[DIR|PACK]...", help="Default: every pack.")]
-Published = Annotated[
-    Path, typer.Argument(metavar="DIR", help="A release: its root, src/main/resources, or json-schema.")
+Packs = Annotated[
+    list[str] | None, typer.Argument(metavar="[DIR|PACK]...", help="Default: every pack.")
 ]
-Name = Annotated[str | None, typer.Option(help="The new pack's name. Default: the release's folder, in lower case.")]
+Published = Annotated[
+    Path,
+    typer.Argument(metavar="DIR", help="A release: its root, src/main/resources, or json-schema."),
+]
+Name = Annotated[
+    str | None,
+    typer.Option(help="The new pack's name. Default: the release's folder, in lower case."),
+]
 Namespace = Annotated[
     list[str] | None,
     typer.Option(
         metavar="[ROOT=]URI",
-        help="Where no XSD tells: the base XML namespace, or that of one root element. May be repeated.",
+        help=(
+            "Where no XSD tells: the base XML namespace, or that of one root element. "
+            "May be repeated."
+        ),
     ),
 ]
 Generation = Annotated[
     str | None,
-    typer.Option(metavar="|".join(GENERATIONS), help="Where the files do not tell: the pack to convert it like."),
+    typer.Option(
+        metavar="|".join(GENERATIONS),
+        help="Where the files do not tell: the pack to convert it like.",
+    ),
 ]
 
 
@@ -64,7 +76,10 @@ def list_(config: ConfigFile = None) -> None:
         try:
             manifest = load_pack(folder).manifest
         except PackError as error:
-            say(f"{name}  broken, {len(error.faults)} faults: see `hubex schemas check {name}`  {where}")
+            say(
+                f"{name}  broken, {len(error.faults)} faults: "
+                f"see `hubex schemas check {name}`  {where}"
+            )
             broken = True
             continue
         say(f"{name}  version {manifest.version}  {len(manifest.use_cases)} use cases  {where}")
@@ -74,18 +89,31 @@ def list_(config: ConfigFile = None) -> None:
 
 
 def show(
-    model: Annotated[str, typer.Argument(metavar="MODEL", help="Such as RC-EDA, or its root element.")],
-    field: Annotated[str, typer.Argument(metavar="FIELD", help="Such as qualification.locationKind.code.")] = "",
+    model: Annotated[
+        str, typer.Argument(metavar="MODEL", help="Such as RC-EDA, or its root element.")
+    ],
+    field: Annotated[
+        str, typer.Argument(metavar="FIELD", help="Such as qualification.locationKind.code.")
+    ] = "",
     pack: PackName = "v3",
     xml: Annotated[bool, typer.Option("--xml", help="Types and namespace as in XML.")] = False,
     lang: Language = "fr",
     config: ConfigFile = None,
 ) -> None:
-    """Show a model's fields as a tree, or the details of one field: its place, its form and its codes."""
+    """Show a model's fields as a tree, or the details of one field: its place, its form and its
+    codes."""
     models = models_of(pack, config)
-    root = next((root for root, entry in models.entries.items() if model in (root, entry.model)), None)
+    root = next(
+        (root for root, entry in models.entries.items() if model in (root, entry.model)), None
+    )
     if root is None:
-        fail(unknown(f"pack {pack!r} has no model", model, [entry.model for entry in models.entries.values()]))
+        fail(
+            unknown(
+                f"pack {pack!r} has no model",
+                model,
+                [entry.model for entry in models.entries.values()],
+            )
+        )
     name = models.entries[root].model
     if field and field not in models.by_name[name]:
         fail(unknown(f"{name} has no field", field, models.by_name[name]))
@@ -104,8 +132,8 @@ def diff(
 ) -> None:
     """Show what changes from one pack to another, and whom each change breaks.
 
-    Senders: a message that the old pack takes is refused by the new one. Recipients: the new pack takes a message that
-    the old one refused. Exit code 1 when something breaks senders.
+    Senders: a message that the old pack takes is refused by the new one. Recipients: the new pack
+    takes a message that the old one refused. Exit code 1 when something breaks senders.
     """
     changes = compare(models_of(old, config), models_of(new, config))
     if output == "json":
@@ -122,7 +150,11 @@ def check(packs: Packs = None, config: ConfigFile = None) -> None:
     Every fault is a line; exit code 1 when there is one.
     """
     imported = _load(config).packs.folder
-    folders = {given: named_folder(given, imported) for given in packs} if packs else pack_folders(imported)
+    folders = (
+        {given: named_folder(given, imported) for given in packs}
+        if packs
+        else pack_folders(imported)
+    )
     broken = False
     for name, folder in folders.items():
         try:
@@ -168,9 +200,14 @@ def import_(
         raise typer.Exit(1) from None
     except OSError as error:
         fail(str(error))
-    left_out = sorted({path.name for path in schemas} - made.keys() - {file_of(model) for model in ENVELOPES})
+    left_out = sorted(
+        {path.name for path in schemas} - made.keys() - {file_of(model) for model in ENVELOPES}
+    )
     use_cases = len(pack.manifest.use_cases)
-    say(f"{target}: version {pack.version}, {use_cases} use cases, converted like {pack.manifest.generation}")
+    say(
+        f"{target}: version {pack.version}, {use_cases} use cases, "
+        f"converted like {pack.manifest.generation}"
+    )
     say(f"  {len(schemas)} JSON Schemas, from {schemas[0].parent}")
     if xsds:
         say(f"  {len(xsds)} XSDs, from {xsds[0].parent}")
@@ -179,11 +216,16 @@ def import_(
     if left_out:
         say(f"left out, since the envelope does not lead there: {', '.join(left_out)}")
     for refused in report_faults(pack):
-        tell(f"no vhost can use this pack: it cannot hold the hub's error reports: {sentence(refused, 'en')}")
+        tell(
+            "no vhost can use this pack: it cannot hold the hub's error reports: "
+            f"{sentence(refused, 'en')}"
+        )
 
 
 def codes(
-    path: Annotated[Path, typer.Argument(metavar="FILE|DIR", help="A CSV file, or a folder of them.")],
+    path: Annotated[
+        Path, typer.Argument(metavar="FILE|DIR", help="A CSV file, or a folder of them.")
+    ],
     name: Annotated[str, typer.Option(help="The new pack's name.")],
     pack: Annotated[str, typer.Option(help="The pack to copy.")] = "v3",
     config: ConfigFile = None,
@@ -200,12 +242,16 @@ def codes(
     Exit code 1: faults, and nothing is written.
     """
     settings = _load(config)
-    source, target = pack_folder(pack, settings.packs.folder), _new_folder(name, settings)
+    source = pack_folder(pack, settings.packs.folder)
+    target = _new_folder(name, settings)
     if not (source / MANIFEST).is_file():
         fail(f"no model pack {pack!r}: see `hubex schemas list`")
     try:
         maps, remarks = _read_maps(path)
-        files = {str(file.relative_to(source)): orjson.loads(file.read_bytes()) for file in source.rglob("*.json")}
+        files = {
+            str(file.relative_to(source)): orjson.loads(file.read_bytes())
+            for file in source.rglob("*.json")
+        }
         files |= {MANIFEST: files[MANIFEST] | {"pack": name}, CODE_MAPS: maps}
         _write(files, target, Audit.of(settings))
     except PackError as error:
@@ -220,17 +266,26 @@ def codes(
 
 
 def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
-    """Read a CSV file, or each one of a folder; return the maps and the remarks. Raises PackError or OSError."""
+    """Read a CSV file, or each one of a folder; return the maps and the remarks. Raises PackError
+    or OSError."""
     if not path.exists():
         fail(f"{path}: is neither a file nor a folder")
-    tables = sorted(file for file in path.iterdir() if file.suffix.lower() == ".csv") if path.is_dir() else [path]
+    tables = (
+        sorted(file for file in path.iterdir() if file.suffix.lower() == ".csv")
+        if path.is_dir()
+        else [path]
+    )
     if not tables:
         fail(f"{path}: has no CSV file")
     maps: CodeMaps = {}
-    remarks, faults = [], []
+    remarks = []
+    faults = []
     for table in tables:
-        read, where = read_csv(table.stem, table.read_bytes()), "" if table == path else f"{table.name}: "
-        twice = [f"another file has the map {name} too: keep one" for name in read.maps if name in maps]
+        read = read_csv(table.stem, table.read_bytes())
+        where = "" if table == path else f"{table.name}: "
+        twice = [
+            f"another file has the map {name} too: keep one" for name in read.maps if name in maps
+        ]
         faults += [f"{where}{fault}" for fault in (*read.faults, *twice)]
         remarks += [f"{where}{remark}" for remark in read.remarks]
         maps |= read.maps
@@ -242,7 +297,10 @@ def _read_maps(path: Path) -> tuple[CodeMaps, list[str]]:
 def _new_folder(name: str, settings: Config) -> Path:
     """Return the folder for a new pack. End the command if the name is not allowed or taken."""
     if not re.fullmatch(PACK_NAME, name):
-        fail(f"{name!r} is not a valid pack name (lower-case letters, digits and . _ -): give one with --name")
+        fail(
+            f"{name!r} is not a valid pack name (lower-case letters, digits and . _ -): "
+            "give one with --name"
+        )
     target = pack_folder(name, settings.packs.folder)
     if target.exists():
         fail(f"pack {name!r} already exists in {target}: remove it or use another --name")
@@ -256,7 +314,9 @@ def _load(config: Path | None) -> Config:
 
 def _shipped_manifests() -> list[Manifest]:
     """Return the manifests of the shipped packs, oldest first."""
-    return [read_manifest(path.read_bytes()) for path in sorted(shipped_packs().glob(f"*/{MANIFEST}"))]
+    return [
+        read_manifest(path.read_bytes()) for path in sorted(shipped_packs().glob(f"*/{MANIFEST}"))
+    ]
 
 
 def _options(generation: str | None, namespaces: list[str]) -> Options:
@@ -274,14 +334,22 @@ def _options(generation: str | None, namespaces: list[str]) -> Options:
 
 
 def _find_files(directory: Path) -> tuple[list[Path], list[Path]]:
-    """Return the JSON Schemas and the XSDs of a release. End the command if it has no JSON Schema."""
+    """Return the JSON Schemas and the XSDs of a release. End the command if it has no JSON
+    Schema."""
     if not directory.is_dir():
         fail(f"{directory}: is not a folder")
-    schemas = _first_found(SUFFIX, directory, directory / _JSON_FOLDER, directory / _RESOURCES / _JSON_FOLDER)
+    schemas = _first_found(
+        SUFFIX, directory, directory / _JSON_FOLDER, directory / _RESOURCES / _JSON_FOLDER
+    )
     if not schemas:
-        fail(f"{directory}: has no *{SUFFIX}, nor has {_JSON_FOLDER} or {_RESOURCES / _JSON_FOLDER} in it")
+        fail(
+            f"{directory}: has no *{SUFFIX}, "
+            f"nor has {_JSON_FOLDER} or {_RESOURCES / _JSON_FOLDER} in it"
+        )
     folder = schemas[0].parent
-    return schemas, _first_found(XSD_SUFFIX, folder, folder / _XSD_FOLDER, folder.resolve().parent / _XSD_FOLDER)
+    return schemas, _first_found(
+        XSD_SUFFIX, folder, folder / _XSD_FOLDER, folder.resolve().parent / _XSD_FOLDER
+    )
 
 
 def _first_found(suffix: str, *folders: Path) -> list[Path]:
@@ -290,7 +358,8 @@ def _first_found(suffix: str, *folders: Path) -> list[Path]:
 
 
 def _release_name(directory: Path) -> str:
-    """Return the name of the release's root, so that the three ways to point at a release make the same pack."""
+    """Return the name of the release's root, so that the three ways to point at a release make the
+    same pack."""
     parts = directory.resolve().parts
     for inside in (_RESOURCES.parts, (*_RESOURCES.parts, _JSON_FOLDER)):
         if parts[-len(inside) :] == inside:
@@ -309,10 +378,14 @@ def _write(files: dict[str, dict[str, object]], target: Path, audit: Audit) -> P
         for file, content in files.items():
             path = beside / file
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_bytes(orjson.dumps(content, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE))
+            path.write_bytes(
+                orjson.dumps(content, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE)
+            )
         pack = load_pack(beside)
         pack.compile()
-        audit.note("schemas import", pack=target.name, version=pack.version, folder=str(target.parent))
+        audit.note(
+            "schemas import", pack=target.name, version=pack.version, folder=str(target.parent)
+        )
         beside.rename(target)
         return pack
     finally:

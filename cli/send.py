@@ -21,17 +21,27 @@ def register(app: typer.Typer) -> None:
 
 
 def run(
-    file: Annotated[str, typer.Argument(metavar="FILE", help="The body, JSON or XML; - is standard input.")],
+    file: Annotated[
+        str, typer.Argument(metavar="FILE", help="The body, JSON or XML; - is standard input.")
+    ],
     client: Annotated[str, typer.Option("--as", metavar="CLIENT", help="Which client sends it.")],
-    to: Annotated[str, typer.Option(metavar="ID", help="Put this recipient into the envelope.")] = "",
+    to: Annotated[
+        str, typer.Option(metavar="ID", help="Put this recipient into the envelope.")
+    ] = "",
     fresh: Annotated[
-        bool, typer.Option("--fresh", help="A new distributionID, the client as sender, dates from now.")
+        bool,
+        typer.Option("--fresh", help="A new distributionID, the client as sender, dates from now."),
     ] = False,
-    kind: Annotated[str, typer.Option(help=f"The key: {', '.join(KINDS)}; by default that of distributionKind.")] = "",
-    vhost: Annotated[str, typer.Option(help="By default the first one that the client is on.")] = "",
+    kind: Annotated[
+        str, typer.Option(help=f"The key: {', '.join(KINDS)}; by default that of distributionKind.")
+    ] = "",
+    vhost: Annotated[
+        str, typer.Option(help="By default the first one that the client is on.")
+    ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Publish a message as a client, with the client's own key, and wait for the broker's confirm."""
+    """Publish a message as a client, with the client's own key, and wait for the broker's
+    confirm."""
     if kind and kind not in KINDS:
         fail(f"--kind is one of {', '.join(KINDS)}")
     with failing(ClientError):
@@ -40,7 +50,9 @@ def run(
             body = fresh_body(body, client, to)
         elif to:
             body = with_recipient(body, to)
-        sent = asyncio.run(send(settings_of(config), client, body, kind=kind, vhost=vhost, say=tell))
+        sent = asyncio.run(
+            send(settings_of(config), client, body, kind=kind, vhost=vhost, say=tell)
+        )
     name = printable(sent.distribution_id) or "a message without distributionID"
     say(f"sent {name}  key {sent.key}  confirmed in {sent.latency_ms:.1f} ms")
 

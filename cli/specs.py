@@ -19,9 +19,11 @@ def register(app: typer.Typer) -> None:
 
 
 def build(
-    folder: Annotated[Path, typer.Argument(metavar="DIR", help="A new or empty folder.")], config: ConfigFile = None
+    folder: Annotated[Path, typer.Argument(metavar="DIR", help="A new or empty folder.")],
+    config: ConfigFile = None,
 ) -> None:
-    """Write the pages that `hubex ihm` serves at /specs/, with all files to download, for any web server."""
+    """Write the pages that `hubex ihm` serves at /specs/, with all files to download, for any web
+    server."""
     with failing(PackError):
         settings = settings_of(config)
         site = Site(settings, listed_content(settings).vhosts)

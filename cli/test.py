@@ -23,26 +23,49 @@ def register(app: typer.Typer) -> None:
 
 def test(
     context: typer.Context,
-    full: Annotated[bool, typer.Option("--full", help="The tests that a change must pass to land.")] = False,
+    full: Annotated[
+        bool, typer.Option("--full", help="The tests that a change must pass to land.")
+    ] = False,
     since: Annotated[
-        str, typer.Option("--since", metavar="COMMIT", help="The long tests of what has changed since this commit.")
+        str,
+        typer.Option(
+            "--since",
+            metavar="COMMIT",
+            help="The long tests of what has changed since this commit.",
+        ),
     ] = "",
-    nightly: Annotated[bool, typer.Option("--nightly", help="All tests, with bigger numbers: hours.")] = False,
+    nightly: Annotated[
+        bool, typer.Option("--nightly", help="All tests, with bigger numbers: hours.")
+    ] = False,
     deployed: Annotated[
-        bool, typer.Option("--deployed", help="deploy/ on real Kubernetes, Docker and Elasticsearch. Needs root.")
+        bool,
+        typer.Option(
+            "--deployed", help="deploy/ on real Kubernetes, Docker and Elasticsearch. Needs root."
+        ),
     ] = False,
 ) -> None:
     """Run the quick tests, or all tests in the given paths. Further arguments go to pytest."""
     folder = checkout()
     if folder is None:
-        fail("there are no tests here: hubex was installed from a wheel; use the ./hubex of a checkout")
+        fail(
+            "there are no tests here: hubex was installed from a wheel; "
+            "use the ./hubex of a checkout"
+        )
     if full + nightly + deployed + bool(since) > 1:
         fail("choose one of --full, --since, --nightly and --deployed")
-    # The tests of --full often wait for timers, so three share two cores. The long ones are loads and floods.
+    # The tests of --full often wait for timers, so three share two cores. The long ones are loads
+    # and floods.
     processes = "3" if full else "2"
     # The tests of a file share a lane, and starting two takes longer than most files.
-    lanes = () if deployed or any(".py" in word for word in context.args) else ("-n", processes, *LANES)
-    size: tuple[str, ...] = NIGHTLY if nightly else (f"--since={since}",) if since else ("--full",) if full else ()
+    lanes = (
+        () if deployed or any(".py" in word for word in context.args) else ("-n", processes, *LANES)
+    )
+    size: tuple[str, ...] = (
+        NIGHTLY if nightly else (f"--since={since}",) if since else ("--full",) if full else ()
+    )
     size = DEPLOYED if deployed else size
     os.chdir(folder)
-    os.execv(sys.executable, [sys.executable, "-P", "-m", "pytest", "--install", *lanes, *size, *context.args])
+    os.execv(
+        sys.executable,
+        [sys.executable, "-P", "-m", "pytest", "--install", *lanes, *size, *context.args],
+    )

@@ -36,25 +36,45 @@ def register(app: typer.Typer) -> None:
 
 def trace(
     id: Annotated[
-        str, typer.Argument(metavar="ID", help="A distributionID, messageId or caseId, or one that is referenced.")
+        str,
+        typer.Argument(
+            metavar="ID", help="A distributionID, messageId or caseId, or one that is referenced."
+        ),
     ] = "",
-    sender: Annotated[str, typer.Option("--from", metavar="CLIENT", help="Without ID: list what it sent.")] = "",
-    recipient: Annotated[str, typer.Option("--to", metavar="CLIENT", help="Without ID: list what is for it.")] = "",
-    since: Annotated[str, typer.Option(metavar="TIME", help="Without ID: of the last 30m, 2h …")] = "24h",
+    sender: Annotated[
+        str, typer.Option("--from", metavar="CLIENT", help="Without ID: list what it sent.")
+    ] = "",
+    recipient: Annotated[
+        str, typer.Option("--to", metavar="CLIENT", help="Without ID: list what is for it.")
+    ] = "",
+    since: Annotated[
+        str, typer.Option(metavar="TIME", help="Without ID: of the last 30m, 2h …")
+    ] = "24h",
     late: Annotated[
-        bool, typer.Option("--late", help="Without ID: list the clients for which something is late, and why.")
+        bool,
+        typer.Option(
+            "--late", help="Without ID: list the clients for which something is late, and why."
+        ),
     ] = False,
-    json: Annotated[bool, typer.Option("--json", help="One JSON object a message, stage or client.")] = False,
-    follow: Annotated[bool, typer.Option("--follow", help="Keep showing new events, until interrupted.")] = False,
+    json: Annotated[
+        bool, typer.Option("--json", help="One JSON object a message, stage or client.")
+    ] = False,
+    follow: Annotated[
+        bool, typer.Option("--follow", help="Keep showing new events, until interrupted.")
+    ] = False,
     log: Annotated[
         Path | None,
-        typer.Option(help="Read this log file instead of asking `hubex watch`: for older days and gaps."),
+        typer.Option(
+            help="Read this log file instead of asking `hubex watch`: for older days and gaps."
+        ),
     ] = None,
     config: ConfigFile = None,
 ) -> None:
     """Show what became of a message and of its answers, on any replica.
 
-    It asks `hubex watch`, and reads this machine's log if that has nothing. Exit code 1 when nothing is found."""
+    It asks `hubex watch`, and reads this machine's log if that has nothing. Exit code 1 when
+    nothing is found.
+    """
     with failing(EventsError):
         settings = settings_of(config)
         if late:
@@ -79,7 +99,9 @@ def _list(settings: Config, sender: str, recipient: str, since: str, json: bool)
     if time is None:
         fail(f"--since {printable(since)}: say a number and s, m, h or d, such as 30m or 2h")
     seconds = int(time[1]) * _UNIT_SECONDS[time[2]]
-    messages, cut = by_filters(settings, Query(sender=sender, recipient=recipient, since=seconds, most=MOST_EVENTS))
+    messages, cut = by_filters(
+        settings, Query(sender=sender, recipient=recipient, since=seconds, most=MOST_EVENTS)
+    )
     for message in messages:
         say(msgspec.json.encode(message).decode() if json else list_text(message))
     if cut:
@@ -99,7 +121,9 @@ def _list_late(settings: Config, json: bool) -> None:
     if not late:
         is_unknown = any(verdict.reason is Reason.UNKNOWN for verdict in summary.verdicts)
         tell(
-            "no acknowledgement is overdue; the broker cannot be asked what waits" if is_unknown else "nothing is late"
+            "no acknowledgement is overdue; the broker cannot be asked what waits"
+            if is_unknown
+            else "nothing is late"
         )
         raise typer.Exit(1)
 
@@ -110,7 +134,8 @@ def _show(message: TracedMessage, json: bool) -> None:
 
 def _follow(settings: Config, identifier: str, log: Path | None, json: bool) -> None:
     watch = WatchClient(settings.watch)
-    last = watch.events(Query(most=1)).last  # before the search, so that no event falls between the two
+    # Before the search, so that no event falls between the two.
+    last = watch.events(Query(most=1)).last
     history = find_events(settings, identifier, tell, log)
     for message in describe_messages(history):
         _show(message, json)
@@ -119,6 +144,10 @@ def _follow(settings: Config, identifier: str, log: Path | None, json: bool) -> 
     for event in chain.from_iterable(each.steps() for each in related):
         stage = stage_of(event)
         if json:
-            typer.echo(msgspec.json.encode({"distribution_id": event.distribution_id, **msgspec.to_builtins(stage)}))
+            typer.echo(
+                msgspec.json.encode(
+                    {"distribution_id": event.distribution_id, **msgspec.to_builtins(stage)}
+                )
+            )
         else:
             say(f"{printable(event.distribution_id)}\n{stage_text(stage)}")

@@ -15,10 +15,17 @@ from validators.sentences import Lang, sentence
 from web.sandbox.case.warnings import contradictions_in
 
 Language = Annotated[Lang, typer.Option("--lang", help="Of the sentences.")]
-Output = Annotated[Literal["text", "json"], typer.Option("--format", help="json: one object a file, a line each.")]
+Output = Annotated[
+    Literal["text", "json"], typer.Option("--format", help="json: one object a file, a line each.")
+]
 
 _WORDS: Final = {
-    "fr": {"valid": "valide", "refused": "refusé", "unread": "illisible", "warning": "avertissement : "},
+    "fr": {
+        "valid": "valide",
+        "refused": "refusé",
+        "unread": "illisible",
+        "warning": "avertissement : ",
+    },
     "en": {"valid": "valid", "refused": "refused", "unread": "unreadable", "warning": "warning: "},
 }
 
@@ -37,8 +44,9 @@ def validate(
 ) -> None:
     """Check whole messages, or bodies of use cases alone ({"createCase": …}, or a bare XML root).
 
-    Every fault is named. Codes outside their nomenclature and contradictions refuse nothing, and are warnings. Exit
-    code 0: all are valid; 1: one is not; 2: misuse, or a file that cannot be read (the others are judged all the same).
+    Every fault is named. Codes outside their nomenclature and contradictions refuse nothing, and
+    are warnings. Exit code 0: all are valid; 1: one is not; 2: misuse, or a file that cannot be
+    read (the others are judged all the same).
     """
     judging, rootless = chosen(pack, config, model)
     code = 0
@@ -48,29 +56,41 @@ def validate(
         code = max(code, 2 if document is None else 0 if valid else 1)
         contradictions = []
         if document is not None:
-            contradictions = contradictions_in(document, judging, time.time(), lang, is_rootless=rootless is not None)
+            contradictions = contradictions_in(
+                document, judging, time.time(), lang, is_rootless=rootless is not None
+            )
         write = _json if output == "json" else _text
         put(write(file, document, contradictions, lang))
     raise typer.Exit(code)
 
 
-def _json(file: str, document: Document | None, contradictions: list[dict[str, str]], lang: Lang) -> bytes:
+def _json(
+    file: str, document: Document | None, contradictions: list[dict[str, str]], lang: Lang
+) -> bytes:
     unread = {"path": "$", "rule": "file", "message": _WORDS[lang]["unread"]}
     none = {"valid": False, "model": None, "errors": [unread], "warnings": []}
-    shown: dict[str, Any] = {"file": printed(file), **(none if document is None else verdict(document, lang))}
+    shown: dict[str, Any] = {
+        "file": printed(file),
+        **(none if document is None else verdict(document, lang)),
+    }
     shown["warnings"] += contradictions
     return orjson.dumps(shown, option=orjson.OPT_APPEND_NEWLINE)
 
 
-def _text(file: str, document: Document | None, contradictions: list[dict[str, str]], lang: Lang) -> bytes:
+def _text(
+    file: str, document: Document | None, contradictions: list[dict[str, str]], lang: Lang
+) -> bytes:
     words = _WORDS[lang]
     colon = " : " if lang == "fr" else ": "
     if document is None:
-        verdict, lines = words["unread"], []
+        verdict = words["unread"]
+        lines = []
     else:
         verdict = ", ".join((words["refused" if document.faults else "valid"], *document.models))
         warnings = [words["warning"] + sentence(warning, lang) for warning in document.warnings]
-        warnings += [f"{words['warning']}{each['path']}{colon}{each['message']}" for each in contradictions]
+        warnings += [
+            f"{words['warning']}{each['path']}{colon}{each['message']}" for each in contradictions
+        ]
         lines = [*(sentence(fault, lang) for fault in document.faults), *warnings]
     text = fit("\n    ".join([f"{printed(file)}{colon}{verdict}", *lines])) + "\n"
     return text.encode(sys.stdout.encoding if sys.stdout else "utf-8", "replace")

@@ -1,5 +1,5 @@
-"""The functional acknowledgement: an RC-REF of kind Ack, from the recipient of a message to its sender
-(docs/protocol.md#acknowledgements).
+"""The functional acknowledgement: an RC-REF of kind Ack, from the recipient of a message to its
+sender (docs/protocol.md#acknowledgements).
 """
 
 from datetime import datetime
@@ -16,22 +16,36 @@ _STATUSES: Final = ("Actual", "Exercise")
 
 
 def answer_to(received: Summary, own_id: str, pack: Pack, *, refused: bool = False) -> bytes:
-    """Build the "RECU" acknowledgement of a message, or its refusal; without the step if the pack's RC-REF has none.
+    """Build the "RECU" acknowledgement of a message, or its refusal; without the step if the pack's
+    RC-REF has none.
 
     Raises ValueError if the message names no sender.
     """
-    unique, now = str(uuid4()), datetime.now().astimezone()
-    _, body = acknowledgement(received, own_id, unique, now, ERROR_STEP if refused else RECEIVED, refused)
-    return acknowledgement(received, own_id, unique, now, "", refused)[1] if pack.check_message(body) else body
+    unique = str(uuid4())
+    now = datetime.now().astimezone()
+    _, body = acknowledgement(
+        received, own_id, unique, now, ERROR_STEP if refused else RECEIVED, refused
+    )
+    return (
+        acknowledgement(received, own_id, unique, now, "", refused)[1]
+        if pack.check_message(body)
+        else body
+    )
 
 
 def acknowledgement(
-    received: Summary, own_id: str, unique: str, now: datetime, step: str = RECEIVED, refused: bool = False
+    received: Summary,
+    own_id: str,
+    unique: str,
+    now: datetime,
+    step: str = RECEIVED,
+    refused: bool = False,
 ) -> tuple[str, bytes]:
     """Build an acknowledgement; return its distributionID and JSON body.
 
-    An empty `step` is omitted, as packs before v3 require. `now` must have an offset, and `unique` ends the new id. An
-    exercise is acknowledged as an exercise. Raises ValueError if the message has no sender or no id.
+    An empty `step` is omitted, as packs before v3 require. `now` must have an offset, and `unique`
+    ends the new id. An exercise is acknowledged as an exercise. Raises ValueError if the message
+    has no sender or no id.
     """
     if not received.sender or not received.distribution_id:
         raise ValueError("the message has no senderID or no distributionID to acknowledge")

@@ -1,5 +1,6 @@
-"""Connecting to the hub's broker as a client. Every error of aiormq becomes a `BrokerRefusal` with one line for
-people."""
+"""Connecting to the hub's broker as a client. Every error of aiormq becomes a `BrokerRefusal` with
+one line for people.
+"""
 
 import asyncio
 import logging
@@ -35,7 +36,16 @@ from router.directory.reader import version_in_force
 from router.errors import BrokerError
 from router.settings.config import Config
 from router.settings.sections import host_and_port
-from router.settings.tls import HUNG_UP, Tell, TlsFiles, broker_tls, client_tls, next_context, nobody, watch_tls
+from router.settings.tls import (
+    HUNG_UP,
+    Tell,
+    TlsFiles,
+    broker_tls,
+    client_tls,
+    next_context,
+    nobody,
+    watch_tls,
+)
 
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
 RPC_TIMEOUT_SECONDS: Final = 10.0
@@ -54,7 +64,8 @@ class ClientError(Exception):
 
 
 class BrokerRefusal(ClientError):
-    """The broker cannot be reached, or refuses. `code` is AMQP's reply code, 0 where there is none."""
+    """The broker cannot be reached, or refuses. `code` is AMQP's reply code, 0 where there is
+    none."""
 
     def __init__(self, text: str, code: int = 0) -> None:
         super().__init__(text)
@@ -78,7 +89,8 @@ class Login(Struct, frozen=True):
     name: str = "hubex"
     """The connection's name, as the broker's operators see it."""
     tls: TlsFiles | None = None
-    """If set, log in by certificate instead of password. The files are read again for each connection."""
+    """If set, log in by certificate instead of password. The files are read again for each
+    connection."""
 
     def __repr__(self) -> str:
         return f"Login({self.user} at {_place(self)}, vhost {self.vhost})"
@@ -108,8 +120,9 @@ async def directory_in_force(config: Config) -> Version:
 
 
 async def client_in(config: Config, client_id: str, vhost: str = "") -> tuple[Client, Directory]:
-    """Return the client, and the directory of `vhost`, or of the first vhost on which the client receives. Raises
-    ClientError, SettingsError."""
+    """Return the client, and the directory of `vhost`, or of the first vhost on which the client
+    receives. Raises ClientError, SettingsError.
+    """
     directories = (await directory_in_force(config)).directories(config.hub.id)
     if vhost and vhost not in directories:
         raise ClientError(f"vhost {vhost!r} is not in the directory: {_listed(directories)}")
@@ -118,13 +131,15 @@ async def client_in(config: Config, client_id: str, vhost: str = "") -> tuple[Cl
         if client is not None and (name == vhost if vhost else client.receives_on(name)):
             return client, directory
     raise ClientError(
-        f"client {client_id!r} is not on {_listed([vhost] if vhost else directories)}: `hubex clients list`"
+        f"client {client_id!r} is not on {_listed([vhost] if vhost else directories)}: "
+        "`hubex clients list`"
     )
 
 
 async def as_in_force(config: Config, client: Client) -> Client:
-    """Return a client as the directory has it now. A reader asks on each new connection, because `test` may have
-    changed meanwhile. Raises as `client_in`."""
+    """Return a client as the directory has it now. A reader asks on each new connection, because
+    `test` may have changed meanwhile. Raises as `client_in`.
+    """
     return (await client_in(config, client.id))[0]
 
 
@@ -144,7 +159,8 @@ def client_login(config: Config, client: Client, vhost: str, connection_name: st
     password = config.directory.clients_password()
     if not password or config.broker.has_tls:
         raise ClientError(
-            "clients log in by certificate on this broker; to act as one, directory.clients_certificates (without TLS,"
+            "clients log in by certificate on this broker; to act as one, "
+            "directory.clients_certificates (without TLS,"
             " directory.clients_password_file) must be set (local broker only)"
         )
     return _login(config, vhost, client.users[0], password, name, None)
@@ -152,26 +168,35 @@ def client_login(config: Config, client: Client, vhost: str, connection_name: st
 
 def router_login(config: Config, vhost: str, name: str) -> Login:
     """Return the router's login, for use by tools. Raises SettingsError."""
-    return _login(config, vhost, config.broker.user, config.broker.secret(), name, broker_tls(config.broker))
+    return _login(
+        config, vhost, config.broker.user, config.broker.secret(), name, broker_tls(config.broker)
+    )
 
 
 def watch_login(config: Config, tell: Tell = nobody) -> Login:
     """Return the login of `hubex watch`. `tell` is that of `TlsFiles`. Raises SettingsError."""
-    user, password = config.watch.user, config.watch.secret()
+    user = config.watch.user
+    password = config.watch.secret()
     return _login(config, config.hub.vhost, user, password, "hubex watch", watch_tls(config, tell))
 
 
-def _login(config: Config, vhost: str, user: str, password: str, name: str, tls: TlsFiles | None) -> Login:
+def _login(
+    config: Config, vhost: str, user: str, password: str, name: str, tls: TlsFiles | None
+) -> Login:
     broker = config.broker
-    return Login(broker.host, broker.port, vhost, user, password, broker.heartbeat_seconds, name, tls)
+    return Login(
+        broker.host, broker.port, vhost, user, password, broker.heartbeat_seconds, name, tls
+    )
 
 
 @asynccontextmanager
-async def connected(login: Login, say: Callable[[str], None] = lambda _: None) -> AsyncIterator[AbstractConnection]:
+async def connected(
+    login: Login, say: Callable[[str], None] = lambda _: None
+) -> AsyncIterator[AbstractConnection]:
     """Open a connection for the duration of the block. Raises BrokerRefusal if it cannot be opened.
 
-    Get the properties of its messages with `router.broker.transport.raw_properties`. `say` gets a line when an
-    alarm of the broker blocks it.
+    Get the properties of its messages with `router.broker.transport.raw_properties`. `say` gets a
+    line when an alarm of the broker blocks it.
     """
 
     def tell_alarm(events: list[Event]) -> None:
@@ -180,12 +205,15 @@ async def connected(login: Login, say: Callable[[str], None] = lambda _: None) -
 
     inbound = Inbound(OFFERED_FRAME_BYTES, 0)
     transport = FrameTransport(inbound, tell_alarm, _ignore, _ignore)
-    connection = aiormq.Connection(login.url, transport_factory=transport, context=next_context(login.tls))
+    connection = aiormq.Connection(
+        login.url, transport_factory=transport, context=next_context(login.tls)
+    )
     async with refusals(login), asyncio.timeout(CONNECT_TIMEOUT_SECONDS):
         try:
             await connection.connect()
         except InvalidFrameError as error:
-            # aiormq expects a certain answer only to `connection.open`, which the broker refuses by closing.
+            # aiormq expects a certain answer only to `connection.open`, which the broker refuses by
+            # closing.
             raise ConnectionNotAllowed(_NOT_ALLOWED, "") from error
     inbound.max_frame_bytes = connection.connection_tune.frame_max or OFFERED_FRAME_BYTES
     try:
@@ -202,8 +230,8 @@ def _ignore(_: object) -> None:
 async def refusals(login: Login) -> AsyncIterator[None]:
     """Turn aiormq's errors into BrokerRefusal.
 
-    aiormq cancels its own futures when a connection is lost: that becomes a BrokerRefusal too. A cancel of the calling
-    task passes, also one that a library lost.
+    aiormq cancels its own futures when a connection is lost: that becomes a BrokerRefusal too. A
+    cancel of the calling task passes, also one that a library lost.
     """
     try:
         yield
@@ -212,7 +240,8 @@ async def refusals(login: Login) -> AsyncIterator[None]:
     except (AMQPError, OSError, TimeoutError, RuntimeError) as error:
         raise BrokerRefusal(*_explained(error, login)) from error
     except Exception as error:
-        # aiormq raises a bare Exception from calls that wait while a connection closes without a reason.
+        # aiormq raises a bare Exception from calls that wait while a connection closes without a
+        # reason.
         if type(error) is not Exception:
             raise
         raise BrokerRefusal(f"the connection to {_place(login)} was lost") from None
@@ -228,7 +257,8 @@ def _place(login: Login) -> str:
 
 
 def _explained(error: Exception, login: Login) -> tuple[str, int]:
-    """Return a one-line explanation and the reply code of an error, chosen by its type and code, never its text."""
+    """Return a one-line explanation and the reply code of an error, chosen by its type and code,
+    never its text."""
     match error:
         case ProbableAuthenticationError():
             who = f"the broker at {_place(login)} refuses the login of {login.user!r}"
@@ -236,19 +266,27 @@ def _explained(error: Exception, login: Login) -> tuple[str, int]:
             return f"{who}: {wrong}a user that it does not have", _REFUSED
         case AuthenticationError():
             return (
-                f"the broker at {_place(login)} takes no login by {'certificate' if login.tls else 'password'}",
+                f"the broker at {_place(login)} takes no login by "
+                f"{'certificate' if login.tls else 'password'}",
                 _REFUSED,
             )
-        case ConnectionClosed() if _code(error) == _NOT_ALLOWED or isinstance(error, ConnectionNotAllowed):
+        case ConnectionClosed() if _code(error) == _NOT_ALLOWED or isinstance(
+            error, ConnectionNotAllowed
+        ):
             return (
-                f"vhost {login.vhost!r} is not on the broker at {_place(login)}, or {login.user!r} may not enter it",
+                f"vhost {login.vhost!r} is not on the broker at {_place(login)}, "
+                f"or {login.user!r} may not enter it",
                 _NOT_ALLOWED,
             )
         case ChannelAccessRefused():
-            return f"the broker does not let {login.user!r} do this in vhost {login.vhost!r}", _REFUSED
+            return (
+                f"the broker does not let {login.user!r} do this in vhost {login.vhost!r}",
+                _REFUSED,
+            )
         case ChannelNotFoundEntity():
             return (
-                f"an exchange or a queue is missing in vhost {login.vhost!r}: has the topology been applied?",
+                f"an exchange or a queue is missing in vhost {login.vhost!r}: "
+                "has the topology been applied?",
                 _MISSING,
             )
         case PublishError():
@@ -258,19 +296,24 @@ def _explained(error: Exception, login: Login) -> tuple[str, int]:
         case TimeoutError():
             return f"the broker at {_place(login)} does not answer", 0
         case AMQPConnectionError() if reason := tls_reason(error):
-            return f"no TLS with {_place(login)}: {reason}", 0 if isinstance(error.__cause__, HUNG_UP) else _REFUSED
+            return f"no TLS with {_place(login)}: {reason}", 0 if isinstance(
+                error.__cause__, HUNG_UP
+            ) else _REFUSED
         case AMQPConnectionError() | OSError():
             return f"no broker answers at {_place(login)}, or the connection to it was lost", 0
         case _:
-            return f"the broker at {_place(login)} ended the conversation ({type(error).__name__})", _code(error)
+            return (
+                f"the broker at {_place(login)} ended the conversation ({type(error).__name__})",
+                _code(error),
+            )
 
 
 def _code(error: Exception) -> int:
     return error.args[0] if error.args and isinstance(error.args[0], int) else 0
 
 
-# On Python 3.11 `asyncio.wait_for`, and so every aiormq call with a timeout, loses a cancel that coincides with the
-# answer. Tasks are therefore cancelled repeatedly, and closing has a time limit.
+# On Python 3.11 `asyncio.wait_for`, and so every aiormq call with a timeout, loses a cancel that
+# coincides with the answer. Tasks are therefore cancelled repeatedly, and closing has a time limit.
 
 
 async def close_quietly(part: AbstractConnection | AbstractChannel) -> None:

@@ -1,8 +1,9 @@
 """Reading the three inboxes of a client.
 
-It never reads beside another consumer. Quorum queues accept a second one in spite of `exclusive` (measured on 3.10.8),
-so their number is checked before subscribing, after it, and then every second; no message is returned before the second
-check. Only `done` acknowledges a message; all others are back in their queues after the close.
+It never reads beside another consumer. Quorum queues accept a second one in spite of `exclusive`
+(measured on 3.10.8), so their number is checked before subscribing, after it, and then every
+second; no message is returned before the second check. Only `done` acknowledges a message; all
+others are back in their queues after the close.
 """
 
 import asyncio
@@ -16,7 +17,14 @@ from msgspec import Struct
 from msgspec.structs import replace
 from pamqp.commands import Basic
 
-from clientlib.connect import RPC_TIMEOUT_SECONDS, BrokerRefusal, ClientError, Login, close_quietly, refusals
+from clientlib.connect import (
+    RPC_TIMEOUT_SECONDS,
+    BrokerRefusal,
+    ClientError,
+    Login,
+    close_quietly,
+    refusals,
+)
 from clientlib.messages import Summary, summary
 from router import names
 from router.amqp.properties import parse
@@ -37,8 +45,8 @@ QUIET_SECONDS: Final = 600.0
 class Received(Struct, frozen=True):
     """A received message that is not acknowledged yet.
 
-    `kind` is that of its inbox. `marked` means that it may be a duplicate. `publisher` is the client that published it,
-    or "" for the hub's own reports.
+    `kind` is that of its inbox. `marked` means that it may be a duplicate. `publisher` is the
+    client that published it, or "" for the hub's own reports.
     """
 
     queue: str
@@ -62,18 +70,24 @@ class InboxInUse(ClientError):
 
 
 class LongSilence(BrokerRefusal):
-    """Nothing has arrived for `QUIET_SECONDS`. Usually nothing is wrong; subscribe again to be sure."""
+    """Nothing has arrived for `QUIET_SECONDS`. Usually nothing is wrong; subscribe again to be
+    sure."""
 
 
 class Inboxes:
     """Consumes a client's three inboxes. Use it with `async with`.
 
-    Entering raises ClientError if an inbox is missing or has another consumer, or if the client is not marked `test =
-    true`.
+    Entering raises ClientError if an inbox is missing or has another consumer, or if the client is
+    not marked `test = true`.
     """
 
-    def __init__(self, connection: AbstractConnection, login: Login, client: Client, prefetch: int = PREFETCH) -> None:
-        self._connection, self._login, self._client, self._prefetch = connection, login, client, prefetch
+    def __init__(
+        self, connection: AbstractConnection, login: Login, client: Client, prefetch: int = PREFETCH
+    ) -> None:
+        self._connection = connection
+        self._login = login
+        self._client = client
+        self._prefetch = prefetch
         self._kinds = {client.inbox(kind): kind for kind in names.KINDS}
         self._arrived: asyncio.Queue[Received | ClientError] = asyncio.Queue()
         self._channel: AbstractChannel | None = None
@@ -82,7 +96,8 @@ class Inboxes:
     async def __aenter__(self) -> Self:
         if not self._client.test:
             raise ClientError(
-                f"client {self._client.id!r} is not marked `test = true` in the directory: its inboxes belong to"
+                f"client {self._client.id!r} is not marked `test = true` in the directory: "
+                "its inboxes belong to"
                 " its real software"
             )
         try:
@@ -93,7 +108,10 @@ class Inboxes:
         return self
 
     async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
     ) -> None:
         await self._close()
 
@@ -105,7 +123,8 @@ class Inboxes:
     async def next(self) -> Received:
         """Wait for the next message of any inbox. Cancelling is safe.
 
-        Raises ClientError if nothing more can be read, or LongSilence if the client should subscribe again.
+        Raises ClientError if nothing more can be read, or LongSilence if the client should
+        subscribe again.
         """
         try:
             async with asyncio.timeout(QUIET_SECONDS):
@@ -117,7 +136,8 @@ class Inboxes:
         return item
 
     async def done(self, received: Received) -> None:
-        """Acknowledge the message to the broker. Raises BrokerRefusal, in which case it will be redelivered."""
+        """Acknowledge the message to the broker. Raises BrokerRefusal, in which case it will be
+        redelivered."""
         assert self._channel is not None
         async with refusals(self._login):
             await self._channel.basic_ack(received.tag)
@@ -126,7 +146,9 @@ class Inboxes:
 
     async def _open(self) -> None:
         async with refusals(self._login):
-            watch = await self._connection.channel(timeout=RPC_TIMEOUT_SECONDS, publisher_confirms=False)
+            watch = await self._connection.channel(
+                timeout=RPC_TIMEOUT_SECONDS, publisher_confirms=False
+            )
         await self._check(watch, allowed=0)
         async with refusals(self._login):
             self._channel = channel = await self._connection.channel(
@@ -137,7 +159,10 @@ class Inboxes:
             held = asyncio.Event()
             for queue, kind in self._kinds.items():
                 await channel.basic_consume(
-                    queue, self._consumer(queue, kind, held), exclusive=True, timeout=RPC_TIMEOUT_SECONDS
+                    queue,
+                    self._consumer(queue, kind, held),
+                    exclusive=True,
+                    timeout=RPC_TIMEOUT_SECONDS,
                 )
         await self._check(watch, allowed=1)
         held.set()
@@ -161,7 +186,8 @@ class Inboxes:
                 found = await watch.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
             if (found.consumer_count or 0) > allowed:
                 raise InboxInUse(
-                    f"somebody else reads {queue}: recv never reads beside another consumer (stop it, or use another"
+                    f"somebody else reads {queue}: "
+                    "recv never reads beside another consumer (stop it, or use another"
                     " client)"
                 )
 
@@ -174,14 +200,17 @@ class Inboxes:
             self._arrived.put_nowait(error)
 
     def _on_cancel(self, frame: Basic.Cancel) -> None:
-        self._arrived.put_nowait(ClientError(f"an inbox of {self._client.id!r} was removed from the broker"))
+        self._arrived.put_nowait(
+            ClientError(f"an inbox of {self._client.id!r} was removed from the broker")
+        )
 
     def _on_closing(self, _: object) -> None:
         where = host_and_port(self._login.host, self._login.port)
         self._arrived.put_nowait(BrokerRefusal(f"the connection to {where} was lost"))
 
     async def _close(self) -> None:
-        """Close the channel without cancelling its consumers, so that unacknowledged messages keep their order."""
+        """Close the channel without cancelling its consumers, so that unacknowledged messages keep
+        their order."""
         if self._guard is not None:
             await cancel_all(self._guard)
         if self._channel is not None:

@@ -47,7 +47,8 @@ USE_CASES: Final[Mapping[str, str]] = {
     "customContent": "customContent",
     "error": "RS-ERROR",
 }
-"""The root element of a use case -> its model, so that a client needs no schemas to name a message."""
+"""The root element of a use case -> its model, so that a client needs no schemas to name a
+message."""
 
 _RECIPIENT: Final = "descriptor/explicitAddress/explicitAddressValue"
 _XML_MESSAGE: Final = "content/contentObject/contentXML/embeddedXMLContent/message"
@@ -68,7 +69,8 @@ class Summary(Struct, frozen=True):
     distribution_kind: str = ""
     use_case: str = ""
     about: str = ""
-    """For RC-REF and RS-ERROR: the step or the error code, and the distributionID that it refers to."""
+    """For RC-REF and RS-ERROR: the step or the error code, and the distributionID that it refers
+    to."""
 
     @property
     def kind(self) -> str | None:
@@ -118,16 +120,21 @@ def summary(body: bytes) -> Summary:
 
 def use_case_of(envelope: dict[str, Any]) -> dict[str, Any]:
     """Return the first use case of a JSON message under its root (`{"createCase": …}`), or {}."""
-    return next(({root: body} for root, body in _message(envelope).items() if root in USE_CASES), {})
+    return next(
+        ({root: body} for root, body in _message(envelope).items() if root in USE_CASES), {}
+    )
 
 
 def _readable_xml(body: bytes) -> etree._Element:
-    """Parse what can be read of an XML body, which may be sent to see the hub's refusal. Raises ValueError."""
+    """Parse what can be read of an XML body, which may be sent to see the hub's refusal. Raises
+    ValueError."""
     return _parse_xml(body.decode("utf-8", "replace").lstrip().encode(), recover=True)
 
 
 def _parse_xml(body: bytes, *, recover: bool = False) -> etree._Element:
-    parser = etree.XMLParser(encoding="utf-8", resolve_entities=False, strip_cdata=False, recover=recover)
+    parser = etree.XMLParser(
+        encoding="utf-8", resolve_entities=False, strip_cdata=False, recover=recover
+    )
     try:
         return etree.fromstring(body, parser)
     except etree.XMLSyntaxError:
@@ -175,19 +182,25 @@ def date_time(moment: datetime) -> str:
 
 
 def short_name(client_id: str) -> str:
-    """Return the name that an id gives a party: "SAMU 01" for fr.health.samu010, "SDIS 50" for fr.fire.sdis-50.
+    """Return the name that an id gives a party: "SAMU 01" for fr.health.samu010, "SDIS 50" for
+    fr.fire.sdis-50.
 
-    A SAMU's code is its département and a third character, which is 0 if the département has one SAMU. Only that 0 is
-    dropped (docs/reference/national.md#names). An id of another form gives its last part."""
+    A SAMU's code is its département and a third character, which is 0 if the département has one
+    SAMU. Only that 0 is dropped (docs/reference/national.md#names). An id of another form gives its
+    last part.
+    """
     last_part = client_id.rpartition(".")[2]
     robot = re.fullmatch(r"robot[-_]?(.*)", last_part, re.IGNORECASE)
     if robot:
-        service = {"fr.health": "SAMU", "fr.fire": "SDIS"}.get(".".join(client_id.split(".")[:2]), "")
+        service = {"fr.health": "SAMU", "fr.fire": "SDIS"}.get(
+            ".".join(client_id.split(".")[:2]), ""
+        )
         return " ".join(filter(None, ("Robot", service, robot[1])))
     room = re.fullmatch(r"(sdis|samu|codis)[-_]?(\d\w*)", last_part, re.IGNORECASE)
     if room is None:
         return last_part
-    service, code = room[1].upper(), room[2]
+    service = room[1].upper()
+    code = room[2]
     if service == "SAMU" and len(code) == 3:
         code = code.removesuffix("0")
     return f"{service} {code}"
@@ -199,9 +212,16 @@ def party(client_id: str) -> dict[str, str]:
 
 
 def new_message(
-    fresh: MessageIdentity, recipient: str, kind: str, status: str, content: dict[str, Any], *, has_header: bool = True
+    fresh: MessageIdentity,
+    recipient: str,
+    kind: str,
+    status: str,
+    content: dict[str, Any],
+    *,
+    has_header: bool = True,
 ) -> bytes:
-    """Wrap a use case (`{"createCase": …}`) in a JSON envelope. Some models have no header (RC-DE)."""
+    """Wrap a use case (`{"createCase": …}`) in a JSON envelope. Some models have no header
+    (RC-DE)."""
     sent = date_time(fresh.sent_at)
     header = {
         "messageId": fresh.distribution_id,
@@ -218,7 +238,10 @@ def new_message(
         "distributionKind": kind,
         "descriptor": {
             "language": "fr-FR",
-            "explicitAddress": {"explicitAddressScheme": ADDRESS_SCHEME, "explicitAddressValue": recipient},
+            "explicitAddress": {
+                "explicitAddressScheme": ADDRESS_SCHEME,
+                "explicitAddressValue": recipient,
+            },
         },
         "content": [{"jsonContent": {"embeddedJsonContent": {"message": message}}}],
     }
@@ -226,10 +249,11 @@ def new_message(
 
 
 def readdress(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
-    """Return the body with a new identity (id, sender, dates) and recipient. None and "" keep the old ones.
+    """Return the body with a new identity (id, sender, dates) and recipient. None and "" keep the
+    old ones.
 
-    In JSON the message's own header changes too, in XML only the envelope. Raises ValueError when the body is neither a
-    JSON object nor XML.
+    In JSON the message's own header changes too, in XML only the envelope. Raises ValueError when
+    the body is neither a JSON object nor XML.
     """
     body = strip_bom(body)
     if body.lstrip()[:1] == b"<":

@@ -1,8 +1,8 @@
-"""Receiving as a client, over as many connections as it takes: show each message, acknowledge it, and if wanted answer
-its sender with a functional acknowledgement.
+"""Receiving as a client, over as many connections as it takes: show each message, acknowledge it,
+and if wanted answer its sender with a functional acknowledgement.
 
-A message is acknowledged to the broker only after it was shown and its answer was confirmed. Acknowledgements and error
-reports are never answered.
+A message is acknowledged to the broker only after it was shown and its answer was confirmed.
+Acknowledgements and error reports are never answered.
 """
 
 import asyncio
@@ -14,7 +14,15 @@ from typing import Final
 from aiormq.abc import AbstractChannel
 
 from clientlib.acknowledge import answer_to
-from clientlib.connect import RPC_TIMEOUT_SECONDS, Login, as_in_force, client_in, client_login, connected, refusals
+from clientlib.connect import (
+    RPC_TIMEOUT_SECONDS,
+    Login,
+    as_in_force,
+    client_in,
+    client_login,
+    connected,
+    refusals,
+)
 from clientlib.inboxes import Inboxes, Received
 from clientlib.messages import printable, printable_body
 from clientlib.reconnect import Retries
@@ -41,14 +49,17 @@ async def receive(
     vhost: str = "",
     say: Callable[[str], None] = lambda _: None,
 ) -> int:
-    """Read the client's inboxes until `count` messages (0: no limit) or the timeout; return how many were read.
+    """Read the client's inboxes until `count` messages (0: no limit) or the timeout; return how
+    many were read.
 
-    `show` gets the text of each message, `say` a line for each lost connection. Raises SettingsError, and ClientError
-    when the broker refuses or there was no connection at all. After a cancel, messages that were not acknowledged are
-    back in their queues.
+    `show` gets the text of each message, `say` a line for each lost connection. Raises
+    SettingsError, and ClientError when the broker refuses or there was no connection at all. After
+    a cancel, messages that were not acknowledged are back in their queues.
     """
     retries = Retries(say, for_ever=True)
-    deadline = None if timeout_seconds is None else asyncio.get_running_loop().time() + timeout_seconds
+    deadline = (
+        None if timeout_seconds is None else asyncio.get_running_loop().time() + timeout_seconds
+    )
     client, directory = await retries.run(lambda: client_in(config, client_id, vhost), deadline)
     login = client_login(config, client, directory.vhost)
     pack = pack_of(config, directory) if ack else None
@@ -83,13 +94,18 @@ async def receive(
     return settled
 
 
-async def _answer(channel: AbstractChannel, login: Login, client: Client, received: Received, pack: Pack) -> str:
+async def _answer(
+    channel: AbstractChannel, login: Login, client: Client, received: Received, pack: Pack
+) -> str:
     try:
         body = answer_to(received.read, client.id, pack)
     except ValueError as error:
         return f"  not acknowledged: {error}"
     sent = await publish(channel, login, client, names.ACK, body)
-    return f"  acknowledged to {printable(sent.recipient)}: RC-REF {sent.distribution_id} ({sent.latency_ms:.1f} ms)"
+    return (
+        f"  acknowledged to {printable(sent.recipient)}: "
+        f"RC-REF {sent.distribution_id} ({sent.latency_ms:.1f} ms)"
+    )
 
 
 def format_received(received: Received, now: datetime, body: bool) -> str:

@@ -1,7 +1,8 @@
 """Decides whether a client reconnects after an error, and how long it waits.
 
-A refusal of the broker (a missing right, an unknown vhost) ends the work at once. Other failures are transient: a node
-dies, a balancer is replaced. Each is followed by another connection, for as long as `Retries` allows.
+A refusal of the broker (a missing right, an unknown vhost) ends the work at once. Other failures
+are transient: a node dies, a balancer is replaced. Each is followed by another connection, for as
+long as `Retries` allows.
 """
 
 import asyncio
@@ -17,14 +18,16 @@ from router.broker.backoff import Backoff
 T = TypeVar("T")
 
 AGAIN_SECONDS: Final = 60.0
-"""As long as two confirm timeouts: by then a dead broker has been replaced, or a person must step in."""
+"""As long as two confirm timeouts: by then a dead broker has been replaced, or a person must step
+in."""
 
 
 class Retries:
-    """Retries work after transient errors. `say` gets a line for each failure, and one when the connection is back.
+    """Retries work after transient errors. `say` gets a line for each failure, and one when the
+    connection is back.
 
-    Retries go on for `AGAIN_SECONDS`; with `for_ever` they have no end once there was a connection. `ghost_seconds`:
-    for how long after a lost connection the broker may still count its consumers.
+    Retries go on for `AGAIN_SECONDS`; with `for_ever` they have no end once there was a connection.
+    `ghost_seconds`: for how long after a lost connection the broker may still count its consumers.
     """
 
     def __init__(
@@ -34,16 +37,21 @@ class Retries:
         ghost_seconds: float = 0.0,
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._say, self._for_ever, self.ghost_seconds, self._clock = say, for_ever, ghost_seconds, clock
+        self._say = say
+        self._for_ever = for_ever
+        self.ghost_seconds = ghost_seconds
+        self._clock = clock
         self._backoff = Backoff(clock=clock)
         self._until = clock() + AGAIN_SECONDS
         self._was_connected = False
         self._lost_at: float | None = None
 
     async def run(self, work: Callable[[], Awaitable[T]], deadline: float | None = None) -> T:
-        """Return the result of `work`, retrying transient errors until `deadline` on the loop's clock.
+        """Return the result of `work`, retrying transient errors until `deadline` on the loop's
+        clock.
 
-        Raises the last error when it gives up, or TimeoutError if the deadline passes after a successful connection.
+        Raises the last error when it gives up, or TimeoutError if the deadline passes after a
+        successful connection.
         """
         while True:
             try:
@@ -62,7 +70,8 @@ class Retries:
         """Record that the connection is ready. `work` must call this."""
         if self._lost_at is not None:
             self._say("connected again" if self._was_connected else "connected")
-        self._was_connected, self._lost_at = True, None
+        self._was_connected = True
+        self._lost_at = None
         if self._for_ever:
             self._until = math.inf
 

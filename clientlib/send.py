@@ -1,4 +1,5 @@
-"""Sending as a client: with its own key, persistent, mandatory, confirmed (docs/protocol.md#publishing)."""
+"""Sending as a client: with its own key, persistent, mandatory, confirmed
+(docs/protocol.md#publishing)."""
 
 import asyncio
 import time
@@ -43,17 +44,23 @@ class Sent(Struct, frozen=True):
 
 def publish_key(client: Client, kind: str) -> str:
     """Return the client's routing key for a kind of message."""
-    return client.key_name if client.naming is Naming.FLAT else names.in_out_key(client.key_name, kind)
+    return (
+        client.key_name if client.naming is Naming.FLAT else names.in_out_key(client.key_name, kind)
+    )
 
 
-def fresh_body(body: bytes, client_id: str, recipient: str = "", now: datetime | None = None) -> bytes:
-    """Return the body as a new message from the client, with a new id and dates. An empty `recipient` keeps the old
-    one.
+def fresh_body(
+    body: bytes, client_id: str, recipient: str = "", now: datetime | None = None
+) -> bytes:
+    """Return the body as a new message from the client, with a new id and dates. An empty
+    `recipient` keeps the old one.
 
     Raises ClientError if the body has no envelope.
     """
     sent_at = now or datetime.now().astimezone()
-    return _readdressed(body, MessageIdentity(new_id(client_id, str(uuid4())), client_id, sent_at), recipient)
+    return _readdressed(
+        body, MessageIdentity(new_id(client_id, str(uuid4())), client_id, sent_at), recipient
+    )
 
 
 def with_recipient(body: bytes, recipient: str) -> bytes:
@@ -65,7 +72,9 @@ def _readdressed(body: bytes, fresh: MessageIdentity | None, recipient: str) -> 
     try:
         return readdress(body, fresh, recipient)
     except ValueError:
-        raise ClientError("the body has no envelope to fill in: it is neither a JSON object nor XML") from None
+        raise ClientError(
+            "the body has no envelope to fill in: it is neither a JSON object nor XML"
+        ) from None
 
 
 def kind_of(read: Summary, asked: str = "") -> str:
@@ -73,11 +82,15 @@ def kind_of(read: Summary, asked: str = "") -> str:
     kind = asked or read.kind
     if kind is None:
         known = ", ".join(names.KIND_OF_DISTRIBUTION)
-        raise ClientError(f"distributionKind is not one of {known}: say which key to use with --kind")
+        raise ClientError(
+            f"distributionKind is not one of {known}: say which key to use with --kind"
+        )
     return kind
 
 
-async def publish(channel: AbstractChannel, login: Login, client: Client, kind: str, body: bytes) -> Sent:
+async def publish(
+    channel: AbstractChannel, login: Login, client: Client, kind: str, body: bytes
+) -> Sent:
     """Publish a message and wait for its confirm, for as long as the broker has an alarm.
 
     Raises BrokerRefusal. Unless the refusal is final, the message may have been stored anyway.
@@ -89,7 +102,11 @@ async def publish(channel: AbstractChannel, login: Login, client: Client, kind: 
     try:
         async with refusals(login):
             confirm = channel.basic_publish(
-                body, exchange=names.ENTRANCE, routing_key=key, mandatory=True, properties=properties
+                body,
+                exchange=names.ENTRANCE,
+                routing_key=key,
+                mandatory=True,
+                properties=properties,
             )
             await _wait_for_confirm(asyncio.create_task(confirm), channel.connection)
     except BrokerRefusal as refusal:
@@ -101,7 +118,8 @@ async def publish(channel: AbstractChannel, login: Login, client: Client, kind: 
 
 
 async def _wait_for_confirm(confirm: asyncio.Task[Any], connection: AbstractConnection) -> None:
-    """Raise TimeoutError if the confirm is late, but not under an alarm: a new connection would be blocked too."""
+    """Raise TimeoutError if the confirm is late, but not under an alarm: a new connection would be
+    blocked too."""
     try:
         while not confirm.done():
             await asyncio.wait({confirm}, timeout=CONFIRM_TIMEOUT_SECONDS)
@@ -133,9 +151,9 @@ async def send(
 ) -> Sent:
     """Connect as the client, publish one message and disconnect.
 
-    A failed connection is tried again for `AGAIN_SECONDS`, and an unconfirmed message is sent again with the same id,
-    so that the hub marks it as a possible duplicate. `say` gets a line for each failure. `kind` "" takes the kind from
-    the body. Raises ClientError, SettingsError.
+    A failed connection is tried again for `AGAIN_SECONDS`, and an unconfirmed message is sent again
+    with the same id, so that the hub marks it as a possible duplicate. `say` gets a line for each
+    failure. `kind` "" takes the kind from the body. Raises ClientError, SettingsError.
     """
     retries = Retries(say)
     client, directory = await retries.run(lambda: client_in(config, client_id, vhost))

@@ -1,1 +1,2 @@
-"""`hubex demo`: a private broker, a hub and two clients that play the ten steps of the 18-15 exchange."""
+"""`hubex demo`: a private broker, a hub and two clients that play the ten steps of the 18-15
+exchange."""

@@ -1,4 +1,5 @@
-"""The files with which a local cluster can be tried at once: configuration, two clients, a message."""
+"""The files with which a local cluster can be tried at once: configuration, two clients, a
+message."""
 
 import shutil
 from pathlib import Path
@@ -20,29 +21,38 @@ MESSAGE: Final = "message.json"
 DIRECTORY: Final = "clients.toml"
 """The default of `directory.file`."""
 VHOSTS: Final = (Vhost("15-nexsis_v1.9", "v3", FIRE), Vhost("15-15", "v2", HEALTH))
-"""The vhost of SAMUs with fire services, which the demo plays, and that of SAMUs among themselves, each with the models
-that it uses in production."""
+"""The vhost of SAMUs with fire services, which the demo plays, and that of SAMUs among themselves,
+each with the models that it uses in production.
+"""
 _KEPT_FREE: Final = 256 * MIB
 """The local broker's `disk_free_limit`."""
 
 
 def small_topology(folder: Path) -> dict[str, int]:
     """Return the section `topology` for a broker with its data in `folder`."""
-    # The broker's own figure is missing when the path has a blank or an accent (RabbitMQ 3.10, measured).
+    # The broker's own figure is missing when the path has a blank or an accent (RabbitMQ 3.10,
+    # measured).
     budget = max(1, (shutil.disk_usage(folder).free - _KEPT_FREE) // 2)
     return {"inbox_max_bytes": 64 * MIB, "disk_budget_bytes": min(budget, 4096 * MIB)}
 
 
 _BOTH: Final = tuple(vhost.name for vhost in VHOSTS)
-PAIR: Final = tuple(Client(each, "hubex demo", format=Format.JSON, test=True, vhosts=_BOTH) for each in (SDIS, SAMU))
+PAIR: Final = tuple(
+    Client(each, "hubex demo", format=Format.JSON, test=True, vhosts=_BOTH) for each in (SDIS, SAMU)
+)
 """SDIS 50 and SAMU 50, both for tests."""
 SAMPLE_SAMU: Final = "fr.health.hub.samu050"
-"""The recipient of the sample message, and the SAMU of the documents' commands. Only a local hub has it."""
+"""The recipient of the sample message, and the SAMU of the documents' commands. Only a local hub
+has it."""
 STORY_VHOST: Final = Vhost("15-15_v3", "v3", HEALTH)
 CAST: Final = {
-    Role.FIRE: Client("fr.fire.sdis-14", "hubex demo", format=Format.XML, test=True, vhosts=(VHOSTS[0].name,)),
+    Role.FIRE: Client(
+        "fr.fire.sdis-14", "hubex demo", format=Format.XML, test=True, vhosts=(VHOSTS[0].name,)
+    ),
     Role.SAMU: Client("fr.health.samu140", "hubex demo", test=True, vhosts=(STORY_VHOST.name,)),
-    Role.SECOND_SAMU: Client("fr.health.samu610", "hubex demo", test=True, vhosts=(VHOSTS[1].name,)),
+    Role.SECOND_SAMU: Client(
+        "fr.health.samu610", "hubex demo", test=True, vhosts=(VHOSTS[1].name,)
+    ),
 }
 """The clients of the story. No two share a vhost, so the hub converts every message."""
 _IN_V3: Final = (VHOSTS[0].name, STORY_VHOST.name)
@@ -56,29 +66,38 @@ ROBOTS: Final = tuple(
         ("fr.health.robot-v2", None, (VHOSTS[1].name,)),
     )
 )
-"""A SAMU and an SDIS that answer. A client receives in one version of a perimeter, so v2 has a SAMU of its own."""
+"""A SAMU and an SDIS that answer. A client receives in one version of a perimeter, so v2 has a SAMU
+of its own."""
 
 
 def write_message(folder: Path, recipient: str = SAMPLE_SAMU) -> Path:
     """Write the RC-EDA that SDIS 50 sends, unless the file exists."""
     file = folder / MESSAGE
     if not file.exists():
-        file.write_bytes(sample_case() if recipient == SAMPLE_SAMU else with_recipient(sample_case(), recipient))
+        file.write_bytes(
+            sample_case() if recipient == SAMPLE_SAMU else with_recipient(sample_case(), recipient)
+        )
     return file
 
 
 def furnish(cluster: LocalCluster) -> None:
-    """Write configuration, clients with their certificates and a message into the cluster's folder. Existing files are
-    kept."""
+    """Write configuration, clients with their certificates and a message into the cluster's folder.
+    Existing files are kept.
+    """
     config = cluster.folder / "hubex.toml"
     if not config.exists():
         # A log file: `hubex trace` finds messages there.
         cluster.write_config(
-            config, ihm={"vhosts": _BOTH}, topology=small_topology(cluster.folder), log={"target": "hub.log"}
+            config,
+            ihm={"vhosts": _BOTH},
+            topology=small_topology(cluster.folder),
+            log={"target": "hub.log"},
         )
     if not (cluster.folder / DIRECTORY).exists():
         sdis, samu = PAIR
-        write_directory(cluster.folder / DIRECTORY, (sdis, replace(samu, id=SAMPLE_SAMU)), vhosts=VHOSTS)
+        write_directory(
+            cluster.folder / DIRECTORY, (sdis, replace(samu, id=SAMPLE_SAMU)), vhosts=VHOSTS
+        )
     write_message(cluster.folder)
     if cluster.certificates:
         for client_id in (SDIS, SAMPLE_SAMU):

@@ -1,7 +1,7 @@
 """The demo's own hub: a private broker, its topology, a configuration and a router.
 
-It ends only what it started. Processes that a killed demo left behind have the demo's tag in their environment; the
-next demo ends them first.
+It ends only what it started. Processes that a killed demo left behind have the demo's tag in their
+environment; the next demo ends them first.
 """
 
 import fcntl
@@ -16,7 +16,17 @@ from msgspec import Struct
 
 from admin.topology.file import Others, apply
 from clientlib.connect import ClientError
-from demo.files import CAST, EDITOR, MESSAGE, PAIR, ROBOTS, STORY_VHOST, VHOSTS, small_topology, write_message
+from demo.files import (
+    CAST,
+    EDITOR,
+    MESSAGE,
+    PAIR,
+    ROBOTS,
+    STORY_VHOST,
+    VHOSTS,
+    small_topology,
+    write_message,
+)
 from demo.language import translate
 from demo.play import SAMU
 from deploy.local import LocalCluster, Shape, processes
@@ -41,7 +51,8 @@ STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 class Site(Struct, frozen=True):
-    """A demo hub: the name of its folder and broker, its id, and its clients. `workers` 0 means one for each core."""
+    """A demo hub: the name of its folder and broker, its id, and its clients. `workers` 0 means one
+    for each core."""
 
     name: str = "demo"
     hub_id: str = DEFAULT_HUB_ID
@@ -54,8 +65,9 @@ ALONE: Final = Site()
 
 
 class DemoHub:
-    """Use it inside `with`: it is set up at the beginning and ended at the end. Entering raises ClientError,
-    SettingsError, ManagementError, LocalClusterError, BrokerNotFound or OSError."""
+    """Use it inside `with`: it is set up at the beginning and ended at the end. Entering raises
+    ClientError, SettingsError, ManagementError, LocalClusterError, BrokerNotFound or OSError.
+    """
 
     def __init__(
         self,
@@ -66,7 +78,8 @@ class DemoHub:
         site: Site = ALONE,
         partner: "DemoHub | None" = None,
     ) -> None:
-        """Describe the hub. Without `tls`, logins use passwords. `partner` is a running demo hub to link with."""
+        """Describe the hub. Without `tls`, logins use passwords. `partner` is a running demo hub to
+        link with."""
         self.folder = root.resolve() / site.name
         self.config_path = self.folder / "hubex.toml"
         self.log_path = self.folder / "hub.log"
@@ -75,7 +88,8 @@ class DemoHub:
         self.cluster: LocalCluster
         self._root = root
         self._tls = tls
-        self._site, self._partner = site, partner
+        self._site = site
+        self._partner = partner
         self._say = say
         self._started = self.folder / "broker-started-by-demo"
         self._lock: IO[str] | None = None
@@ -103,8 +117,9 @@ class DemoHub:
                 self._lock.close()
 
     def open_pages(self) -> None:
-        """Start `hubex watch` and `hubex ihm`, which know what happens from now on. Raises LocalClusterError when one
-        does not answer."""
+        """Start `hubex watch` and `hubex ihm`, which know what happens from now on. Raises
+        LocalClusterError when one does not answer.
+        """
         self._start("watch", self.config.watch.port, "/livez")
         self._start("ihm", self.config.ihm.port, "/livez")
 
@@ -121,7 +136,9 @@ class DemoHub:
             fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
             self._lock.close()
-            raise ClientError(f"another demo is running in {self.folder}: end it there by Ctrl-C") from None
+            raise ClientError(
+                f"another demo is running in {self.folder}: end it there by Ctrl-C"
+            ) from None
 
     def _set_up(self) -> None:
         self._end_processes()
@@ -133,7 +150,11 @@ class DemoHub:
         try:
             self.cluster.up()
         except DataOfAnotherVersion:
-            self._say(translate("Données d'un autre RabbitMQ effacées", "Deleting the data of another RabbitMQ"))
+            self._say(
+                translate(
+                    "Données d'un autre RabbitMQ effacées", "Deleting the data of another RabbitMQ"
+                )
+            )
             self._started.touch()
             self.cluster.delete_data()
             self.cluster.up()
@@ -144,14 +165,23 @@ class DemoHub:
                 self.cluster.certificates.client(login)
         self._say(translate("Échanges, files et droits…", "Exchanges, queues and rights…"))
         # The demo's file replaces whatever was applied before.
-        apply(self.config, management_of(self.config), others=Others.REPLACE, force=True, say=lambda _: None)
+        apply(
+            self.config,
+            management_of(self.config),
+            others=Others.REPLACE,
+            force=True,
+            say=lambda _: None,
+        )
         self._say(translate("Le hub démarre…", "The hub starts…"))
         self.log_path.write_bytes(b"")
         self._start("run", self.config.http.port, "/readyz")
 
     def _start(self, word: str, port: int, ready_page: str) -> None:
-        command, marks = (*HUBEX, word, "--config"), {processes.TAG: self._tag(word)}
-        started = HubexProcess(self.config_path, self.folder, port, command, marks, name=word, ready_page=ready_page)
+        command = (*HUBEX, word, "--config")
+        marks = {processes.TAG: self._tag(word)}
+        started = HubexProcess(
+            self.config_path, self.folder, port, command, marks, name=word, ready_page=ready_page
+        )
         self._processes.append(started)
         started.wait_ready(READY_SECONDS)
 
@@ -159,11 +189,16 @@ class DemoHub:
         return f"{self.folder}/{word}"
 
     def _cluster(self) -> LocalCluster:
-        """Return the demo's broker, on the ports that it had, or on others when another program has taken one."""
+        """Return the demo's broker, on the ports that it had, or on others when another program has
+        taken one."""
         shape = Shape(tls=self._tls)
-        cluster = LocalCluster.open(self._root, self._site.name, None if self._tls else shape, otherwise=shape)
+        cluster = LocalCluster.open(
+            self._root, self._site.name, None if self._tls else shape, otherwise=shape
+        )
         ports = cluster.ports
-        wanted = (ports.hub_http,) if cluster.pids() else (*ports.of_node, ports.epmd, ports.hub_http)
+        wanted = (
+            (ports.hub_http,) if cluster.pids() else (*ports.of_node, ports.epmd, ports.hub_http)
+        )
         if any(is_port_taken(ADDRESS, port) for port in wanted):
             cluster.down()
             cluster = LocalCluster.new(self._root, self._site.name, cluster.layout.shape)
@@ -183,7 +218,8 @@ class DemoHub:
         )
         # Variables of the shell do not change the demo.
         self.config = load_config(self.config_path, {})
-        path, kept = self.config.directory.file, self._kept_clients()
+        path = self.config.directory.file
+        kept = self._kept_clients()
         if kept is None:
             path.unlink(missing_ok=True)
         links = (self._partner.link_for(self._site.hub_id),) if self._partner else ()
@@ -197,11 +233,16 @@ class DemoHub:
         assert certificates is not None
         files = str(certificates.authority.bundle), str(certificates.client(hub_id))
         return PartnerLink(
-            self._site.hub_id, "localhost", self._site.vhosts[0].name, *files, port=self.cluster.amqp_port
+            self._site.hub_id,
+            "localhost",
+            self._site.vhosts[0].name,
+            *files,
+            port=self.cluster.amqp_port,
         )
 
     def _kept_clients(self) -> tuple[Client, ...] | None:
-        """Return the file's clients, with those that people have added; None if it lacks what the demo needs."""
+        """Return the file's clients, with those that people have added; None if it lacks what the
+        demo needs."""
         try:
             content = read_directory_file(self.config.directory.file, self.config.ids).content
         except SettingsError:
@@ -214,7 +255,8 @@ class DemoHub:
         return content.clients if is_whole else None
 
     def _end_processes(self) -> None:
-        """Send SIGTERM to all but the workers, which their supervisor drains. After 10 s, kill what is left."""
+        """Send SIGTERM to all but the workers, which their supervisor drains. After 10 s, kill what
+        is left."""
         for tag in map(self._tag, WORDS):
             for oldest in processes.find(tag)[:1]:
                 processes.send(oldest, tag, signal.SIGTERM)
@@ -230,7 +272,8 @@ class DemoHub:
 
 @contextmanager
 def _uninterrupted() -> Iterator[None]:
-    """Ignore a second Ctrl-C, so that nothing is left running: ending takes seconds and has its own deadlines."""
+    """Ignore a second Ctrl-C, so that nothing is left running: ending takes seconds and has its own
+    deadlines."""
     before = {number: signal.signal(number, signal.SIG_IGN) for number in STOP_SIGNALS}
     try:
         yield

@@ -1,4 +1,5 @@
-"""Two linked local hubs: a fire hub with SDIS 50 and a health hub with SAMU 50 (docs/how-to/link-hubs.md)."""
+"""Two linked local hubs: a fire hub with SDIS 50 and a health hub with SAMU 50
+(docs/how-to/link-hubs.md)."""
 
 import asyncio
 import time
@@ -24,7 +25,8 @@ from router.settings.packs import pack_of
 LATE_SECONDS: Final = 20.0
 """A link connects again within a second or two; the rest is a machine that is busy."""
 NOBODY: Final = "fr.health.nobody"
-FIRE_HUB, HEALTH_HUB = "fr.fire.hub", "fr.health.hub"
+FIRE_HUB = "fr.fire.hub"
+HEALTH_HUB = "fr.health.hub"
 
 
 def _site(name: str, hub_id: str, client_id: str, partner: str, behind: str) -> Site:
@@ -43,15 +45,20 @@ HEALTH: Final = _site("demo-health", HEALTH_HUB, SAMU, FIRE_HUB, "fr.fire")
 @contextmanager
 def linked_hubs(root: Path, say: Callable[[str], None]) -> Iterator[tuple[DemoHub, DemoHub]]:
     """Start the fire hub, and the health hub that connects to it. Raises as `DemoHub`."""
-    with DemoHub(root, say, site=FIRE) as fire, DemoHub(root, say, site=HEALTH, partner=fire) as health:
+    with (
+        DemoHub(root, say, site=FIRE) as fire,
+        DemoHub(root, say, site=HEALTH, partner=fire) as health,
+    ):
         yield fire, health
 
 
 async def play(fire: Config, health: Config, show: Callable[[str], None]) -> None:
-    """Play 18 to 15 with its acknowledgement, 15 to 18, and a refusal. Raises ClientError, SettingsError."""
+    """Play 18 to 15 with its acknowledgement, 15 to 18, and a refusal. Raises ClientError,
+    SettingsError."""
     pack = pack_of(health, (await client_in(health, SAMU))[1])
     async with AsyncExitStack() as stack:
-        sdis, samu = await joined(stack, fire, SDIS), await joined(stack, health, SAMU)
+        sdis = await joined(stack, fire, SDIS)
+        samu = await joined(stack, health, SAMU)
         case = fresh_body(sample_case(), SDIS, SAMU)
         received = await _passed(sdis, samu, names.MESSAGE, case, show)
         await _passed(samu, sdis, names.ACK, answer_to(received.read, SAMU, pack), show)
@@ -59,21 +66,29 @@ async def play(fire: Config, health: Config, show: Callable[[str], None]) -> Non
         await _refused(sdis, fresh_body(sample_case(), SDIS, NOBODY), show)
 
 
-async def _passed(sender: Party, recipient: Party, kind: str, body: bytes, show: Callable[[str], None]) -> Received:
-    read, started = summary(body), time.perf_counter()
+async def _passed(
+    sender: Party, recipient: Party, kind: str, body: bytes, show: Callable[[str], None]
+) -> Received:
+    read = summary(body)
+    started = time.perf_counter()
     await publish(sender.channel, sender.login, sender.client, kind, body)
-    received = await _arrival(recipient, lambda found: found.read.distribution_id == read.distribution_id)
+    received = await _arrival(
+        recipient, lambda found: found.read.distribution_id == read.distribution_id
+    )
     _tell(show, read.sender, read.recipient, read.use_case, started, read.distribution_id)
     return received
 
 
 async def _refused(sender: Party, body: bytes, show: Callable[[str], None]) -> None:
     """Send to a recipient that the far hub does not know, and wait for its report."""
-    read, started = summary(body), time.perf_counter()
+    read = summary(body)
+    started = time.perf_counter()
     await publish(sender.channel, sender.login, sender.client, names.MESSAGE, body)
     report = await _arrival(sender, lambda found: read.distribution_id in found.read.about)
     if report.read.sender != HEALTH_HUB:
-        raise ClientError(f"{report.read.sender} has refused it, not the far hub: {report.read.about}")
+        raise ClientError(
+            f"{report.read.sender} has refused it, not the far hub: {report.read.about}"
+        )
     _tell(show, report.read.sender, read.sender, report.read.use_case, started, report.read.about)
 
 
@@ -91,7 +106,9 @@ async def _arrival(party: Party, is_it: Callable[[Received], bool]) -> Received:
         ) from None
 
 
-def _tell(show: Callable[[str], None], sender: str, recipient: str, what: str, started: float, about: str) -> None:
+def _tell(
+    show: Callable[[str], None], sender: str, recipient: str, what: str, started: float, about: str
+) -> None:
     milliseconds = (time.perf_counter() - started) * 1000
     show(f"{sender} → {recipient}: {what}, {milliseconds:.0f} ms")
     for line in wrap(printable(about), 76, break_on_hyphens=False):

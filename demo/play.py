@@ -1,8 +1,9 @@
-"""The ten steps of an exchange between the fire service (18) and the medical service (15), shown as they happen.
+"""The ten steps of an exchange between the fire service (18) and the medical service (15), shown as
+they happen.
 
-Each step is shown only when there is evidence for it: for those of the clients (1, 5, 6, 10) an answer or a delivery of
-the broker, for those of the hub (2 to 4, 7 to 9) a line of its event log. A step without evidence 10 s after the
-publish is missing, and ends the demo.
+Each step is shown only when there is evidence for it: for those of the clients (1, 5, 6, 10) an
+answer or a delivery of the broker, for those of the hub (2 to 4, 7 to 9) a line of its event log. A
+step without evidence 10 s after the publish is missing, and ends the demo.
 """
 
 import asyncio
@@ -80,11 +81,14 @@ class Party(Struct, frozen=True):
     inboxes: Inboxes
 
 
-async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], None]) -> list[Received]:
-    """Play the exchange with an RC-EDA, which gets a new identity, and return it and its acknowledgement.
+async def play(
+    config: Config, body: bytes, log: LogTail, show: Callable[[str], None]
+) -> list[Received]:
+    """Play the exchange with an RC-EDA, which gets a new identity, and return it and its
+    acknowledgement.
 
-    Older messages in the two clients' inboxes are shown and acknowledged. Raises StepMissing, ClientError,
-    SettingsError.
+    Older messages in the two clients' inboxes are shown and acknowledged. Raises StepMissing,
+    ClientError, SettingsError.
     """
     _, directory = await client_in(config, SAMU)
     pack = pack_of(config, directory)
@@ -93,7 +97,9 @@ async def play(config: Config, body: bytes, log: LogTail, show: Callable[[str], 
         samu = await joined(stack, config, SAMU)
         message = fresh_body(body, SDIS, SAMU)
         received = await _Leg(1, sdis, samu, names.MESSAGE, message, log, show).play()
-        answer = await _Leg(6, samu, sdis, names.ACK, answer_to(received.read, SAMU, pack), log, show).play()
+        answer = await _Leg(
+            6, samu, sdis, names.ACK, answer_to(received.read, SAMU, pack), log, show
+        ).play()
     return [received, answer]
 
 
@@ -121,8 +127,13 @@ class _Leg:
         log: LogTail,
         show: Callable[[str], None],
     ) -> None:
-        self._first, self._sender, self._recipient = first, sender, recipient
-        self._kind, self._body, self._log, self._show = kind, body, log, show
+        self._first = first
+        self._sender = sender
+        self._recipient = recipient
+        self._kind = kind
+        self._body = body
+        self._log = log
+        self._show = show
         self._inbox = recipient.client.inbox(kind)
         self._started = 0.0
         self._deadline = 0.0
@@ -148,9 +159,14 @@ class _Leg:
             # It was stored before the confirm and before the dispatcher took it.
             self._tell(1, taken.queue, min(sent.latency_ms, taken_ms), "≤ ")
             self._tell(2, taken.queue, taken_ms)
-            forwarded: MessageEvent = await self._step(3, forwarding, "the hub's log has no line `forwarded` for it")
+            forwarded: MessageEvent = await self._step(
+                3, forwarding, "the hub's log has no line `forwarded` for it"
+            )
             if forwarded.action not in _FORWARDED:
-                why = f"the hub has {forwarded.action} it ({forwarded.status_code or ''} {forwarded.reason})"
+                why = (
+                    f"the hub has {forwarded.action} it ({forwarded.status_code or ''} "
+                    f"{forwarded.reason})"
+                )
                 raise StepMissing(self._first + 3, why)
             self._tell(3, forwarded.queue, taken_ms + forwarded.duration_ns / 1e6)
             received: Received = await self._step(4, arriving, f"nothing came out of {self._inbox}")
@@ -183,7 +199,8 @@ class _Leg:
 
 @asynccontextmanager
 async def _watched(*work: Coroutine[Any, Any, Any]) -> AsyncIterator[list[asyncio.Task[Any]]]:
-    """Start all tasks at once, so that no step waits for the display of another. Cancel them at the end."""
+    """Start all tasks at once, so that no step waits for the display of another. Cancel them at the
+    end."""
     tasks = [asyncio.create_task(each) for each in work]
     try:
         yield tasks

@@ -1,6 +1,8 @@
-"""The messages of the story between a SAMU and a fire service, each as its sender's software would write it.
+"""The messages of the story between a SAMU and a fire service, each as its sender's software would
+write it.
 
-All people and places are invented. The messages are not made by the hub's conversions, which the story is to show.
+All people and places are invented. The messages are not made by the hub's conversions, which the
+story is to show.
 """
 
 from datetime import datetime, timedelta
@@ -50,20 +52,60 @@ class Script(Struct, frozen=True):
     opened_at: datetime
 
     def write_scenes(self) -> list[Scene]:
-        """Return the story: case, request, answer, vehicles, statuses, and the hand-over to a second SAMU."""
-        fire, samu = Role.FIRE, Role.SAMU
+        """Return the story: case, request, answer, vehicles, statuses, and the hand-over to a
+        second SAMU."""
+        fire = Role.FIRE
+        samu = Role.SAMU
         opener, other = (fire, samu) if self.opened_by is fire else (samu, fire)
-        case, read_as = (self._fire_case(), "RS-EDA") if opener is fire else (self._health_case(), "RC-EDA")
-        engine_leaves, engine_arrives = self._engine("DEPART", 3), self._engine("ARRIVEE", 9)
+        case, read_as = (
+            (self._fire_case(), "RS-EDA") if opener is fire else (self._health_case(), "RC-EDA")
+        )
+        engine_leaves = self._engine("DEPART", 3)
+        engine_arrives = self._engine("ARRIVEE", 9)
         both = ("RS-RI", "RS-SR")
         return [
-            Scene(translate("Un arrêt cardiaque", "A cardiac arrest"), opener, other, case, (read_as,)),
-            Scene(translate("Demande de concours", "Request for assistance"), opener, other, self._ask(), ("RS-DR",)),
-            Scene(translate("Demande acceptée", "Request accepted"), other, opener, self._accept(), ("RS-RR",)),
-            Scene(translate("Le VSAV part", "The ambulance leaves"), fire, samu, engine_leaves, both),
-            Scene(translate("Le SMUR part", "The doctor leaves"), samu, fire, self._doctor_leaves(), ("RC-RI",)),
-            Scene(translate("Le VSAV arrive", "The ambulance arrives"), fire, samu, engine_arrives, both, "Update"),
-            Scene(translate("Le SMUR arrive", "The doctor arrives"), samu, fire, self._doctor_arrives(), ("RC-RI",)),
+            Scene(
+                translate("Un arrêt cardiaque", "A cardiac arrest"), opener, other, case, (read_as,)
+            ),
+            Scene(
+                translate("Demande de concours", "Request for assistance"),
+                opener,
+                other,
+                self._ask(),
+                ("RS-DR",),
+            ),
+            Scene(
+                translate("Demande acceptée", "Request accepted"),
+                other,
+                opener,
+                self._accept(),
+                ("RS-RR",),
+            ),
+            Scene(
+                translate("Le VSAV part", "The ambulance leaves"), fire, samu, engine_leaves, both
+            ),
+            Scene(
+                translate("Le SMUR part", "The doctor leaves"),
+                samu,
+                fire,
+                self._doctor_leaves(),
+                ("RC-RI",),
+            ),
+            Scene(
+                translate("Le VSAV arrive", "The ambulance arrives"),
+                fire,
+                samu,
+                engine_arrives,
+                both,
+                "Update",
+            ),
+            Scene(
+                translate("Le SMUR arrive", "The doctor arrives"),
+                samu,
+                fire,
+                self._doctor_arrives(),
+                ("RC-RI",),
+            ),
             Scene(
                 translate("Un autre SAMU prend la suite", "Another SAMU takes over"),
                 samu,
@@ -95,31 +137,61 @@ class Script(Struct, frozen=True):
 
     def _health_case(self) -> Body:
         patient = {
-            "idPat" if self.generation == "v1" else "patientId": f"{self.samu_id}.patient.{self.number}",
+            "idPat"
+            if self.generation == "v1"
+            else "patientId": f"{self.samu_id}.patient.{self.number}",
             "identity": {"strictFeatures": {"birthName": PATIENT_NAME}},
         }
-        case = {"caseId": self.case_id, "creation": self._at(0), "owner": self.samu_id, "patient": [patient]}
-        return {"createCaseHealth": {**case, "qualification": _QUALIFICATION, "location": _LOCATION}}
+        case = {
+            "caseId": self.case_id,
+            "creation": self._at(0),
+            "owner": self.samu_id,
+            "patient": [patient],
+        }
+        return {
+            "createCaseHealth": {**case, "qualification": _QUALIFICATION, "location": _LOCATION}
+        }
 
     def _ask(self) -> Body:
         purpose = "SMUR" if self.opened_by is Role.FIRE else "SAP"
-        request = {"requestId": self.request_id, "datetime": self._at(1), "purpose": purpose, "deadline": "DEL0"}
+        request = {
+            "requestId": self.request_id,
+            "datetime": self._at(1),
+            "purpose": purpose,
+            "deadline": "DEL0",
+        }
         return {"resourcesRequest": {"caseId": self.case_id, "request": request}}
 
     def _accept(self) -> Body:
         response = {"datetime": self._at(2), "answer": "ACCEPTEE"}
-        return {"resourcesResponse": {"caseId": self.case_id, "requestId": self.request_id, "response": response}}
+        return {
+            "resourcesResponse": {
+                "caseId": self.case_id,
+                "requestId": self.request_id,
+                "response": response,
+            }
+        }
 
     def _engine(self, status: str, minute: int) -> Body:
-        engine = {"datetime": self._at(3), "resourceId": f"{self.fire_id}.resource.VSAV1", "vehicleType": "SIS"}
+        engine = {
+            "datetime": self._at(3),
+            "resourceId": f"{self.fire_id}.resource.VSAV1",
+            "vehicleType": "SIS",
+        }
         state = {"datetime": self._at(minute), "status": status}
-        return {"resourcesInfoCisu": {"caseId": self.case_id, "resource": [{**engine, "state": state}]}}
+        return {
+            "resourcesInfoCisu": {"caseId": self.case_id, "resource": [{**engine, "state": state}]}
+        }
 
     def _doctor_leaves(self) -> Body:
         car = {"datetime": self._at(4), "resourceId": f"{self.samu_id}.resource.VLM1"}
         state = [{"datetime": self._at(4), "status": "DEPART"}]
         if self.generation == "v1":
-            vehicles = {"mobilizedResource": [{**car, "resourceType": "SMUR", "vehiculeType": "VLM", "state": state}]}
+            vehicles = {
+                "mobilizedResource": [
+                    {**car, "resourceType": "SMUR", "vehiculeType": "VLM", "state": state}
+                ]
+            }
         else:
             vehicles = {"resource": [{**car, "vehicleType": "SMUR.VLM", "state": state}]}
         return {"resourcesInfo": {"caseId": self.case_id, **vehicles}}
@@ -128,4 +200,6 @@ class Script(Struct, frozen=True):
         car = {"caseId": self.case_id, "resourceId": f"{self.samu_id}.resource.VLM1"}
         if self.generation == "v1":
             return {"resourcesStatus": {**car, "datetime": self._at(14), "status": "ARRIVE"}}
-        return {"resourcesStatus": {**car, "state": {"datetime": self._at(14), "status": "ARRIVEE"}}}
+        return {
+            "resourcesStatus": {**car, "state": {"datetime": self._at(14), "status": "ARRIVEE"}}
+        }

@@ -1,7 +1,7 @@
 """Play the story of `script` across the perimeter, between real clients of a running hub.
 
-A scene is shown only when its recipient has read valid messages of the expected models, and its sender has got an
-acknowledgement of each. Anything else ends the story with an error.
+A scene is shown only when its recipient has read valid messages of the expected models, and its
+sender has got an acknowledgement of each. Anything else ends the story with an error.
 """
 
 import asyncio
@@ -16,7 +16,15 @@ from msgspec import Struct
 
 from clientlib.acknowledge import answer_to
 from clientlib.connect import ClientError, directory_in_force
-from clientlib.messages import MessageIdentity, Summary, new_id, new_message, printable, short_name, summary
+from clientlib.messages import (
+    MessageIdentity,
+    Summary,
+    new_id,
+    new_message,
+    printable,
+    short_name,
+    summary,
+)
 from clientlib.send import kind_of, publish
 from demo.files import CAST
 from demo.language import translate
@@ -42,7 +50,8 @@ class Handled(Struct, frozen=True):
 
 
 class Actor(Struct, frozen=True):
-    """A control room. `party` is its own connection, or that of the partner hub that it is behind."""
+    """A control room. `party` is its own connection, or that of the partner hub that it is
+    behind."""
 
     id: str
     name: str
@@ -54,12 +63,17 @@ class Actor(Struct, frozen=True):
     async def send(self, message: bytes) -> None:
         """Publish a JSON message in the client's format. Raises ClientError."""
         party = self.party
-        body = message if party.client.wire_format is Format.JSON else self.pack.xml.write_message(message)
+        body = (
+            message
+            if party.client.wire_format is Format.JSON
+            else self.pack.xml.write_message(message)
+        )
         await publish(party.channel, party.login, party.client, kind_of(summary(message)), body)
         self.handled.append(Handled(self.id, party.login.vhost, self.pack, self.id, body))
 
     async def receive(self, is_expected: Callable[[Summary], bool]) -> bytes:
-        """Return the next expected message as JSON, and pass over those of earlier runs. Raises ClientError."""
+        """Return the next expected message as JSON, and pass over those of earlier runs. Raises
+        ClientError."""
         while True:
             received = await self.party.inboxes.next()
             await self.party.inboxes.done(received)
@@ -69,52 +83,78 @@ class Actor(Struct, frozen=True):
                 if self.pack.check_message(message):
                     raise ClientError(f"{self.name} got a message that is not valid in its models")
                 vhost = self.party.login.vhost
-                self.handled.append(Handled(self.id, vhost, self.pack, received.publisher, received.body))
+                self.handled.append(
+                    Handled(self.id, vhost, self.pack, received.publisher, received.body)
+                )
                 return message
 
 
 async def play_demo_story(config: Config, show: Callable[[str], None]) -> list[Handled]:
-    """Introduce the demo's clients, play the story between them, and return what they wrote and read, in order.
+    """Introduce the demo's clients, play the story between them, and return what they wrote and
+    read, in order.
 
-    Raises ClientError, SettingsError."""
+    Raises ClientError, SettingsError.
+    """
     show(
         translate(
-            "Tout un secours. Le hub convertit chaque message :", "A whole rescue. The hub converts each message:"
+            "Tout un secours. Le hub convertit chaque message :",
+            "A whole rescue. The hub converts each message:",
         )
     )
-    directories, packs = (await directory_in_force(config)).directories(config.hub.id), Packs(config.packs.folder)
+    directories = (await directory_in_force(config)).directories(config.hub.id)
+    packs = Packs(config.packs.folder)
     async with AsyncExitStack() as stack:
-        cast, handled = {}, list[Handled]()
+        cast = {}
+        handled = list[Handled]()
         for role, client in CAST.items():
             party = await joined(stack, config, client.id)
             directory = directories[party.login.vhost]
-            cast[role] = Actor(client.id, short_name(client.id), party, packs.load(directory.pack)[1], handled)
-            speaks = f"{directory.perimeter.name}, {directory.pack}, {party.client.wire_format.name}"
+            cast[role] = Actor(
+                client.id, short_name(client.id), party, packs.load(directory.pack)[1], handled
+            )
+            speaks = (
+                f"{directory.perimeter.name}, {directory.pack}, {party.client.wire_format.name}"
+            )
             show(f"  {short_name(client.id)}  {client.id:<18} {speaks}")
         show("")
         await play_story(cast, Role.FIRE, show)
     return handled
 
 
-async def play_story(cast: Mapping[Role, Actor], opened_by: Role, show: Callable[[str], None]) -> list[bytes]:
-    """Play a new case, and return the JSON of each message that a recipient read. Raises ClientError."""
-    samu, opened_at = cast[Role.SAMU], datetime.now().astimezone() - _STORY_LASTS
+async def play_story(
+    cast: Mapping[Role, Actor], opened_by: Role, show: Callable[[str], None]
+) -> list[bytes]:
+    """Play a new case, and return the JSON of each message that a recipient read. Raises
+    ClientError."""
+    samu = cast[Role.SAMU]
+    opened_at = datetime.now().astimezone() - _STORY_LASTS
     number = f"EX{uuid4().hex[:8]}"
-    script = Script(cast[Role.FIRE].id, samu.id, samu.pack.manifest.generation, opened_by, number, opened_at)
+    script = Script(
+        cast[Role.FIRE].id, samu.id, samu.pack.manifest.generation, opened_by, number, opened_at
+    )
     arrived: list[bytes] = []
     for scene in script.write_scenes():
-        sender, recipient, started = cast[scene.sender], cast[scene.recipient], time.perf_counter()
-        fresh = MessageIdentity(new_id(sender.id, str(uuid4())), sender.id, datetime.now().astimezone())
+        sender = cast[scene.sender]
+        recipient = cast[scene.recipient]
+        started = time.perf_counter()
+        fresh = MessageIdentity(
+            new_id(sender.id, str(uuid4())), sender.id, datetime.now().astimezone()
+        )
         message = new_message(fresh, recipient.id, scene.kind, "Exercise", scene.use_case)
         try:
             async with asyncio.timeout(LATE_SECONDS):
                 arrived += await _play_scene(scene, message, sender, recipient)
         except TimeoutError:
-            why = f"{scene.title!r} did not arrive, or was not acknowledged, in {LATE_SECONDS:.0f} s"
+            why = (
+                f"{scene.title!r} did not arrive, or was not acknowledged, in {LATE_SECONDS:.0f} s"
+            )
             raise ClientError(f"{why}: run `hubex trace {fresh.distribution_id}`") from None
         models = f"{summary(message).use_case} → {' + '.join(scene.arrives_as)}"
         milliseconds = (time.perf_counter() - started) * 1000
-        show(f"{sender.name} → {recipient.name}  {scene.title:<29} {models:<21} {milliseconds:5.0f} ms")
+        show(
+            f"{sender.name} → {recipient.name}  {scene.title:<29} {models:<21} "
+            f"{milliseconds:5.0f} ms"
+        )
     return arrived
 
 
@@ -123,7 +163,9 @@ async def _play_scene(scene: Scene, message: bytes, sender: Actor, recipient: Ac
     await sender.send(message)
     arrived = []
     for model in scene.arrives_as:
-        arrived.append(await recipient.receive(lambda read: read.distribution_id.startswith(identifier)))
+        arrived.append(
+            await recipient.receive(lambda read: read.distribution_id.startswith(identifier))
+        )
         read = summary(arrived[-1])
         if read.use_case != model:
             raise ClientError(f"{recipient.name} got {read.use_case} instead of {model}")

@@ -25,24 +25,35 @@ from xml.etree import ElementTree
 
 import pika
 
-HOST, PORT = "@HOST@", int("@PORT@")
+HOST = "@HOST@"
+PORT = int("@PORT@")
 VHOST = "@VHOST@"  # celui de vos envois
 VHOSTS = "@VHOSTS@".split(", ")  # avec ceux où vous recevez
-VHOSTS_WITH_STEP = "@VHOSTS_WITH_STEP@".split(", ")  # le RC-REF des modèles v1 et v2 n'a pas de step
+# Le RC-REF des modèles v1 et v2 n'a pas de step.
+VHOSTS_WITH_STEP = "@VHOSTS_WITH_STEP@".split(", ")
 CLIENT = "@CLIENT@"
 KEYS = {"message": "@KEY_MESSAGE@", "Ack": "@KEY_ACK@", "Error": "@KEY_INFO@"}
 QUEUES = ["@QUEUE_MESSAGE@", "@QUEUE_ACK@", "@QUEUE_INFO@"]
 SAMPLE = "@SAMPLE@"
 MAX_BYTES = int("@MAX_BYTES@")
-CONFIRM_SECONDS, REMIND_SECONDS, RESUBSCRIBE_SECONDS, MAX_PAUSE_SECONDS = 30, 30, 600, 30
+CONFIRM_SECONDS = 30
+REMIND_SECONDS = 30
+RESUBSCRIBE_SECONDS = 600
+MAX_PAUSE_SECONDS = 30
 HEARTBEAT_SECONDS = 4  # pika voit une machine morte en 2 × (4 + 5) s au plus
 CONNECT_SECONDS = 4  # puis l'adresse suivante du hub
 ANSWERS = ("Ack", "Error")
-KIND_NAMES = {"Update": "mise à jour", "Cancel": "annulation", "Ack": "acquittement", "Error": "rapport d'erreur"}
+KIND_NAMES = {
+    "Update": "mise à jour",
+    "Cancel": "annulation",
+    "Ack": "acquittement",
+    "Error": "rapport d'erreur",
+}
 
 HERE = Path(__file__).parent
 BOX = HERE / "boite"
-RECEIVED, UNACKNOWLEDGED = BOX / "recus", BOX / "sans-acquittement"
+RECEIVED = BOX / "recus"
+UNACKNOWLEDGED = BOX / "sans-acquittement"
 SEQUENCE = itertools.count()
 PROCESSING = threading.Lock()
 
@@ -51,7 +62,8 @@ class Message:
     """Un message JSON ou XML, ou une de ses parties. Un chemin s'écrit "errorCode/statusCode"."""
 
     def __init__(self, node):
-        self.node, self.is_xml = node, ElementTree.iselement(node)
+        self.node = node
+        self.is_xml = ElementTree.iselement(node)
 
     def all(self, path):
         """Rend toutes les parties qui ont ce chemin, quels que soient leurs préfixes XML."""
@@ -64,11 +76,16 @@ class Message:
         return [inner for part in parts for inner in part.all(rest)] if rest else parts
 
     def contents(self):
-        above = "contentObject/contentXML/embeddedXMLContent" if self.is_xml else "jsonContent/embeddedJsonContent"
+        above = (
+            "contentObject/contentXML/embeddedXMLContent"
+            if self.is_xml
+            else "jsonContent/embeddedJsonContent"
+        )
         return self.all(f"content/{above}/message")
 
     def get(self, path):
-        """Rend un identifiant ou un code en texte, ou "". En XML, l'indentation n'en fait pas partie."""
+        """Rend un identifiant ou un code en texte, ou "". En XML, l'indentation n'en fait pas
+        partie."""
         for part in self.all(path):
             if self.is_xml:
                 return re.sub(r"[ \t\r\n]+", " ", part.node.text or "").strip(" ")
@@ -90,24 +107,32 @@ class Message:
 
 
 def with_plain_names(xml):
-    """Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse : <prix€> devient <prix_x20ac_>."""
+    """Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse : <prix€>
+    devient <prix_x20ac_>."""
     texts = r"""<!\[CDATA\[.*?]](?=>)|<!--.*?--(?=>)|>[^<]*|"[^"]*"|'[^']*'"""
     rare = r"(?<=<\?).+?(?=\?>)|[^\x00-\xff]|_(?=x)"
-    return re.sub(f"(?s)({texts})|{rare}", lambda found: found[1] or f"_x{ord(found[0][0]):x}_", xml)
+    return re.sub(
+        f"(?s)({texts})|{rare}", lambda found: found[1] or f"_x{ord(found[0][0]):x}_", xml
+    )
 
 
 def parse(body, prepare_xml=str):
-    """Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève ValueError s'il est illisible."""
+    """Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève ValueError s'il est
+    illisible."""
     text = body.decode("utf-8-sig").lstrip()
     try:
-        return Message(ElementTree.fromstring(prepare_xml(text)) if text.startswith("<") else json.loads(text))
+        return Message(
+            ElementTree.fromstring(prepare_xml(text)) if text.startswith("<") else json.loads(text)
+        )
     except ElementTree.ParseError as error:
         raise ValueError(error) from error
 
 
 def say(*lines):
     """Écrit ces lignes d'un bloc. Un texte reçu ne peut pas en ajouter une."""
-    sys.stdout.write("".join(re.sub("[\0-\x1f\x7f-\x9f\u2028\u2029]", " ", line) + "\n" for line in lines))
+    sys.stdout.write(
+        "".join(re.sub("[\0-\x1f\x7f-\x9f\u2028\u2029]", " ", line) + "\n" for line in lines)
+    )
     sys.stdout.flush()
 
 
@@ -137,7 +162,8 @@ def outbox(vhost):
 
 def send(message, vhost):
     """Donne au message un identifiant et des dates, et le met dans la boîte d'envoi du vhost."""
-    identifier, now = f"{CLIENT}_{uuid.uuid4()}", datetime.now().astimezone().replace(microsecond=0)
+    identifier = f"{CLIENT}_{uuid.uuid4()}"
+    now = datetime.now().astimezone().replace(microsecond=0)
     message.replace("distributionID", identifier)
     message.replace("dateTimeSent", now.isoformat())
     message.replace("dateTimeExpires", (now + timedelta(days=1)).isoformat())
@@ -189,14 +215,17 @@ def show_acknowledgement(reference):
 
 
 def faults(error, headers):
-    """Rend une ligne par faute. Le hub écrit « français / anglais » ; le texte d'un autre client reste entier."""
-    code, pieces = error.get("errorCode/statusCode"), error.get("errorCause").split(" / ")
+    """Rend une ligne par faute. Le hub écrit « français / anglais » ; le texte d'un autre client
+    reste entier."""
+    code = error.get("errorCode/statusCode")
+    pieces = error.get("errorCause").split(" / ")
     cause = " / ".join(pieces if "x-hub-client" in headers else pieces[: (len(pieces) + 1) // 2])
     return [f"  {code} {fault}" for fault in re.split(r"(?<=\.) (?=\$|/\w|Autres erreurs)", cause)]
 
 
 def show_error(error, headers):
-    """Règle 5 : montrez la cause à vos utilisateurs. Un message en retard peut encore arriver : il reste attendu."""
+    """Règle 5 : montrez la cause à vos utilisateurs. Un message en retard peut encore arriver : il
+    reste attendu."""
     about = error.get("referencedDistributionID").strip()
     awaited = UNACKNOWLEDGED / file_name(about)
     if not headers.get("x-hub-not-final"):
@@ -211,7 +240,8 @@ def show_error(error, headers):
 
 def process(message, body, headers, vhost):
     """Traite un message, qui est dans les modèles de ce vhost, et l'acquitte sur le même vhost."""
-    kind, identifier = message.get("distributionKind"), message.get("distributionID")
+    kind = message.get("distributionKind")
+    identifier = message.get("distributionID")
     file = RECEIVED / file_name(f"{message.get('senderID')} {identifier}")
     if file.exists():  # règle 3 : une seule fois, même après un redémarrage
         say(f"doublon {identifier}")
@@ -223,7 +253,8 @@ def process(message, body, headers, vhost):
                 show_error(error, headers)
         store(file, body)  # votre logiciel traite ici chaque contenu, dans la même transaction
         say(f"reçu {KIND_NAMES.get(kind, 'message')} {identifier}")
-    if kind not in ANSWERS:  # règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse
+    # Règle 4 ; un doublon aussi, car une panne a pu empêcher la première réponse.
+    if kind not in ANSWERS:
         send(acknowledgement(message, vhost), vhost)
 
 
@@ -248,7 +279,9 @@ def read_inboxes(channel, vhost, end):
         channel.basic_consume(queue, delivered)
     say(f"à l'écoute sur {vhost}")
     # Après une panne entre ses nœuds, le broker peut se taire sur un ancien canal.
-    channel.connection.ioloop.call_later(RESUBSCRIBE_SECONDS, lambda: end("réabonnement périodique"))
+    channel.connection.ioloop.call_later(
+        RESUBSCRIBE_SECONDS, lambda: end("réabonnement périodique")
+    )
 
 
 def publish_outbox(channel, vhost, end):
@@ -265,7 +298,9 @@ def publish_outbox(channel, vhost, end):
     def wait_for_confirm():
         """Attend tant que dure une alarme : une nouvelle connexion serait bloquée aussi."""
         nonlocal timer
-        timer = loop.call_later(CONFIRM_SECONDS, lambda: wait_for_confirm() if is_blocked else end("sans confirmation"))
+        timer = loop.call_later(
+            CONFIRM_SECONDS, lambda: wait_for_confirm() if is_blocked else end("sans confirmation")
+        )
 
     def publish_next(_frame=None):
         nonlocal file, message
@@ -296,12 +331,14 @@ def publish_outbox(channel, vhost, end):
 
 
 def explain(error):
-    """Cite l'erreur de la bibliothèque telle quelle : documentation/premier-jour.md explique ces textes."""
+    """Cite l'erreur de la bibliothèque telle quelle : documentation/premier-jour.md explique ces
+    textes."""
     return f"connexion impossible ou perdue, la bibliothèque dit « {error!r} »"
 
 
 def next_address(tried_at):
-    """Rend l'adresse du hub qui n'a pas servi depuis le plus longtemps : celle qui vient d'échouer passe en dernier."""
+    """Rend l'adresse du hub qui n'a pas servi depuis le plus longtemps : celle qui vient d'échouer
+    passe en dernier."""
     addresses = [found[4][0] for found in socket.getaddrinfo(HOST, PORT, type=socket.SOCK_STREAM)]
     address = min(addresses, key=lambda each: tried_at.get(each, 0))
     tried_at[address] = time.monotonic()
@@ -351,7 +388,8 @@ def connect_and(work, vhost, address):
 
 def keep_connected(name, work, vhost):
     """Se reconnecte sans fin, après une pause qui grandit et qui a une part de hasard."""
-    pause, tried_at = 1, {}
+    pause = 1
+    tried_at = {}
     while True:
         began = time.monotonic()
         try:

@@ -4,15 +4,41 @@ from collections.abc import Mapping
 from typing import Final, Self
 
 _LOGGED_FACTS: Final = frozenset(
-    ("client", "force", "instead", "kind", "limit", "most", "prefix", "reader", "reason", "rule", "senders", "size")
-    + ("source", "target", "use_case", "used", "wanted", "vhost", "perimeter", "carried", "since", "delivered_at")
+    (
+        "client",
+        "force",
+        "instead",
+        "kind",
+        "limit",
+        "most",
+        "prefix",
+        "reader",
+        "reason",
+        "rule",
+        "senders",
+        "size",
+    )
+    + (
+        "source",
+        "target",
+        "use_case",
+        "used",
+        "wanted",
+        "vhost",
+        "perimeter",
+        "carried",
+        "since",
+        "delivered_at",
+    )
     + ("now", "code")
 )
-"""The placeholders whose text comes from the hub, its directory or the models, and never from a body."""
+"""The placeholders whose text comes from the hub, its directory or the models, and never from a
+body."""
 
 
 class Cause(str):
-    """An `errorCause`: French, then English after a slash. It may quote its sender; `logged` never does."""
+    """An `errorCause`: French, then English after a slash. It may quote its sender; `logged` never
+    does."""
 
     logged: str
 

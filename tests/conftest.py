@@ -1,4 +1,5 @@
-"""Choose the tests of a run, and start the brokers that they share. docs/contributing.md describes the suite."""
+"""Choose the tests of a run, and start the brokers that they share. docs/contributing.md describes
+the suite."""
 
 import os
 import signal
@@ -21,24 +22,35 @@ from tests.support.scale import Scale
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--full", action="store_true", help="the tests that a change must pass")
-    parser.addoption("--since", metavar="COMMIT", help="the long tests of what has changed since this commit")
+    parser.addoption(
+        "--since", metavar="COMMIT", help="the long tests of what has changed since this commit"
+    )
     parser.addoption("--nightly", action="store_true", help="all tests, with bigger numbers")
-    parser.addoption("--deployed", action="store_true", help="deploy/ on real Kubernetes, Docker and Elasticsearch")
-    parser.addoption("--install", action="store_true", help="install what a test needs and the machine lacks")
+    parser.addoption(
+        "--deployed",
+        action="store_true",
+        help="deploy/ on real Kubernetes, Docker and Elasticsearch",
+    )
+    parser.addoption(
+        "--install", action="store_true", help="install what a test needs and the machine lacks"
+    )
     parser.addoption("--model-minutes", type=float, help="how long the model test tries new seeds")
     parser.addoption("--model-seed", type=int, help="the one seed that it tries instead")
-    parser.addoption("--flood-seconds", type=float, default=120.0, help="how long a client floods its neighbours")
+    parser.addoption(
+        "--flood-seconds", type=float, default=120.0, help="how long a client floods its neighbours"
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:
     needs.configure(config)
-    # A shell makes a background job ignore Ctrl-C, and every program that a test starts would inherit that.
+    # A shell makes a background job ignore Ctrl-C, and every program that a test starts would
+    # inherit that.
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, lambda *_: None)
     # A terminated run still ends its broker.
     signal.signal(signal.SIGTERM, lambda *_: pytest.exit("terminated", 143))
-    # Only the nightly run tries new examples: a find must not refuse an unrelated change. Deadlines would only measure
-    # how busy the machine is.
+    # Only the nightly run tries new examples: a find must not refuse an unrelated change. Deadlines
+    # would only measure how busy the machine is.
     hypothesis.settings.register_profile(
         "hubex",
         max_examples=2000 if config.option.nightly else 25 if _is_quick_run(config) else 100,
@@ -51,7 +63,8 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Keep the tests of tests/deployed and all others apart. A path on the command line is taken all the same."""
+    """Keep the tests of tests/deployed and all others apart. A path on the command line is taken
+    all the same."""
     if collection_path.parent == selection.DEPLOYED.parent and collection_path.is_dir():
         return (collection_path == selection.DEPLOYED) != config.option.deployed or None
     return None
@@ -71,16 +84,24 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         items[:] = filter(selection.is_for_landing if option.full else selection.is_quick, items)
 
 
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+def pytest_terminal_summary(
+    terminalreporter: pytest.TerminalReporter, config: pytest.Config
+) -> None:
     if "skipped" in terminalreporter.stats and not terminalreporter.hasopt("s"):
-        terminalreporter.write_line("Some tests need a tool or reference files that are not here: -rs lists them.")
+        terminalreporter.write_line(
+            "Some tests need a tool or reference files that are not here: -rs lists them."
+        )
     if _is_quick_run(config):
-        terminalreporter.write_line("These were the quick tests. `./hubex test --full` also tests loss and the pages.")
+        terminalreporter.write_line(
+            "These were the quick tests. `./hubex test --full` also tests loss and the pages."
+        )
 
 
 def _is_quick_run(config: pytest.Config) -> bool:
     option = config.option
-    return not (option.file_or_dir or option.nightly or option.since or option.full or option.deployed)
+    return not (
+        option.file_or_dir or option.nightly or option.since or option.full or option.deployed
+    )
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
@@ -98,8 +119,9 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
 
 @pytest.fixture(scope="session")
 def cluster() -> Iterator[LocalCluster]:
-    """The one broker of the session, started for the first test that asks. Leave it up, and clean up what you
-    make in it; a test that kills it calls `up` afterwards."""
+    """The one broker of the session, started for the first test that asks. Leave it up, and clean
+    up what you make in it; a test that kills it calls `up` afterwards.
+    """
     need(RABBITMQ)
     with temporary_cluster(state_root(), "test") as running:
         yield running
@@ -115,18 +137,29 @@ def tls_cluster() -> Iterator[LocalCluster]:
 
 @pytest.fixture
 def make_hub(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Callable[..., Hub]]:
-    """Return `make_hub(clients, on=cluster, **options)`: a hub with its topology applied and no router started.
+    """Return `make_hub(clients, on=cluster, **options)`: a hub with its topology applied and no
+    router started.
 
-    `clients` is a list, or the number of plain clients for a load. `on` defaults to the shared broker; `options` are
-    those of `Hub`. After the test the broker is brought up again and the hub is removed from it.
+    `clients` is a list, or the number of plain clients for a load. `on` defaults to the shared
+    broker; `options` are those of `Hub`. After the test the broker is brought up again and the hub
+    is removed from it.
     """
     made: list[Hub] = []
 
-    def make(clients: int | Sequence[Client] = CLIENTS, on: LocalCluster | None = None, **options: Any) -> Hub:
+    def make(
+        clients: int | Sequence[Client] = CLIENTS, on: LocalCluster | None = None, **options: Any
+    ) -> Hub:
         chosen = make_clients(clients) if isinstance(clients, int) else clients
         options.setdefault("vhost", f"test-{time.monotonic_ns()}")
         options["workers"] = {"drain_seconds": 20} | options.get("workers", {})
-        made.append(Hub(on or request.getfixturevalue("cluster"), tmp_path / f"hub{len(made)}", chosen, **options))
+        made.append(
+            Hub(
+                on or request.getfixturevalue("cluster"),
+                tmp_path / f"hub{len(made)}",
+                chosen,
+                **options,
+            )
+        )
         made[-1].bench.apply()
         return made[-1]
 
@@ -152,5 +185,7 @@ def scale(nightly: bool) -> Scale:
 @pytest.fixture(autouse=True)
 def _plain_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     """No setting of the hub leaks in from the shell of whoever runs the suite."""
-    for name in [name for name in os.environ if name.startswith("HUBEX_") and name != "HUBEX_RABBITMQ"]:
+    for name in [
+        name for name in os.environ if name.startswith("HUBEX_") and name != "HUBEX_RABBITMQ"
+    ]:
         monkeypatch.delenv(name)

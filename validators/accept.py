@@ -1,11 +1,11 @@
-"""The fast path of validation: msgspec decodes a message into Structs generated from the model, and one generated
-function checks its strings and the limits of its numbers.
+"""The fast path of validation: msgspec decodes a message into Structs generated from the model, and
+one generated function checks its strings and the limits of its numbers.
 
-It never accepts an invalid message, but leaves some valid ones to the slow path: unknown fields of an open class, 1.0
-for an integer, integers beyond 64 bits, 29 February.
+It never accepts an invalid message, but leaves some valid ones to the slow path: unknown fields of
+an open class, 1.0 for an integer, integers beyond 64 bits, 29 February.
 
-The function is generated as Python source without a loop over fields, and checks all date-times at once. Patterns would
-cost twice as much inside the decoder.
+The function is generated as Python source without a loop over fields, and checks all date-times at
+once. Patterns would cost twice as much inside the decoder.
 """
 
 import re
@@ -24,7 +24,8 @@ from validators.patterns import Matcher, matcher
 MODEL_DATE_TIME: Final = r"\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}[\-+]\d{2}:\d{2}"
 """The pattern that the national models give to date-times, without its anchors."""
 MAX_LINES: Final = 5_000
-"""The limit on a generated function. The national models need a few hundred lines; shared classes are inlined."""
+"""The limit on a generated function. The national models need a few hundred lines; shared classes
+are inlined."""
 
 _INT64: Final = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 _DATE_TIME: Final = STRICT_WITHOUT_FRACTION.removeprefix(r"\A").removesuffix(r"\Z")
@@ -48,17 +49,20 @@ Fields = Mapping[int, list[Field]]
 def are_date_times(texts: list[str]) -> bool:
     """Return whether all texts are date-times in the national models' format.
 
-    They are matched joined by newlines, so the total length is checked too: one text might hold two lines.
+    They are matched joined by newlines, so the total length is checked too: one text might hold two
+    lines.
     """
     lines = "\n".join(texts)
-    return not texts or (len(lines) + 1 == _DATE_TIME_LENGTH * len(texts) and _DATE_TIMES(lines) is not None)
+    return not texts or (
+        len(lines) + 1 == _DATE_TIME_LENGTH * len(texts) and _DATE_TIMES(lines) is not None
+    )
 
 
 class StructMaker:
     """Generates one Struct for each class of a model.
 
-    The types do not check patterns, dates and limits: `generate_check` does. With `listed`, a string that uses a
-    nomenclature accepts only its codes.
+    The types do not check patterns, dates and limits: `generate_check` does. With `listed`, a
+    string that uses a nomenclature accepts only its codes.
     """
 
     def __init__(self, listed: bool = False) -> None:
@@ -68,7 +72,8 @@ class StructMaker:
         """The fields of each class that has a Struct, by the node's id."""
 
     def type_of(self, node: Node) -> Any:
-        """Return the type that msgspec decodes a node into, or None if only the slow path can check it."""
+        """Return the type that msgspec decodes a node into, or None if only the slow path can check
+        it."""
         match node:
             case Text():
                 return self._text(node)
@@ -82,12 +87,14 @@ class StructMaker:
                 return None if items is None else _list_of(items, node.min_items, node.max_items)
             case Object():
                 if id(node) not in self._made:
-                    self._made[id(node)] = None  # a class that contains itself is left to the slow path
+                    # A class that contains itself is left to the slow path.
+                    self._made[id(node)] = None
                     self._made[id(node)] = self._struct(node)
                 return self._made[id(node)]
 
     def binds(self, node: Text) -> bool:
-        """Return whether the string needs a check beyond its type: a pattern, a date or a length."""
+        """Return whether the string needs a check beyond its type: a pattern, a date or a
+        length."""
         return node.codes is None and not self._takes_its_list(node) and _is_restricted(node)
 
     def _text(self, node: Text) -> Any:
@@ -95,7 +102,11 @@ class StructMaker:
             return _literal(sorted(node.nomenclature_codes or ()), node)
         if node.codes is not None:
             return _literal(node.codes, node) if _is_restricted(node) else Literal[node.codes]
-        return None if node.date_time and node.pattern is not None and not _is_model_date_time(node) else str
+        return (
+            None
+            if node.date_time and node.pattern is not None and not _is_model_date_time(node)
+            else str
+        )
 
     def _takes_its_list(self, node: Text) -> bool:
         return self._listed and node.nomenclature_codes is not None
@@ -109,10 +120,12 @@ class StructMaker:
             made = self.type_of(inner)
             if made is None and required:
                 return None
-            if made is not None:  # an omitted field counts as unknown, which sends the message to the slow path
+            # An omitted field counts as unknown, which sends the message to the slow path.
+            if made is not None:
                 fields[name] = (made, required)
         self.fields[id(node)] = [
-            Field(f"f{at}", node.fields[name], required) for at, (name, (_, required)) in enumerate(fields.items())
+            Field(f"f{at}", node.fields[name], required)
+            for at, (name, (_, required)) in enumerate(fields.items())
         ]
         return make_struct(node.name, fields)
 
@@ -122,13 +135,16 @@ def _is_restricted(node: Text) -> bool:
 
 
 def _literal(codes: Iterable[str], node: Text) -> Any:
-    """Return a Literal of those codes that the field takes, which replaces its other checks; None if it takes none."""
+    """Return a Literal of those codes that the field takes, which replaces its other checks; None
+    if it takes none."""
     fitting = tuple(code for code in codes if is_valid_text(code, node))
     return Literal[fitting] if fitting else None
 
 
 def _is_model_date_time(node: Text) -> bool:
-    return node.date_time and node.pattern is not None and node.pattern.strip("^$") == MODEL_DATE_TIME
+    return (
+        node.date_time and node.pattern is not None and node.pattern.strip("^$") == MODEL_DATE_TIME
+    )
 
 
 def _list_of(items: Any, low: int, high: int | None) -> Any:
@@ -138,19 +154,26 @@ def _list_of(items: Any, low: int, high: int | None) -> Any:
 
 
 def make_struct(name: str, fields: dict[str, tuple[Any, bool]]) -> Any:
-    """Create a Struct from `{name: (type, required)}`. It refuses unknown fields and nulls; absent fields are None."""
+    """Create a Struct from `{name: (type, required)}`. It refuses unknown fields and nulls; absent
+    fields are None."""
     renamed = {f"f{i}": field for i, field in enumerate(fields)}
     specs: list[Any] = [
         (attribute, fields[field][0]) if fields[field][1] else (attribute, fields[field][0], None)
         for attribute, field in renamed.items()
     ]
-    return msgspec.defstruct(name, specs, rename=renamed, kw_only=True, forbid_unknown_fields=True, gc=False)
+    return msgspec.defstruct(
+        name, specs, rename=renamed, kw_only=True, forbid_unknown_fields=True, gc=False
+    )
 
 
-def generate_check(due: Iterable[str], parts: Iterable[Field], maker: StructMaker) -> Callable[[Any], bool]:
-    """Generate a function that checks that a Struct has the attributes `due` and that its strings in `parts` match.
+def generate_check(
+    due: Iterable[str], parts: Iterable[Field], maker: StructMaker
+) -> Callable[[Any], bool]:
+    """Generate a function that checks that a Struct has the attributes `due` and that its strings
+    in `parts` match.
 
-    If the source would be too long or too deep for Python, the function always returns False: the slow path decides.
+    If the source would be too long or too deep for Python, the function always returns False: the
+    slow path decides.
     """
     writer = _Writer(maker)
     try:
@@ -166,8 +189,10 @@ def generate_check(due: Iterable[str], parts: Iterable[Field], maker: StructMake
 
 
 def only_one(choices: Mapping[str, object]) -> Callable[[Any], Any]:
-    """Generate a function that returns the choice whose attribute is the only one set on a Struct, or None."""
-    lines, names = [" found = None"], {}
+    """Generate a function that returns the choice whose attribute is the only one set on a Struct,
+    or None."""
+    lines = [" found = None"]
+    names = {}
     for number, (attribute, choice) in enumerate(choices.items()):
         names[f"choice_{number}"] = choice
         again = "  if found is not None: return None\n" if number else ""
@@ -210,7 +235,9 @@ class _Writer:
                 if _is_model_date_time(node):
                     self.add(depth, f"date({variable})")
                 elif node.date_time or node.pattern is not None:
-                    match = self._name(_is_date_time if node.pattern is None else matcher(node.pattern))
+                    match = self._name(
+                        _is_date_time if node.pattern is None else matcher(node.pattern)
+                    )
                     self.add(depth, f"if {match}({variable}) is None: return False")
                 if node.date:
                     self.add(depth, f"if not is_date({variable}): return False")
@@ -239,7 +266,9 @@ class _Writer:
         if not isinstance(node, Object):
             return False
         if id(node) not in self._bound:
-            self._bound[id(node)] = any(self._is_bound(field.node) for field in self._maker.fields[id(node)])
+            self._bound[id(node)] = any(
+                self._is_bound(field.node) for field in self._maker.fields[id(node)]
+            )
         return self._bound[id(node)]
 
     def _name(self, match: Matcher) -> str:
@@ -265,11 +294,15 @@ class KnownWhole(tuple[str, ...]):
 
 
 class _Case:
-    """A use case on the fast path. `matches(message)` checks its required header and its strings."""
+    """A use case on the fast path. `matches(message)` checks its required header and its
+    strings."""
 
     def __init__(self, model: str, due: list[str], parts: list[Field], maker: StructMaker) -> None:
-        self.model, self.alone = model, KnownWhole((model,))
-        self._due, self._parts, self._maker = due, parts, maker
+        self.model = model
+        self.alone = KnownWhole((model,))
+        self._due = due
+        self._parts = parts
+        self._maker = maker
 
     @cached_property
     def matches(self) -> Callable[[Any], bool]:
@@ -281,15 +314,21 @@ def _noted(struct: Any, note: Callable[[Any], None]) -> Any:
 
     This reveals duplicate fields, which the decoder overwrites silently.
     """
-    return msgspec.defstruct(struct.__name__, (), bases=(struct,), namespace={"__post_init__": note}, gc=False)
+    return msgspec.defstruct(
+        struct.__name__, (), bases=(struct,), namespace={"__post_init__": note}, gc=False
+    )
 
 
 class Acceptor:
-    """The fast-path decoder for the raw content of a message, for all use cases. Not thread-safe."""
+    """The fast-path decoder for the raw content of a message, for all use cases. Not
+    thread-safe."""
 
-    def __init__(self, header: Object, use_cases: dict[str, tuple[str, bool, Object]], listed: bool = False) -> None:
-        """Build the decoder. `use_cases` maps each root element to its model name, whether it has a header, and its
-        class."""
+    def __init__(
+        self, header: Object, use_cases: dict[str, tuple[str, bool, Object]], listed: bool = False
+    ) -> None:
+        """Build the decoder. `use_cases` maps each root element to its model name, whether it has a
+        header, and its class.
+        """
         maker = StructMaker(listed)
         made_header = {name: maker.type_of(node) for name, node in header.fields.items()}
         usable = all(made_header[name] is not None for name in header.required)
@@ -312,9 +351,11 @@ class Acceptor:
         self._case_of = only_one(cases)
 
     def accept(self, content: bytes | msgspec.Raw) -> tuple[str, ...] | None:
-        """Return the model of each content element, or None if the slow path must decide. Never raises."""
+        """Return the model of each content element, or None if the slow path must decide. Never
+        raises."""
         try:
-            # UTF-8 is checked by the decoder, in every name and text: no field is unknown, so none is skipped here.
+            # UTF-8 is checked by the decoder, in every name and text: no field is unknown, so none
+            # is skipped here.
             elements = self._decode(content)
             # each element has one message and one use case; more means a duplicate field
             if len(self._made) != 2 * len(elements):

@@ -1,4 +1,5 @@
-"""A vhost's code maps: how the codes of a case's qualification change when they leave it and when they enter it.
+"""A vhost's code maps: how the codes of a case's qualification change when they leave it and when
+they enter it.
 
 A site writes them as CSV, or takes the national file; a pack keeps them in `code_maps.json`
 (docs/how-to/map-a-sites-codes.md).
@@ -37,7 +38,8 @@ _Lines = dict[int, list[str]]
 
 
 class ParsedCodeMap(Struct):
-    """What one CSV file gave. `remarks` say what was done with odd lines; `faults` are lines to correct."""
+    """What one CSV file gave. `remarks` say what was done with odd lines; `faults` are lines to
+    correct."""
 
     maps: CodeMaps = {}
     remarks: list[str] = []
@@ -45,7 +47,8 @@ class ParsedCodeMap(Struct):
 
 
 def read_csv(name: str, content: bytes) -> ParsedCodeMap:
-    """Read the map `name`, or all maps of the national file. Commas or semicolons separate the cells."""
+    """Read the map `name`, or all maps of the national file. Commas or semicolons separate the
+    cells."""
     try:
         text = content.decode("utf-8-sig")
         delimiter = ";" if ";" in text.partition("\n")[0] else ","
@@ -58,7 +61,9 @@ def read_csv(name: str, content: bytes) -> ParsedCodeMap:
         return _read_one_map(name, lines)
     if len(header) >= _NATIONAL_COLUMNS:
         return _read_national(lines)
-    return ParsedCodeMap(faults=[f"line 1 must be {','.join(COLUMNS)}, or the header of the national file"])
+    return ParsedCodeMap(
+        faults=[f"line 1 must be {','.join(COLUMNS)}, or the header of the national file"]
+    )
 
 
 def _read_one_map(name: str, lines: _Lines) -> ParsedCodeMap:
@@ -73,27 +78,47 @@ def _read_one_map(name: str, lines: _Lines) -> ParsedCodeMap:
 
 
 def _read_national(lines: _Lines) -> ParsedCodeMap:
-    """Read the national file as the national converter does. Its columns 2 to 8 are the field's path, then version,
-    code and label as received, then as passed on. The older of its two versions is the vhost's own."""
-    table = {number: (cells + [""] * _NATIONAL_COLUMNS)[1:_NATIONAL_COLUMNS] for number, cells in lines.items()}
+    """Read the national file as the national converter does. Its columns 2 to 8 are the field's
+    path, then version, code and label as received, then as passed on. The older of its two versions
+    is the vhost's own.
+    """
+    table = {
+        number: (cells + [""] * _NATIONAL_COLUMNS)[1:_NATIONAL_COLUMNS]
+        for number, cells in lines.items()
+    }
     pairs = Counter(frozenset((cells[1], cells[4])) - {""} for cells in table.values())
     versions = next((pair for pair, _ in pairs.most_common() if len(pair) == 2), None)
     if versions is None:
-        return ParsedCodeMap(faults=["no line has two versions in columns 3 and 6, as those of the national file have"])
-    own, other = sorted(versions, key=lambda version: ([*map(int, re.findall(r"\d{1,9}", version))], version))
+        return ParsedCodeMap(
+            faults=[
+                "no line has two versions in columns 3 and 6, as those of the national file have"
+            ]
+        )
+    own, other = sorted(
+        versions, key=lambda version: ([*map(int, re.findall(r"\d{1,9}", version))], version)
+    )
     ways = {(own, other): LEAVING, (other, own): ENTERING}
     read = ParsedCodeMap(remarks=[f"the vhost has the code lists {own}, the others have {other}"])
     for number, (path, version, code, _, new_version, new, label) in table.items():
         name = ways.get((version, new_version), {}).get(path.rpartition(".")[2])
         if name is None or not code:
-            lacks = "no code" if not code else "another field" if (version, new_version) in ways else "other versions"
+            lacks = (
+                "no code"
+                if not code
+                else "another field"
+                if (version, new_version) in ways
+                else "other versions"
+            )
             read.remarks.append(f"line {number} is left out: it has {lacks}")
             continue
-        rows, row = read.maps.setdefault(name, {}), (new, label) if new and label else ("", "")
+        rows = read.maps.setdefault(name, {})
+        row = (new, label) if new and label else ("", "")
         if rows.get(code, row) != row:
             read.remarks.append(f"line {number} replaces an earlier line for {code}")
         if not row[0]:
-            read.remarks.append(f"line {number} has no new {'label' if new else 'code'}: {code} becomes text")
+            read.remarks.append(
+                f"line {number} has no new {'label' if new else 'code'}: {code} becomes text"
+            )
         rows[code] = row
     if not read.maps:
         read.faults.append(f"no line has a code and, in column 2, one of {', '.join(FIELDS)}")
@@ -101,7 +126,8 @@ def _read_national(lines: _Lines) -> ParsedCodeMap:
 
 
 def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
-    """Check the code maps against the models. Return a line for each map that is unknown or gives invalid codes."""
+    """Check the code maps against the models. Return a line for each map that is unknown or gives
+    invalid codes."""
     faults = []
     for name, rows in maps.items():
         if name not in _FIELD_OF:
@@ -111,7 +137,10 @@ def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
         node = find_node(use_cases.get("createCase") or use_cases.get("createCaseHealth"), path)
         if not isinstance(node, Text):
             faults.append(f"{name}: the pack has no case with {path}")
-        elif refused := [(code, new) for code, (new, _) in rows.items() if new and not is_valid_text(new, node)]:
-            (code, new), more = refused[0], f", like {len(refused) - 1} more" if refused[1:] else ""
+        elif refused := [
+            (code, new) for code, (new, _) in rows.items() if new and not is_valid_text(new, node)
+        ]:
+            (code, new) = refused[0]
+            more = f", like {len(refused) - 1} more" if refused[1:] else ""
             faults.append(f"{name}: {code} becomes {new}, which the models refuse{more}")
     return faults

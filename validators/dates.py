@@ -1,7 +1,8 @@
 """The hub's only parser of RFC 3339 date-times and dates.
 
-The law: an offset is required, `T` and `Z` may be lower case, a leap second (`:60`) and the year 0000 are refused, the
-day must exist in its month. Digits are ASCII. A fraction may be of any length; beyond the microsecond it is dropped.
+The law: an offset is required, `T` and `Z` may be lower case, a leap second (`:60`) and the year
+0000 are refused, the day must exist in its month. Digits are ASCII. A fraction may be of any
+length; beyond the microsecond it is dropped.
 """
 
 import re
@@ -22,7 +23,8 @@ STRICT_WITHOUT_FRACTION: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9]{_OFFSET}\Z"
 STRICT: Final = rf"\A{_DAY}T{_CLOCK}:[0-5][0-9](?:\.[0-9]+)?(?:Z|{_OFFSET})\Z"
 """Matches valid date-times, except those of 29 February or in lower case."""
 
-_SHAPE: Final = re.compile(  # it bounds the hour, because `fromisoformat` takes 24:00 since Python 3.14
+# It bounds the hour, because `fromisoformat` takes 24:00 since Python 3.14.
+_SHAPE: Final = re.compile(
     rf"[0-9]{{4}}-[0-9]{{2}}-[0-9]{{2}}[Tt]{_CLOCK}:[0-9]{{2}}(?:\.[0-9]+)?(?:[Zz]|{_OFFSET})"
 ).fullmatch
 _DATE_SHAPE: Final = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}").fullmatch
@@ -35,7 +37,8 @@ REMEMBERED: Final = 4096
 
 
 def parse_date_time(text: str) -> float:
-    """Parse an RFC 3339 date-time into epoch seconds. Raises ValueError, which does not quote the text."""
+    """Parse an RFC 3339 date-time into epoch seconds. Raises ValueError, which does not quote the
+    text."""
     return _parsed_once(text) if len(text) <= REMEMBERED_CHARACTERS else _parsed(text)
 
 
@@ -53,7 +56,9 @@ def _correction(rest: str) -> float:
     zulu = rest[-1] in "Zz"
     fraction, offset = (rest[:-1], "+00:00") if zulu else (rest[:-6], rest[-6:])
     seconds = int(offset[1:3]) * 3600 + int(offset[4:6]) * 60
-    return (-seconds if offset[0] == "-" else seconds) - float(f"0{fraction[:_FRACTION_CHARACTERS]}")
+    return (-seconds if offset[0] == "-" else seconds) - float(
+        f"0{fraction[:_FRACTION_CHARACTERS]}"
+    )
 
 
 _parsed_once: Final = lru_cache(REMEMBERED)(_parsed)
@@ -84,10 +89,11 @@ FORMATS: Final[Mapping[str, Callable[[str], bool]]] = {"date-time": is_date_time
 
 
 def to_the_second(text: str) -> str:
-    """Format a date-time without its fraction and with a `+HH:MM` offset, as the national models require.
+    """Format a date-time without its fraction and with a `+HH:MM` offset, as the national models
+    require.
 
-    Offsets beyond 14 hours, which XML forbids, are converted to UTC. Raises ValueError for an invalid date-time or a
-    result outside the years 1 to 9999.
+    Offsets beyond 14 hours, which XML forbids, are converted to UTC. Raises ValueError for an
+    invalid date-time or a result outside the years 1 to 9999.
     """
     if _SHAPE(text) is None:
         raise ValueError("not an RFC 3339 date-time with its offset")

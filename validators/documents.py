@@ -1,7 +1,9 @@
-"""Validates and converts files for the command line: a whole message, or one use case with or without its root.
+"""Validates and converts files for the command line: a whole message, or one use case with or
+without its root.
 
-A file that begins with `<` is XML. An object with a single field is one use case if that field has a use case's name or
-holds an object; anything else is a whole message. Only JSON may omit the root; the caller then names the model.
+A file that begins with `<` is XML. An object with a single field is one use case if that field has
+a use case's name or holds an object; anything else is a whole message. Only JSON may omit the root;
+the caller then names the model.
 """
 
 from typing import Any, Final, Literal
@@ -25,8 +27,8 @@ _BLANKS: Final = b" \t\r\n"
 class Document(msgspec.Struct, frozen=True):
     """A validated file.
 
-    `models` has the model of each content element, guessed if the file is invalid. `json` is its JSON text including
-    the root, or None if it could not be parsed.
+    `models` has the model of each content element, guessed if the file is invalid. `json` is its
+    JSON text including the root, or None if it could not be parsed.
     """
 
     format: Format
@@ -47,7 +49,8 @@ def format_of(body: bytes) -> Format:
 
 
 def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
-    """Validate a file and return it with all its faults. `rootless` is the use case of a JSON body without its root."""
+    """Validate a file and return it with all its faults. `rootless` is the use case of a JSON body
+    without its root."""
     try:
         if format_of(body) == "xml":
             return _xml(pack, body)
@@ -59,23 +62,38 @@ def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
         return _case(pack, rootless, value, orjson.dumps({rootless.root: value}), "$")
     except ContentFaults as refused:
         form = format_of(body)
-        return Document(form, False, (), in_elements(refused.faults) if form == "xml" else refused.faults, (), None)
+        return Document(
+            form,
+            False,
+            (),
+            in_elements(refused.faults) if form == "xml" else refused.faults,
+            (),
+            None,
+        )
 
 
-def convert_document(pack: Pack, document: Document, to: Format, rootless: UseCase | None = None) -> bytes:
-    """Convert a valid document to the format `to`. JSON omits the root if the document's use case is `rootless`.
+def convert_document(
+    pack: Pack, document: Document, to: Format, rootless: UseCase | None = None
+) -> bytes:
+    """Convert a valid document to the format `to`. JSON omits the root if the document's use case
+    is `rootless`.
 
     Raises Unwritable if XML cannot represent the document.
     """
     text = document.json or b""
     if to == "json":
         bare = rootless is not None and not document.whole and document.models == (rootless.model,)
-        return orjson.dumps(orjson.loads(text)[rootless.root]) if bare and rootless is not None else text
+        return (
+            orjson.dumps(orjson.loads(text)[rootless.root])
+            if bare and rootless is not None
+            else text
+        )
     return pack.xml.write_message(text) if document.whole else pack.xml.write_case(text)
 
 
 def verdict(document: Document, lang: Lang) -> dict[str, Any]:
-    """Return the validation result as `hubex validate --format json` and the test interface show it."""
+    """Return the validation result as `hubex validate --format json` and the test interface show
+    it."""
     return {
         "valid": not document.faults,
         "model": ", ".join(document.models) or None,
@@ -95,7 +113,9 @@ def _json(pack: Pack, text: bytes, value: Any) -> Document:
         if root in cases:
             return _case(pack, cases[root], body, text, f"$.{root}")
         if isinstance(body, dict):
-            return Document("json", False, (), (Fault("$", "use_case", ", ".join(cases), "none"),), (), text)
+            return Document(
+                "json", False, (), (Fault("$", "use_case", ", ".join(cases), "none"),), (), text
+            )
     faults = pack.check_message(text)
     if faults:
         return Document("json", True, pack.models_in(value), faults, (), text)
@@ -120,7 +140,8 @@ def _xml(pack: Pack, body: bytes) -> Document:
 
 
 def _root_name(body: bytes) -> str | None:
-    """Return the root element's local name, or None for malformed XML, which the reader reports later."""
+    """Return the root element's local name, or None for malformed XML, which the reader reports
+    later."""
     try:
         return etree.QName(parse_xml(body).root).localname
     except ContentFaults:

@@ -1,7 +1,7 @@
 """Validation faults as data: the path, the rule, what is allowed, and the type that was found.
 
-No fault carries a value of the payload. The names of unknown fields are the payload's too: they appear in paths only,
-escaped to ASCII and cut to 64 characters.
+No fault carries a value of the payload. The names of unknown fields are the payload's too: they
+appear in paths only, escaped to ASCII and cut to 64 characters.
 """
 
 import json
@@ -47,7 +47,9 @@ RULES: Final = (
     "left_out",  # a warning: what XML may hold and JSON has no place for
     "xml_text",  # a text with a character that XML 1.0 forbids
     "values",  # more values than a body may hold (`limits`)
-    "more",  # further faults that were counted and not listed: `expected` is how many (at least, from `MAX_COUNTED` on)
+    # Further faults that were counted and not listed: `expected` is how many (at least, from
+    # `MAX_COUNTED` on).
+    "more",
 )
 LEFT_OUT: Final = "left_out"
 MAX_NAME_LENGTH: Final = 64
@@ -60,8 +62,10 @@ _PLAIN_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}").fullmatch
 
 
 class Fault(msgspec.Struct, frozen=True):
-    """One fault. `path` is a JSON path (`$.content[0]…`), `rule` one of `RULES`, `expected` what the model allows,
-    `found` the kind of what is there ("missing", "string", "object"…), never its value."""
+    """One fault. `path` is a JSON path (`$.content[0]…`), `rule` one of `RULES`, `expected` what
+    the model allows, `found` the kind of what is there ("missing", "string", "object"…), never its
+    value.
+    """
 
     path: str
     rule: str
@@ -82,7 +86,8 @@ class EnoughFaults(Exception):
 
 
 class Findings:
-    """Faults as they are found: the first `MAX_FAULTS` are kept, the rest is counted, so that memory stays bounded."""
+    """Faults as they are found: the first `MAX_FAULTS` are kept, the rest is counted, so that
+    memory stays bounded."""
 
     def __init__(self) -> None:
         self._faults: list[Fault] = []
@@ -102,7 +107,8 @@ class Findings:
         return len(self._faults) >= MAX_FAULTS
 
     def faults(self) -> tuple[Fault, ...]:
-        """Return the faults in message order, ending with a "more" fault if some were only counted."""
+        """Return the faults in message order, ending with a "more" fault if some were only
+        counted."""
         more = (Fault("$", "more", str(self._more), ""),) if self._more else ()
         return (*self._faults, *more)
 

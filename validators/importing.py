@@ -1,9 +1,10 @@
 """Converts the national models, as they are published, into a model pack.
 
-The published form is a folder with one JSON Schema per model, code lists inline, and an envelope whose
-`embeddedJsonContent` is a `oneOf` over `<root>: {$ref: <file>}`, with the header's file beside it (`allOf`) where the
-use case has the header. The header alone may be a use case too, in the base namespace: where the `oneOf` has it, the
-pack has it. It has no nomenclatures. Namespaces are in the XSDs beside it (`release.py`).
+The published form is a folder with one JSON Schema per model, code lists inline, and an envelope
+whose `embeddedJsonContent` is a `oneOf` over `<root>: {$ref: <file>}`, with the header's file
+beside it (`allOf`) where the use case has the header. The header alone may be a use case too, in
+the base namespace: where the `oneOf` has it, the pack has it. It has no nomenclatures. Namespaces
+are in the XSDs beside it (`release.py`).
 """
 
 import re
@@ -22,7 +23,9 @@ DRAFT: Final = "http://json-schema.org/draft-07/schema#"
 MAX_NESTING: Final = 20
 """How deep the envelope's `oneOf` and `allOf` are followed: a definition may lead to itself."""
 
-_LEFT_OUT: Final = frozenset(("$schema", "$id", "$comment", "default", "example", "examples", "version"))
+_LEFT_OUT: Final = frozenset(
+    ("$schema", "$id", "$comment", "default", "example", "examples", "version")
+)
 _UNSAFE: Final = re.compile(r"[^A-Za-z0-9_.-]")
 
 Schema = dict[str, Any]
@@ -34,9 +37,19 @@ HEADER_ROOT: Final = "distributionElement"
 """The header's root element, unless the envelope names another."""
 
 _ENVELOPE_ORDER: Final = (
-    "distributionID", "senderID", "dateTimeSent", "dateTimeExpires", "distributionStatus", "distributionKind",
-    "descriptor", "content", "language", "explicitAddress", "explicitAddressScheme", "explicitAddressValue",
-)  # fmt: skip
+    "distributionID",
+    "senderID",
+    "dateTimeSent",
+    "dateTimeExpires",
+    "distributionStatus",
+    "distributionKind",
+    "descriptor",
+    "content",
+    "language",
+    "explicitAddress",
+    "explicitAddressScheme",
+    "explicitAddressValue",
+)
 """The envelope's order in XML; the published JSON Schema has another."""
 
 
@@ -49,23 +62,27 @@ class ImportFaults(Exception):
 
 
 class Imported(NamedTuple):
-    """The files of a pack by relative path, and a line for each fact of its manifest that says where it was read."""
+    """The files of a pack by relative path, and a line for each fact of its manifest that says
+    where it was read."""
 
     files: dict[str, Schema]
     sources: list[str]
 
 
-def import_models(files: Mapping[str, bytes], name: str, shipped: Sequence[Manifest], options: Options) -> Imported:
+def import_models(
+    files: Mapping[str, bytes], name: str, shipped: Sequence[Manifest], options: Options
+) -> Imported:
     """Convert the published `files`, JSON Schemas and XSDs by name, into the pack `name`.
 
-    `shipped` has the manifest of each generation. Raises ImportFaults. Unsupported keywords are left for `load_pack`
-    to find.
+    `shipped` has the manifest of each generation. Raises ImportFaults. Unsupported keywords are
+    left for `load_pack` to find.
     """
     return _Import(files, name, Release(files, options, shipped)).made()
 
 
 class _Branch(NamedTuple):
-    """One use case of an envelope: its root element, its file, and the header's file when it has the header."""
+    """One use case of an envelope: its root element, its file, and the header's file when it has
+    the header."""
 
     root: str
     file: str
@@ -74,24 +91,36 @@ class _Branch(NamedTuple):
 
 class _Import:
     def __init__(self, files: Mapping[str, bytes], name: str, release: Release) -> None:
-        self._name, self._release = name, release
+        self._name = name
+        self._release = release
         self._faults = release.faults
         named = sorted(file for file in files if file.endswith(SUFFIX))
-        self._schemas = {file: schema for file in named if (schema := self._read(file, files[file]))}
+        self._schemas = {
+            file: schema for file in named if (schema := self._read(file, files[file]))
+        }
         self._codes = _CodeLists()
 
     def made(self) -> Imported:
         envelope = self._envelope()
         branches = _branches_of(self._schemas[envelope]) if envelope else []
         header = self._header(branches)
-        wanted = {branch.file for branch in branches} | {branch.header for branch in branches if branch.header}
-        self._faults += [f"{file}: {envelope} needs it" for file in sorted(wanted - self._schemas.keys())]
+        wanted = {branch.file for branch in branches} | {
+            branch.header for branch in branches if branch.header
+        }
+        self._faults += [
+            f"{file}: {envelope} needs it" for file in sorted(wanted - self._schemas.keys())
+        ]
         roots = [branch.root for branch in branches]
-        self._faults += [f"{envelope}: {root!r} twice" for root in sorted({r for r in roots if roots.count(r) > 1})]
+        self._faults += [
+            f"{envelope}: {root!r} twice"
+            for root in sorted({r for r in roots if roots.count(r) > 1})
+        ]
         manifest = None if self._faults else self._manifest(envelope, header, branches)
         if manifest is None:
             raise ImportFaults(list(dict.fromkeys(self._faults)))
-        made = {file_of(ENVELOPE_MODEL): self._made_envelope(self._schemas[envelope], header, branches)}
+        made = {
+            file_of(ENVELOPE_MODEL): self._made_envelope(self._schemas[envelope], header, branches)
+        }
         for file in dict.fromkeys((header, *(case.file for case in branches))):
             made[file] = self._codes.model(model_of(file), self._schemas[file])
         return Imported({**made, **self._codes.files, MANIFEST: manifest}, self._release.sources)
@@ -112,7 +141,11 @@ class _Import:
         best = [file_of(name) for name in ENVELOPES if file_of(name) in found]
         if best or len(found) == 1:
             return (best or found)[0]
-        told = f"could be it: {', '.join(found)}" if found else "no file leads from `content` to use cases"
+        told = (
+            f"could be it: {', '.join(found)}"
+            if found
+            else "no file leads from `content` to use cases"
+        )
         self._faults.append(f"no envelope: {told}")
         return ""
 
@@ -125,7 +158,8 @@ class _Import:
         return ""
 
     def _made_envelope(self, published: Schema, header: str, cases: list[_Branch]) -> Schema:
-        """Rewrite the envelope so that a message has exactly one root element and matches that element's branch."""
+        """Rewrite the envelope so that a message has exactly one root element and matches that
+        element's branch."""
         made = self._codes.model(ENVELOPE_MODEL, {**published, "type": "object"})
         definitions = made["definitions"]
         for place in (made, *definitions.values()):
@@ -139,7 +173,11 @@ class _Import:
         embedded["properties"] = {"message": {"$ref": f"{DEFINITION}Message"}}
         branches: list[Schema] = []
         for case in cases:
-            leaf = {"type": "object", "required": [case.root], "properties": {case.root: {"$ref": case.file}}}
+            leaf = {
+                "type": "object",
+                "required": [case.root],
+                "properties": {case.root: {"$ref": case.file}},
+            }
             branches.append({"allOf": [{"$ref": header}, leaf]} if case.header else leaf)
         one = [{"required": [case.root]} for case in cases]
         definitions["Message"] = {"type": "object", "allOf": [{"oneOf": one}, {"oneOf": branches}]}
@@ -154,25 +192,37 @@ class _Import:
             return None
         schemas = {case.root: self._schemas[case.file] for case in cases}
         ways = (field.split(".") for pair in RENAMED for field in pair)
-        like = release.generation(base, [".".join(way) for way in ways if _has_field(schemas.get(way[0], {}), way[1:])])
+        like = release.generation(
+            base, [".".join(way) for way in ways if _has_field(schemas.get(way[0], {}), way[1:])]
+        )
         if like is None:
             return None
-        namespaces = release.namespaces({case.root: model_of(case.file) for case in cases}, header_root, base, like)
+        namespaces = release.namespaces(
+            {case.root: model_of(case.file) for case in cases}, header_root, base, like
+        )
         # EDXL-DE is a standard of its own, the same in every release.
-        outer, _ = release.declared(like.envelope.root, model_of(envelope)) or (like.envelope.namespace, "")
+        outer, _ = release.declared(like.envelope.root, model_of(envelope)) or (
+            like.envelope.namespace,
+            "",
+        )
         if self._faults:
             return None
-        versions = [str(schema["version"]) for schema in self._schemas.values() if "version" in schema]
+        versions = [
+            str(schema["version"]) for schema in self._schemas.values() if "version" in schema
+        ]
         return {
             "pack": self._name,
             "version": max(versions, default=base.rpartition(":")[2]),
             "generation": like.generation,
             "base_namespace": base,
-            "namespace_aliases": list(like.namespace_aliases) if like.base_namespace == base else [],
+            "namespace_aliases": list(like.namespace_aliases)
+            if like.base_namespace == base
+            else [],
             "envelope": _entry(ENVELOPE_MODEL, like.envelope.root, outer),
             "header": _entry(model_of(header), header_root, base),
             "use_cases": [
-                _entry(model_of(case.file), case.root, namespaces[case.root]) | {"header": case.header is not None}
+                _entry(model_of(case.file), case.root, namespaces[case.root])
+                | {"header": case.header is not None}
                 for case in cases
             ],
         }
@@ -203,13 +253,21 @@ def _embedded_of(envelope: Schema) -> str | None:
         place = _resolved(inner, envelope)
         if isinstance(place, dict) and "items" in place:
             place = _resolved(place["items"], envelope)
-    return reference.removeprefix(DEFINITION) if isinstance(reference, str) and isinstance(place, dict) else None
+    return (
+        reference.removeprefix(DEFINITION)
+        if isinstance(reference, str) and isinstance(place, dict)
+        else None
+    )
 
 
 def _branches_of(envelope: Schema) -> list[_Branch]:
     """Return the use cases of an envelope in order; none if the schema is not an envelope."""
     name = _embedded_of(envelope)
-    return [] if name is None else list(_branches({"$ref": DEFINITION + name}, None, envelope, MAX_NESTING))
+    return (
+        []
+        if name is None
+        else list(_branches({"$ref": DEFINITION + name}, None, envelope, MAX_NESTING))
+    )
 
 
 def _branches(schema: Any, header: str | None, envelope: Schema, depth: int) -> Iterator[_Branch]:
@@ -230,7 +288,8 @@ def _branches(schema: Any, header: str | None, envelope: Schema, depth: int) -> 
 
 
 def _header(part: Any) -> str | None:
-    """Return the header's file if this part of an `allOf` refers to it, directly or through `message`."""
+    """Return the header's file if this part of an `allOf` refers to it, directly or through
+    `message`."""
     return _other_file(part) or _other_file(_field(part, "message"))
 
 
@@ -274,27 +333,36 @@ def _resolved(schema: Any, envelope: Schema) -> Any:
 
 
 class _CodeLists:
-    """Extracts inline code lists from models. `files` maps each list's path in the pack to its schema."""
+    """Extracts inline code lists from models. `files` maps each list's path in the pack to its
+    schema."""
 
     def __init__(self) -> None:
         self.files: dict[str, Schema] = {}
         self._same: dict[bytes, str] = {}
 
     def model(self, model: str, published: Mapping[str, Any]) -> Schema:
-        """Return a model's schema without its publisher's annotations, and with its code lists extracted."""
+        """Return a model's schema without its publisher's annotations, and with its code lists
+        extracted."""
         made: Schema = {"$schema": DRAFT, "$id": file_of(model), **self._kept(published)}
         self._convert_fields(made, f"{model}.root", file_of(model))
         definitions = made.pop("definitions", None)
         if not isinstance(definitions, dict):
             return made if definitions is None else {**made, "definitions": definitions}
-        converted = {name: self._converted(it, f"{model}.{name}", file_of(model)) for name, it in definitions.items()}
+        converted = {
+            name: self._converted(it, f"{model}.{name}", file_of(model))
+            for name, it in definitions.items()
+        }
         return {**made, "definitions": converted} if converted else made
 
     def _kept(self, schema: Mapping[str, Any]) -> Schema:
         return {
             NOTE if keyword == "description" else keyword: value
             for keyword, value in schema.items()
-            if not (keyword in _LEFT_OUT or keyword.startswith("x-") or (keyword == "required" and value == []))
+            if not (
+                keyword in _LEFT_OUT
+                or keyword.startswith("x-")
+                or (keyword == "required" and value == [])
+            )
         }
 
     def _converted(self, schema: Any, place: str, file: str) -> Any:
@@ -315,7 +383,9 @@ class _CodeLists:
     def _convert_fields(self, made: Schema, place: str, file: str) -> None:
         fields = made.get("properties")
         if isinstance(fields, dict):
-            made["properties"] = {name: self._converted(it, f"{place}.{name}", file) for name, it in fields.items()}
+            made["properties"] = {
+                name: self._converted(it, f"{place}.{name}", file) for name, it in fields.items()
+            }
 
     def _list(self, schema: Schema, place: str) -> str:
         """Store a code list and return its path. Identical lists share one file."""

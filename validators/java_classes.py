@@ -1,4 +1,5 @@
-"""The use cases of all releases of the national models, by the Java classes that national files name them with."""
+"""The use cases of all releases of the national models, by the Java classes that national files
+name them with."""
 
 from collections.abc import Mapping
 from typing import Final

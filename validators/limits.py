@@ -1,4 +1,5 @@
-"""Limits on the length of a text and on the value of a number: one table for all that reads, checks or describes them.
+"""Limits on the length of a text and on the value of a number: one table for all that reads, checks
+or describes them.
 
 A length counts Unicode code points, as JSON Schema and XML Schema do.
 """
@@ -10,7 +11,8 @@ from typing import Any, Final, NamedTuple
 
 
 class Kind(NamedTuple):
-    """What a keyword means: the rule of its fault, how a valid value compares with it, and its facet in XML Schema."""
+    """What a keyword means: the rule of its fault, how a valid value compares with it, and its
+    facet in XML Schema."""
 
     rule: str
     sign: str
@@ -56,12 +58,14 @@ class Limit(NamedTuple):
         return bool(_COMPARE[self.kind.sign](measure, self.number))
 
     def strictness(self) -> tuple[int | float, bool]:
-        """Return a key that is greater for the stricter of two lower limits, or of two upper ones."""
+        """Return a key that is greater for the stricter of two lower limits, or of two upper
+        ones."""
         return self.number if self.is_lower else -self.number, self.is_exclusive
 
 
 def limits_of(schema: Mapping[str, Any]) -> tuple[Limit, ...]:
-    """Return the strictest lower and the strictest upper limit of a field, whose keywords must hold numbers.
+    """Return the strictest lower and the strictest upper limit of a field, whose keywords must hold
+    numbers.
 
     Those of an integer become whole and inclusive, which takes the same values.
     """
@@ -80,5 +84,7 @@ def admit(limits: Iterable[Limit], measure: int | float) -> bool:
 
 def _make_whole(limit: Limit) -> Limit:
     if limit.is_lower:
-        return Limit("minimum", floor(limit.number) + 1 if limit.is_exclusive else ceil(limit.number))
+        return Limit(
+            "minimum", floor(limit.number) + 1 if limit.is_exclusive else ceil(limit.number)
+        )
     return Limit("maximum", ceil(limit.number) - 1 if limit.is_exclusive else floor(limit.number))

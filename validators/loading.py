@@ -7,7 +7,14 @@ import msgspec
 import orjson
 
 from validators.code_maps import CODE_MAPS, CodeMaps, find_faults
-from validators.manifest import MANIFEST, Manifest, ManifestError, ModelEntry, UseCase, read_manifest
+from validators.manifest import (
+    MANIFEST,
+    Manifest,
+    ManifestError,
+    ModelEntry,
+    UseCase,
+    read_manifest,
+)
 from validators.model import Array, Node, Object, Text
 from validators.nomenclatures import Code, Nomenclature
 from validators.packs import Model, Pack
@@ -17,7 +24,8 @@ from validators.verdict import ModelValidator
 CODES_FOLDER: Final = "codes"
 NOMENCLATURES_FOLDER: Final = "nomenclatures"
 OPAQUE: Final = frozenset(("Message",))
-"""The envelope's definition whose inside is the use cases' own: it is checked by root element, not by trying all."""
+"""The envelope's definition whose inside is the use cases' own: it is checked by root element, not
+by trying all."""
 
 WAY_TO_MESSAGE: Final = ("content", "jsonContent", "embeddedJsonContent", "message")
 
@@ -45,8 +53,12 @@ class _Loader:
 
     def load(self) -> Pack:
         manifest = self._manifest()
-        published = {path.stem: self._nomenclature(path) for path in self._files(NOMENCLATURES_FOLDER)}
-        self._nomenclatures = {name: frozenset(each.code for each in codes) for name, codes in published.items()}
+        published = {
+            path.stem: self._nomenclature(path) for path in self._files(NOMENCLATURES_FOLDER)
+        }
+        self._nomenclatures = {
+            name: frozenset(each.code for each in codes) for name, codes in published.items()
+        }
         names = [f"{CODES_FOLDER}/{path.name}" for path in self._files(CODES_FOLDER)]
         self._codes = {name: self._schema(name) for name in names}
         self._lists = {name: self._code_list(name, schema) for name, schema in self._codes.items()}
@@ -55,7 +67,9 @@ class _Loader:
         self._check_way(envelope.node, manifest.envelope.file)
         content = self._model(manifest.envelope, _content_only(shell), OPAQUE)
         header = self._model(manifest.header, self._schema(manifest.header.file))
-        use_cases = {case.root: self._model(case, self._schema(case.file)) for case in manifest.use_cases}
+        use_cases = {
+            case.root: self._model(case, self._schema(case.file)) for case in manifest.use_cases
+        }
         maps = self._code_maps({root: model.node for root, model in use_cases.items()})
         if self._faults:
             raise PackError(self._folder, list(dict.fromkeys(self._faults)))
@@ -94,7 +108,9 @@ class _Loader:
         else:
             if found.nomenclature == path.stem and found.codes:
                 return found.codes
-            self._faults.append(f"{name}: the list of the file's name is due, with at least one code")
+            self._faults.append(
+                f"{name}: the list of the file's name is due, with at least one code"
+            )
         return ()
 
     def _code_list(self, name: str, schema: Schema) -> Text:
@@ -105,7 +121,9 @@ class _Loader:
         self._faults += reader.faults
         return node
 
-    def _model(self, entry: ModelEntry | UseCase, schema: Schema, opaque: frozenset[str] = frozenset()) -> Model:
+    def _model(
+        self, entry: ModelEntry | UseCase, schema: Schema, opaque: frozenset[str] = frozenset()
+    ) -> Model:
         node = Object(entry.model)
         if schema:
             reader = SchemaReader(entry.file, schema, self._nomenclatures, self._lists, opaque)
@@ -114,18 +132,23 @@ class _Loader:
         return Model(entry.model, node, ModelValidator(schema, self._codes, opaque))
 
     def _check_way(self, envelope: Object, file: str) -> None:
-        """Check that the envelope requires every field on the path to `message`; else a message could escape
-        validation."""
+        """Check that the envelope requires every field on the path to `message`; else a message
+        could escape validation.
+        """
         node: Node | None = envelope
         for name in WAY_TO_MESSAGE:
             if not isinstance(node, Object) or name not in node.required:
-                self._faults.append(f"{file}: {name!r} must be there and required, on the way to the message")
+                self._faults.append(
+                    f"{file}: {name!r} must be there and required, on the way to the message"
+                )
                 return
             node = node.fields.get(name)
             if name == WAY_TO_MESSAGE[0]:
                 node = node.items if isinstance(node, Array) else None
         if not isinstance(node, Object) or node.name not in OPAQUE:
-            self._faults.append(f"{file}: {WAY_TO_MESSAGE[-1]!r} must be the definition {min(OPAQUE)!r}")
+            self._faults.append(
+                f"{file}: {WAY_TO_MESSAGE[-1]!r} must be the definition {min(OPAQUE)!r}"
+            )
 
     def _schema(self, file: str) -> Schema:
         try:

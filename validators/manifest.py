@@ -27,8 +27,9 @@ class UseCase(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Manifest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a pack holds. `namespace_aliases`: earlier base namespaces that are read and never written. `generation`:
-    the shipped pack whose conversions hold for it; "" when none do."""
+    """What a pack holds. `namespace_aliases`: earlier base namespaces that are read and never
+    written. `generation`: the shipped pack whose conversions hold for it; "" when none do.
+    """
 
     pack: str
     version: str
@@ -41,7 +42,8 @@ class Manifest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ManifestError(Exception):
-    """A manifest that cannot be used; `faults` says everything that is wrong with it, one line each."""
+    """A manifest that cannot be used; `faults` says everything that is wrong with it, one line
+    each."""
 
     def __init__(self, faults: list[str]) -> None:
         super().__init__("; ".join(faults))
@@ -71,7 +73,11 @@ def _check(value: Any, struct: type[msgspec.Struct], path: str, faults: list[str
         return
     fields = msgspec.structs.fields(struct)
     known = {field.name: field.type for field in fields}
-    faults += [f"{path}: {field.name!r} is missing" for field in fields if field.required and field.name not in value]
+    faults += [
+        f"{path}: {field.name!r} is missing"
+        for field in fields
+        if field.required and field.name not in value
+    ]
     faults += [f"{path}: {name!r} is unknown" for name in value if name not in known]
     for name, kind in known.items():
         if name not in value:

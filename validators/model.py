@@ -18,7 +18,8 @@ class Text:
     nomenclature: str | None = None
     """The nomenclature that the field draws on."""
     nomenclature_codes: frozenset[str] | None = None
-    """The nomenclature's codes, if the schema also allows others: those cause a warning. None disables the warning."""
+    """The nomenclature's codes, if the schema also allows others: those cause a warning. None
+    disables the warning."""
     date: bool = False
     """Whether it is a day without a time."""
     limits: tuple[Limit, ...] = ()
@@ -60,7 +61,8 @@ Node = Text | Number | Boolean | Array | Object
 
 
 def find_node(model: Node | None, path: str) -> Node | None:
-    """Return the node of a field, or of its elements if it is a list; None if the model lacks the field."""
+    """Return the node of a field, or of its elements if it is a list; None if the model lacks the
+    field."""
     for name in path.split("."):
         model = model.fields.get(name) if isinstance(model, Object) else None
         model = model.items if isinstance(model, Array) else model

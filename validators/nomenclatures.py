@@ -1,5 +1,6 @@
-"""Nomenclatures: published code lists that fields draw on. A code outside its list, where the schema lets it pass, is a
-warning and never a refusal."""
+"""Nomenclatures: published code lists that fields draw on. A code outside its list, where the
+schema lets it pass, is a warning and never a refusal.
+"""
 
 import re
 from collections.abc import Iterable
@@ -15,7 +16,9 @@ RULE: Final = "nomenclature"
 MAX_WARNINGS: Final = 100
 """How many are listed for one message: the search ends there."""
 
-_BEFORE_THE_FIELD: Final = re.compile(r"^\$(\.content\[\d+\]\.jsonContent\.embeddedJsonContent\.message)?\.?|\[\d+\]")
+_BEFORE_THE_FIELD: Final = re.compile(
+    r"^\$(\.content\[\d+\]\.jsonContent\.embeddedJsonContent\.message)?\.?|\[\d+\]"
+)
 
 
 class Code(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -26,7 +29,8 @@ class Code(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Nomenclature(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One file of a pack's folder `nomenclatures`, named after the list. `version`: "" where none is published."""
+    """One file of a pack's folder `nomenclatures`, named after the list. `version`: "" where none
+    is published."""
 
     nomenclature: str
     codes: tuple[Code, ...]
@@ -34,7 +38,8 @@ class Nomenclature(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class NomenclatureIndex:
-    """An index of the fields that use a nomenclature, so that only those branches of a value are walked."""
+    """An index of the fields that use a nomenclature, so that only those branches of a value are
+    walked."""
 
     def __init__(self, roots: Iterable[Object]) -> None:
         classes: dict[int, Object] = {}
@@ -46,7 +51,11 @@ class NomenclatureIndex:
         while before < len(self._fields):  # classes may contain themselves
             before = len(self._fields)
             for key, found in classes.items():
-                leading = [(n, field_path("", n), inner) for n, inner in found.fields.items() if self._leads(inner)]
+                leading = [
+                    (n, field_path("", n), inner)
+                    for n, inner in found.fields.items()
+                    if self._leads(inner)
+                ]
                 if leading:
                     self._fields[key] = leading
 
@@ -58,7 +67,11 @@ class NomenclatureIndex:
         if len(found) >= MAX_WARNINGS:
             return
         if isinstance(node, Text):
-            if node.nomenclature_codes is not None and isinstance(value, str) and value not in node.nomenclature_codes:
+            if (
+                node.nomenclature_codes is not None
+                and isinstance(value, str)
+                and value not in node.nomenclature_codes
+            ):
                 found.append(Fault(path, RULE, node.nomenclature or "", "string"))
         elif isinstance(node, Array):
             for index, item in enumerate(value if isinstance(value, list) else ()):
@@ -88,5 +101,6 @@ def _gather(node: Node, classes: dict[int, Object]) -> None:
 
 
 def field_of(warning: Fault) -> str:
-    """Return a warning's path below the message, without indices, for counting: `createCase.qualification.code`."""
+    """Return a warning's path below the message, without indices, for counting:
+    `createCase.qualification.code`."""
     return _BEFORE_THE_FIELD.sub("", warning.path)

@@ -1,8 +1,9 @@
-"""A model pack: the checks of one vhost, loaded from a folder of JSON Schemas and its manifest (`loading`).
+"""A model pack: the checks of one vhost, loaded from a folder of JSON Schemas and its manifest
+(`loading`).
 
-A message holds exactly one use case, found by its root element; none or two are refused, even if one of them is valid.
-The header must be there where the use case has one. What the models leave open (fields beside the use case in
-`message`, fields beside `message`) is accepted.
+A message holds exactly one use case, found by its root element; none or two are refused, even if
+one of them is valid. The header must be there where the use case has one. What the models leave
+open (fields beside the use case in `message`, fields beside `message`) is accepted.
 """
 
 from collections.abc import Iterator, Mapping
@@ -33,7 +34,8 @@ class Model(NamedTuple):
 
 
 class Pack:
-    """Validates messages against one model pack. Raises only `ContentFaults`, whatever the input."""
+    """Validates messages against one model pack. Raises only `ContentFaults`, whatever the
+    input."""
 
     def __init__(
         self,
@@ -47,7 +49,8 @@ class Pack:
     ) -> None:
         """Build the pack. `use_cases` maps root elements to models.
 
-        `envelope` validates whole messages and `content` only that field; neither looks inside `message`.
+        `envelope` validates whole messages and `content` only that field; neither looks inside
+        `message`.
         """
         self.manifest = manifest
         self.code_maps = code_maps
@@ -55,12 +58,20 @@ class Pack:
         """The published codes with their labels, by the name of the nomenclature."""
         self.name = manifest.pack
         self.version = manifest.version
-        self._envelope, self._content, self._header, self._use_cases = envelope, content, header, use_cases
+        self._envelope = envelope
+        self._content = content
+        self._header = header
+        self._use_cases = use_cases
         self._headed = frozenset(case.root for case in manifest.use_cases if case.header)
-        roots = {root: (model.name, root in self._headed, model.node) for root, model in use_cases.items()}
+        roots = {
+            root: (model.name, root in self._headed, model.node)
+            for root, model in use_cases.items()
+        }
         self._accept = Acceptor(header.node, roots).accept
         self._accept_listed = Acceptor(header.node, roots, listed=True).accept
-        self._watch = NomenclatureIndex([header.node, *(model.node for model in use_cases.values())])
+        self._watch = NomenclatureIndex(
+            [header.node, *(model.node for model in use_cases.values())]
+        )
         self.xml = XmlForm(manifest, *self.classes())
         """Converts this pack's messages and use cases between XML and JSON."""
 
@@ -70,14 +81,16 @@ class Pack:
             _ = model.valid.function
 
     def classes(self) -> tuple[Object, Object, dict[str, Object]]:
-        """Return the root classes of the envelope, of the header, and of each use case by its root element."""
+        """Return the root classes of the envelope, of the header, and of each use case by its root
+        element."""
         cases = {root: model.node for root, model in self._use_cases.items()}
         return self._envelope.node, self._header.node, cases
 
     def check(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
         """Validate the content and return the model of each element ("RC-EDA", …).
 
-        `content` is the raw JSON of the envelope's `content` field. Raises ContentFaults with every fault otherwise.
+        `content` is the raw JSON of the envelope's `content` field. Raises ContentFaults with every
+        fault otherwise.
         """
         return self._accept(content) or self._check_slowly(content)
 
@@ -129,7 +142,11 @@ class Pack:
 
     def models_in(self, value: Any) -> tuple[str, ...]:
         """Guess the models of a parsed message from its root elements, without validating it."""
-        return tuple(model.name for _, message in _messages(value) for model in self._cases_in(message).values())
+        return tuple(
+            model.name
+            for _, message in _messages(value)
+            for model in self._cases_in(message).values()
+        )
 
     def all_faults(self, reading: XmlReading) -> tuple[Fault, ...]:
         """Return all faults of a message read from XML, beginning with the XML-specific ones."""
@@ -144,8 +161,9 @@ class Pack:
         return tuple(repeats(value, frozenset(self._use_cases)))
 
     def _models_of(self, value: Any, outline: Model, twice: tuple[Fault, ...]) -> tuple[str, ...]:
-        """Return the model of each message in a value. Raises ContentFaults if it is invalid or `twice` is not
-        empty."""
+        """Return the model of each message in a value. Raises ContentFaults if it is invalid or
+        `twice` is not empty.
+        """
         if not twice and outline.valid(value):
             models = [self._model_of(message) for _, message in _messages(value)]
             if None not in models:
@@ -161,7 +179,9 @@ class Pack:
         if len(present) != 1:
             return None
         ((root, model),) = present.items()
-        if (root in self._headed and not self._header.valid(message)) or not model.valid(message[root]):
+        if (root in self._headed and not self._header.valid(message)) or not model.valid(
+            message[root]
+        ):
             return None
         return model.name
 
@@ -179,7 +199,9 @@ class Pack:
     def _collect_message(self, message: dict[str, Any], path: str, findings: Findings) -> None:
         present = self._cases_in(message)
         if len(present) != 1:
-            findings.add(path, "use_case", ", ".join(self._use_cases), "several" if present else "none")
+            findings.add(
+                path, "use_case", ", ".join(self._use_cases), "several" if present else "none"
+            )
         begun = not present and not message.keys().isdisjoint(self._header.node.fields)
         if begun or not self._headed.isdisjoint(present):
             collect(message, self._header.node, path, findings)
@@ -191,7 +213,8 @@ def _messages(value: Any) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield the path and value of each message in the content, skipping malformed elements."""
     content = value.get("content") if isinstance(value, dict) else None
     for index, element in enumerate(content if isinstance(content, list) else ()):
-        found, path = element, f"$.content[{index}]"
+        found = element
+        path = f"$.content[{index}]"
         for name in PATH_TO_MESSAGE:
             found = found.get(name) if isinstance(found, dict) else None
             path = f"{path}.{name}"

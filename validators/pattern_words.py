@@ -1,4 +1,5 @@
-"""Says what a pattern asks for, in French or English and with an example. People are never shown the pattern."""
+"""Says what a pattern asks for, in French or English and with an example. People are never shown
+the pattern."""
 
 import re
 from functools import lru_cache
@@ -47,12 +48,18 @@ _PATTERNS: Final = (
     ("9<4>-9<2>-9<2>", "une date : année, mois, jour", "a date: year, month, day"),
     (r"9<(\d+)>", "{0} chiffres", "{0} digits"),
     (r"\\\+9<(\d+),(\d+)>", "+ puis {0} à {1} chiffres", "+, then {0} to {1} digits"),
-    (r"\\\+\?9<(\d+),(\d+)>", "{0} à {1} chiffres, un + devant si besoin", "{0} to {1} digits, perhaps after a +"),
+    (
+        r"\\\+\?9<(\d+),(\d+)>",
+        "{0} à {1} chiffres, un + devant si besoin",
+        "{0} to {1} digits, perhaps after a +",
+    ),
     (r"(\d+)9<(\d+)>", "{0} puis {1} chiffres", "{0}, then {1} digits"),
     (
         r"\(W\\\.\?\)<(\d+),(\d+)>",
-        "{0} caractères au moins, en {1} mots au plus, sans accent ni espace, séparés par des points",
-        "{0} characters at least, in up to {1} words without accents or blanks, with dots between them",
+        "{0} caractères au moins, en {1} mots au plus, sans accent ni espace, "
+        "séparés par des points",
+        "{0} characters at least, in up to {1} words without accents or blanks, "
+        "with dots between them",
     ),
     (
         r"fr\(\\\.W\)<(\d+),(\d+)>",
@@ -64,15 +71,32 @@ _PATTERNS: Final = (
         "{0} mots au moins, puis {1}, puis un ou deux mots, séparés par des points",
         "{0} words at least, then {1}, then one or two words, with dots between them",
     ),
-    (r"P9<1,\d+>\[YMWD\]", "une durée : P, un nombre, puis Y, M, W ou D", "a duration: P, a number, then Y, M, W or D"),
+    (
+        r"P9<1,\d+>\[YMWD\]",
+        "une durée : P, un nombre, puis Y, M, W ou D",
+        "a duration: P, a number, then Y, M, W or D",
+    ),
     ("([A-Z])9<2>", "{0} et deux chiffres", "{0} and two digits"),
-    (r"([A-Z])9<2>\(\\\.9<2>\)<2>", "{0} et trois fois deux chiffres", "{0} and three times two digits"),
-    (r"([A-Z])9<2>\\\.9<2>.*", "{0} et deux ou trois fois deux chiffres", "{0} and two or three times two digits"),
+    (
+        r"([A-Z])9<2>\(\\\.9<2>\)<2>",
+        "{0} et trois fois deux chiffres",
+        "{0} and three times two digits",
+    ),
+    (
+        r"([A-Z])9<2>\\\.9<2>.*",
+        "{0} et deux ou trois fois deux chiffres",
+        "{0} and two or three times two digits",
+    ),
     (r"\[A-Z\]9<2>\(.*", "un code de la CIM-10", "a code of ICD-10"),
     (".*@.*", "une adresse électronique", "an e-mail address"),
-    (r".*\|9<9>\|9<14>\|.*", "un numéro FINESS, SIREN, SIRET ou UAI", "a FINESS, SIREN, SIRET or UAI number"),
+    (
+        r".*\|9<9>\|9<14>\|.*",
+        "un numéro FINESS, SIREN, SIRET ou UAI",
+        "a FINESS, SIREN, SIRET or UAI number",
+    ),
 )
-"""The patterns of the national models, with `9` for a digit, `W` for a word and `<>` for `{}` -> what they ask for."""
+"""The patterns of the national models, with `9` for a digit, `W` for a word and `<>` for `{}` ->
+what they ask for."""
 
 
 def rule_of(pattern: str, lang: str) -> str:
@@ -93,7 +117,8 @@ def example_of(pattern: str) -> str:
 
 @lru_cache(maxsize=1024)
 def described(pattern: str, lang: str) -> str:
-    """Return the rule and an example. A pattern of an XML schema may be in a dialect that gives no example."""
+    """Return the rule and an example. A pattern of an XML schema may be in a dialect that gives no
+    example."""
     try:
         example = example_of(pattern)
     except PatternError:

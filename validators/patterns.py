@@ -1,9 +1,11 @@
 """Matches JSON Schema patterns (ECMA-262) with RE2, whose time is linear in the length of the text.
 
-Python's `re` backtracks: with the national pattern of ids it runs for minutes on 64 characters made for it.
+Python's `re` backtracks: with the national pattern of ids it runs for minutes on 64 characters made
+for it.
 
-`$` is the end of the text only, `\\d` and `\\w` are ASCII, `.` leaves out the four line terminators. Only syntax that
-means the same in both languages is taken: no look-around, back-reference, `\\b`, escape by number, or inner anchor.
+`$` is the end of the text only, `\\d` and `\\w` are ASCII, `.` leaves out the four line
+terminators. Only syntax that means the same in both languages is taken: no look-around,
+back-reference, `\\b`, escape by number, or inner anchor.
 """
 
 import re
@@ -25,7 +27,9 @@ _CHARACTER: Final = rf"{_ESCAPE}|\\S|\[\^?+(?:{_ESCAPE}|[^\\\]])+\]|[^\\^$*+?()\
 _COUNT: Final = r"(?:0|[1-9][0-9]{0,3})"  # RE2 would read other counts as plain text
 _REPEAT: Final = rf"(?:[*+?]|\{{(?P<least>{_COUNT})(?:,{_COUNT}?)?\}})\??"
 _ANCHOR: Final = r"(?<![^|])\^|\$(?![^|])"
-_TOKEN: Final = re.compile(rf"(?P<atom>{_CHARACTER}|\))(?P<repeat>{_REPEAT}|)|\((?:\?:)?|\||{_ANCHOR}")
+_TOKEN: Final = re.compile(
+    rf"(?P<atom>{_CHARACTER}|\))(?P<repeat>{_REPEAT}|)|\((?:\?:)?|\||{_ANCHOR}"
+)
 
 _OPTIONS: Final = re2.Options()
 _OPTIONS.log_errors = False  # else it writes to standard error
@@ -37,7 +41,8 @@ class PatternError(ValueError):
 
 @lru_cache(maxsize=1024)
 def matcher(pattern: str, *, whole: bool = False) -> Matcher:
-    """Compile a pattern that may occur anywhere in a text, or must match it `whole`. Raises PatternError."""
+    """Compile a pattern that may occur anywhere in a text, or must match it `whole`. Raises
+    PatternError."""
     # A set of one pattern finds no positions, and so is several times faster than `re2.search`.
     compiled = re2.Set.FullMatchSet(_OPTIONS) if whole else re2.Set.SearchSet(_OPTIONS)
     try:
@@ -55,12 +60,15 @@ def shortest_match(pattern: str) -> str:
     """Return a short text that a valid pattern takes, of letters and digits where it can be."""
     candidates = {*map(chr, range(256)), *pattern}
     plainest_first = sorted(
-        candidates, key=lambda char: (not char.isascii(), not char.isalnum(), not char.isprintable(), char)
+        candidates,
+        key=lambda char: (not char.isascii(), not char.isalnum(), not char.isprintable(), char),
     )
     groups = [[""]]  # for each open group, a text for each of its alternatives
     for token in _tokens(pattern):
         if atom := token["atom"]:
-            text = groups.pop()[0] if atom == ")" else next(filter(matcher(atom), plainest_first), "")
+            text = (
+                groups.pop()[0] if atom == ")" else next(filter(matcher(atom), plainest_first), "")
+            )
             is_optional = token["repeat"].startswith(("*", "?"))
             groups[-1][-1] += "" if is_optional else text * int(token["least"] or 1)
         elif token[0] == "|":

@@ -1,7 +1,7 @@
 """Parses a JSON body. The fault for an unreadable body says what its bytes seem to be.
 
-Values are counted before parsing, because the cost grows with their number. The limit is generous: the largest
-published sample has a few hundred values.
+Values are counted before parsing, because the cost grows with their number. The limit is generous:
+the largest published sample has a few hundred values.
 """
 
 import re
@@ -13,22 +13,31 @@ import orjson
 from validators.faults import ContentFaults, Fault
 
 MAX_VALUES: Final = 32_768
-"""The limit on JSON values or XML elements in one body. Each may cost up to 3 µs in each step (parsing, validating,
-explaining, converting): about 200 ms in all (tests/unit/fuzz/test_cost.py)."""
+"""The limit on JSON values or XML elements in one body. Each may cost up to 3 µs in each step
+(parsing, validating, explaining, converting): about 200 ms in all (tests/unit/fuzz/test_cost.py).
+"""
 CROWDED: Final = Fault("$", "values", str(MAX_VALUES), "more")
-COMPRESSED: Final = {b"\x1f\x8b": "gzip", b"\x78\x01": "deflate", b"\x78\x9c": "deflate", b"\x78\xda": "deflate"}
+COMPRESSED: Final = {
+    b"\x1f\x8b": "gzip",
+    b"\x78\x01": "deflate",
+    b"\x78\x9c": "deflate",
+    b"\x78\xda": "deflate",
+}
 WIDE: Final = "UTF-16"
 BYTE_ORDER_MARK: Final = b"\xef\xbb\xbf"
 
-_SPARE_BYTES: Final = 2 * MAX_VALUES  # a value takes at least two bytes: a shorter body need not be looked at
+# A value takes at least two bytes: a shorter body need not be looked at.
+_SPARE_BYTES: Final = 2 * MAX_VALUES
 _WIDE_MARKS: Final = (b"\xff\xfe", b"\xfe\xff")
 _ESCAPED_SURROGATE: Final = re.compile(r"\\u[dD][89a-fA-F][0-9a-fA-F]{2}").match
 _CUT_EMOJI: Final = re.compile(rb"\xed[\xa0-\xbf][\x80-\xbf]|\xf0\x9f").match
-"""Where a body stops being UTF-8: a surrogate written as if it were a character, or the first bytes of an emoji."""
+"""Where a body stops being UTF-8: a surrogate written as if it were a character, or the first bytes
+of an emoji."""
 
 
 def is_crowded_json(text: bytes) -> bool:
-    """Return whether a JSON text has more than `MAX_VALUES` values, ignoring punctuation inside strings."""
+    """Return whether a JSON text has more than `MAX_VALUES` values, ignoring punctuation inside
+    strings."""
     if len(text) < _SPARE_BYTES or _signs(text) <= MAX_VALUES:
         return False
     without_escapes = text.replace(b"\\\\", b"").replace(b'\\"', b"")
@@ -36,19 +45,22 @@ def is_crowded_json(text: bytes) -> bool:
 
 
 def is_crowded_xml(text: bytes) -> bool:
-    """Return whether an XML text has more than `MAX_VALUES` elements, comments and processing instructions."""
+    """Return whether an XML text has more than `MAX_VALUES` elements, comments and processing
+    instructions."""
     return len(text) >= _SPARE_BYTES and text.count(b"<") - text.count(b"</") > MAX_VALUES
 
 
 def _signs(text: bytes) -> int:
-    """Estimate the number of values by counting commas and opening brackets. An empty container counts twice."""
+    """Estimate the number of values by counting commas and opening brackets. An empty container
+    counts twice."""
     return text.count(b",") + text.count(b"[") + text.count(b"{")
 
 
 def parse(body: bytes | msgspec.Raw) -> Any:
     """Parse a UTF-8 JSON text, or raise ContentFaults. The last of two equal names wins.
 
-    Also refuses a byte-order mark, more than 1024 levels, numbers beyond a double, and lone surrogates.
+    Also refuses a byte-order mark, more than 1024 levels, numbers beyond a double, and lone
+    surrogates.
     """
     refuse_other_encodings(body)
     try:
@@ -71,12 +83,14 @@ def half_a_character(place: str) -> ContentFaults:
 def refuse_other_encodings(body: bytes | msgspec.Raw) -> None:
     """Raise ContentFaults unless the body is UTF-8.
 
-    The fault's `found` is the compression format, `WIDE`, or the position as line:column (in bytes, from 1).
+    The fault's `found` is the compression format, `WIDE`, or the position as line:column (in bytes,
+    from 1).
     """
     try:
         str(body, "utf-8")
     except UnicodeDecodeError as error:
-        text, at = bytes(body), error.start
+        text = bytes(body)
+        at = error.start
         place = f"{text.count(10, 0, at) + 1}:{at - text.rfind(10, 0, at)}"
         found = COMPRESSED.get(text[:2]) or (WIDE if _is_wide(text) else place)
         if found == place and _CUT_EMOJI(text, at) is not None:
@@ -85,7 +99,8 @@ def refuse_other_encodings(body: bytes | msgspec.Raw) -> None:
 
 
 def refuse_wide(body: bytes) -> None:
-    """Raise ContentFaults for UTF-16 that happens to be valid UTF-8, where a syntax error would mislead."""
+    """Raise ContentFaults for UTF-16 that happens to be valid UTF-8, where a syntax error would
+    mislead."""
     if _is_wide(body):
         raise ContentFaults([Fault("$", "utf8", "UTF-8", WIDE)])
 

@@ -1,8 +1,9 @@
-"""Finds duplicate JSON fields. Some parsers keep the first, others the last, and some read `Message` as `message`.
+"""Finds duplicate JSON fields. Some parsers keep the first, others the last, and some read
+`Message` as `message`.
 
-Law: duplicates are refused wherever the hub bases a decision on a field, since a recipient might otherwise see another
-sender, address or use case than the hub did. That covers the envelope, its address, the path to `message`, and the use
-cases in it. Deeper down, the last one wins.
+Law: duplicates are refused wherever the hub bases a decision on a field, since a recipient might
+otherwise see another sender, address or use case than the hub did. That covers the envelope, its
+address, the path to `message`, and the use cases in it. Deeper down, the last one wins.
 """
 
 import json
@@ -25,12 +26,14 @@ class _Ambiguous(dict[str, Any]):
 
 
 def mark_duplicates(text: bytes, value: Any) -> Any:
-    """Return `value`, or if `text` has duplicate fields, a copy in which they are marked for `repeats`.
+    """Return `value`, or if `text` has duplicate fields, a copy in which they are marked for
+    `repeats`.
 
     Raises ContentFaults if the text is nested too deeply (about 900 levels).
     """
     try:
-        # A dropped duplicate changes the number of quotes. This test costs a third of parsing again.
+        # A dropped duplicate changes the number of quotes. This test costs a third of parsing
+        # again.
         if orjson.dumps(value).count(b'"') == text.count(b'"') and b"\\u0022" not in text:
             return value
     except TypeError:  # nested too deep to be written
@@ -42,23 +45,31 @@ def mark_duplicates(text: bytes, value: Any) -> Any:
 
 
 def repeats(value: Any, use_cases: frozenset[str]) -> Iterator[Fault]:
-    """Yield a fault for each duplicate in a message, or in its `content` alone, as marked by `mark_duplicates`."""
+    """Yield a fault for each duplicate in a message, or in its `content` alone, as marked by
+    `mark_duplicates`."""
     yield from _on_the_way(value, "$", _PATH_TO_ADDRESS, None)
     content = value.get("content") if isinstance(value, dict) else None
     for index, element in enumerate(content if isinstance(content, list) else ()):
         yield from _on_the_way(element, f"$.content[{index}]", PATH_TO_MESSAGE, use_cases)
 
 
-def _on_the_way(value: Any, path: str, names: tuple[str, ...], in_last: frozenset[str] | None) -> Iterator[Fault]:
-    """Yield the duplicates in each object along `names`. In the last object only `in_last` count (None: all)."""
+def _on_the_way(
+    value: Any, path: str, names: tuple[str, ...], in_last: frozenset[str] | None
+) -> Iterator[Fault]:
+    """Yield the duplicates in each object along `names`. In the last object only `in_last` count
+    (None: all)."""
     for name in names:
         yield from _in(value, path, None, frozenset((name,)))
-        value, path = value.get(name) if isinstance(value, dict) else None, f"{path}.{name}"
+        value = value.get(name) if isinstance(value, dict) else None
+        path = f"{path}.{name}"
     yield from _in(value, path, in_last, in_last or frozenset())
 
 
-def _in(value: Any, path: str, counted: frozenset[str] | None, judged: frozenset[str]) -> Iterator[Fault]:
-    """Yield the duplicates among `counted` (None: all), and the names that differ from one of `judged` only in case."""
+def _in(
+    value: Any, path: str, counted: frozenset[str] | None, judged: frozenset[str]
+) -> Iterator[Fault]:
+    """Yield the duplicates among `counted` (None: all), and the names that differ from one of
+    `judged` only in case."""
     if isinstance(value, _Ambiguous):
         for name in value.twice:
             if counted is None or name in counted:
@@ -77,7 +88,9 @@ def _object(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     made = dict(pairs)
     if len(made) == len(pairs):
         return made
-    ambiguous, seen, twice = _Ambiguous(made), set[str](), dict[str, None]()
+    ambiguous = _Ambiguous(made)
+    seen = set[str]()
+    twice = dict[str, None]()
     for name, _ in pairs:
         if name in seen:
             twice[name] = None

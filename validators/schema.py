@@ -1,8 +1,10 @@
-"""Reads JSON Schema draft-07 into nodes. It supports the subset that the models use, and ignores nothing silently.
+"""Reads JSON Schema draft-07 into nodes. It supports the subset that the models use, and ignores
+nothing silently.
 
-A keyword outside the dialect that could change a verdict is a fault of the pack. All faults of a file are found in one
-reading. `$ref` leads to a class of the same file (`#/definitions/…`) or to a code list in a file of its own. The one
-annotation that is read is `x-nomenclature`, the name of the nomenclature that a text draws on.
+A keyword outside the dialect that could change a verdict is a fault of the pack. All faults of a
+file are found in one reading. `$ref` leads to a class of the same file (`#/definitions/…`) or to a
+code list in a file of its own. The one annotation that is read is `x-nomenclature`, the name of the
+nomenclature that a text draws on.
 """
 
 from collections.abc import Mapping
@@ -18,9 +20,21 @@ Schema = Mapping[str, Any]
 DEFINITION: Final = "#/definitions/"
 NOMENCLATURE: Final = "x-nomenclature"
 NOTE: Final = "x-note"
-"""What goes into a field: the `description` of a published schema. In a pack, that keyword is the English label."""
+"""What goes into a field: the `description` of a published schema. In a pack, that keyword is the
+English label."""
 _ANNOTATIONS: Final = frozenset(
-    ("$schema", "$id", "$comment", "title", "description", "default", "example", "examples", "definitions", NOTE)
+    (
+        "$schema",
+        "$id",
+        "$comment",
+        "title",
+        "description",
+        "default",
+        "example",
+        "examples",
+        "definitions",
+        NOTE,
+    )
 )
 _KEYWORDS: Final[Mapping[str, frozenset[str]]] = {
     "string": frozenset(("enum", "pattern", "format", *LENGTHS)),
@@ -45,8 +59,8 @@ class SchemaReader:
     ) -> None:
         """Prepare to read a schema.
 
-        `nomenclatures` maps names to codes, and `codes` maps `$ref` file names to code lists. The definitions in
-        `opaque` are not read: they accept any object.
+        `nomenclatures` maps names to codes, and `codes` maps `$ref` file names to code lists. The
+        definitions in `opaque` are not read: they accept any object.
         """
         self.faults: list[str] = []
         self._file = file
@@ -88,12 +102,17 @@ class SchemaReader:
         if kind == "string":
             return self._text(schema, where)
         if kind == "array":
-            low, high = self._limit(schema.get("minItems", 0), where), schema.get("maxItems")
+            low = self._limit(schema.get("minItems", 0), where)
+            high = schema.get("maxItems")
             high = None if high is None else self._limit(high, where)
             if high is not None and high < low:
                 self._fault(where, "maxItems is below minItems")
             return Array(self._node(schema.get("items"), f"{where}/items"), low, high)
-        return Number(kind == "integer", self._limits(schema, where)) if kind in ("number", "integer") else Boolean()
+        return (
+            Number(kind == "integer", self._limits(schema, where))
+            if kind in ("number", "integer")
+            else Boolean()
+        )
 
     def _limits(self, schema: Schema, where: str) -> tuple[Limit, ...]:
         """Read the limits of a text's length, or of a number."""
@@ -104,9 +123,14 @@ class SchemaReader:
             if (type(value) is int and value >= 0) if is_text else type(value) in (int, float):
                 usable[keyword] = value
             elif value is not None:
-                self._fault(where, f"{keyword} must be {'a whole number, 0 or more' if is_text else 'a number'}")
+                self._fault(
+                    where,
+                    f"{keyword} must be {'a whole number, 0 or more' if is_text else 'a number'}",
+                )
         limits = limits_of(usable)
-        if len(limits) == 2 and not (limits[0].admits(limits[1].number) and limits[1].admits(limits[0].number)):
+        if len(limits) == 2 and not (
+            limits[0].admits(limits[1].number) and limits[1].admits(limits[0].number)
+        ):
             self._fault(where, "no value is within its limits")
         return limits
 
@@ -123,7 +147,12 @@ class SchemaReader:
             return
         for keyword in schema:
             misplaced = keyword == NOMENCLATURE and kind != "string"
-            plain = keyword in known or keyword in _ANNOTATIONS or keyword == "type" or keyword.startswith("x-")
+            plain = (
+                keyword in known
+                or keyword in _ANNOTATIONS
+                or keyword == "type"
+                or keyword.startswith("x-")
+            )
             if misplaced or not plain:
                 self._fault(where, f"keyword {keyword!r} is not supported here")
             elif keyword in known and schema[keyword] is None:
@@ -147,7 +176,8 @@ class SchemaReader:
                 return Boolean()
             if schema.get("type") != "object":
                 return self._unnamed(name, schema)
-            made = self._classes[name] = Object(name)  # before its fields: a class may contain itself
+            # Before its fields: a class may contain itself.
+            made = self._classes[name] = Object(name)
             self._fill(made, schema, f"{DEFINITION}{name}")
         return self._classes[name]
 
@@ -164,14 +194,17 @@ class SchemaReader:
 
     def _fill(self, target: Object, schema: Schema, where: str) -> Object:
         self._check_keywords(schema, "object", where)
-        properties, required = schema.get("properties", {}), schema.get("required", [])
+        properties = schema.get("properties", {})
+        required = schema.get("required", [])
         if not isinstance(properties, dict):
             self._fault(where, "properties must be an object")
             properties = {}
         if not isinstance(required, list) or not all(isinstance(name, str) for name in required):
             self._fault(where, "required must list strings")
             required = []
-        target.fields = {name: self._node(inner, f"{where}/{name}") for name, inner in properties.items()}
+        target.fields = {
+            name: self._node(inner, f"{where}/{name}") for name, inner in properties.items()
+        }
         target.required = frozenset(required)
         for name in sorted(target.required - target.fields.keys()):
             self._fault(where, f"{name!r} is required and not described")
@@ -182,8 +215,12 @@ class SchemaReader:
         return target
 
     def _text(self, schema: Schema, where: str) -> Text:
-        codes, pattern, form = schema.get("enum"), schema.get("pattern"), schema.get("format")
-        if codes is not None and not (isinstance(codes, list) and codes and all(isinstance(c, str) for c in codes)):
+        codes = schema.get("enum")
+        pattern = schema.get("pattern")
+        form = schema.get("format")
+        if codes is not None and not (
+            isinstance(codes, list) and codes and all(isinstance(c, str) for c in codes)
+        ):
             self._fault(where, "enum must list strings")
             codes = None
         if form not in (None, *FORMATS):
@@ -197,7 +234,15 @@ class SchemaReader:
                 self._fault(where, str(error))
         listed = None if codes is None else tuple(codes)
         name, warned = self._nomenclature(schema.get(NOMENCLATURE), listed, where)
-        return Text(listed, pattern, form == "date-time", name, warned, form == "date", self._limits(schema, where))
+        return Text(
+            listed,
+            pattern,
+            form == "date-time",
+            name,
+            warned,
+            form == "date",
+            self._limits(schema, where),
+        )
 
     def _nomenclature(
         self, name: Any, listed: tuple[str, ...] | None, where: str

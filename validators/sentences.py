@@ -15,29 +15,46 @@ DEFAULT_MAX_FAULTS: Final = 20
 DEFAULT_MAX_CHARS: Final = 4_000
 
 _KINDS_FR: Final = {
-    "null": "null", "boolean": "un booléen", "string": "un texte", "number": "un nombre", "integer": "un nombre entier",
-    "array": "une liste", "object": "un objet", "JSON without byte-order mark": "JSON sans marque d'ordre (BOM)",
-}  # fmt: skip
+    "null": "null",
+    "boolean": "un booléen",
+    "string": "un texte",
+    "number": "un nombre",
+    "integer": "un nombre entier",
+    "array": "une liste",
+    "object": "un objet",
+    "JSON without byte-order mark": "JSON sans marque d'ordre (BOM)",
+}
 _KINDS_EN: Final = {
-    "null": "null", "boolean": "a boolean", "string": "a text", "number": "a number", "integer": "a whole number",
-    "array": "a list", "object": "an object",
-}  # fmt: skip
+    "null": "null",
+    "boolean": "a boolean",
+    "string": "a text",
+    "number": "a number",
+    "integer": "a whole number",
+    "array": "a list",
+    "object": "an object",
+}
 
 _CORSICA: Final = {
     "fr": (
-        " (les modèles nationaux n'acceptent pas les codes de la Corse, 2A… et 2B… : n'en inventez pas ; donnez le nom"
+        " (les modèles nationaux n'acceptent pas les codes de la Corse, 2A… et 2B… : "
+        "n'en inventez pas ; donnez le nom"
         " de la commune et omettez inseeCode, ou, s'il est obligatoire, l'adresse qui le contient)"
     ),
     "en": (
-        " (the national models cannot hold the codes of Corsica, 2A… and 2B…: do not make one up; give the commune's"
+        " (the national models cannot hold the codes of Corsica, 2A… and 2B…: do not make one up; "
+        "give the commune's"
         " name and leave out inseeCode or, where it is required, the address that has it)"
     ),
 }
 
 
 def _corsica(fault: Fault, lang: Lang) -> str:
-    """Return the advice for a refused commune code. It does not depend on the value, which no fault may reveal."""
-    refuses_corsica = fault.path.endswith("inseeCode") and fault.expected.strip("^$") in ("[0-9]{5}", r"\d{5}")
+    """Return the advice for a refused commune code. It does not depend on the value, which no fault
+    may reveal."""
+    refuses_corsica = fault.path.endswith("inseeCode") and fault.expected.strip("^$") in (
+        "[0-9]{5}",
+        r"\d{5}",
+    )
     return _CORSICA[lang] if refuses_corsica else ""
 
 
@@ -71,7 +88,10 @@ def _utf8_fr(fault: Fault) -> str:
     if fault.found in COMPRESSED.values():
         return f"le corps est compressé ({fault.found}) : l'envoyer tel quel, sans content_encoding"
     if fault.found in (WIDE, "declared"):
-        return f"le corps {'est en UTF-16' if fault.found == WIDE else 'déclare un autre encodage'} ; attendu : UTF-8"
+        return (
+            f"le corps {'est en UTF-16' if fault.found == WIDE else 'déclare un autre encodage'} "
+            "; attendu : UTF-8"
+        )
     return f"le corps n'est pas en UTF-8{_place(fault, 'ligne', 'octet')}"
 
 
@@ -79,14 +99,22 @@ def _utf8_en(fault: Fault) -> str:
     if fault.found in COMPRESSED.values():
         return f"the body is compressed ({fault.found}): send it as it is, without content_encoding"
     if fault.found in (WIDE, "declared"):
-        return f"the body {'is UTF-16' if fault.found == WIDE else 'declares another encoding'}; expected: UTF-8"
+        return (
+            f"the body {'is UTF-16' if fault.found == WIDE else 'declares another encoding'}; "
+            "expected: UTF-8"
+        )
     return f"the body is not UTF-8{_place(fault, 'line', 'byte')}"
 
 
 def _xml_fr(fault: Fault) -> str:
     if fault.found == BLANKS_FIRST:
-        return "des blancs ou une fin de ligne précèdent <?xml : cette déclaration doit commencer le corps"
-    return f"le corps n'est pas un XML lisible (attendu : XML 1.0{_place(fault, 'ligne', 'colonne')})"
+        return (
+            "des blancs ou une fin de ligne précèdent <?xml : "
+            "cette déclaration doit commencer le corps"
+        )
+    return (
+        f"le corps n'est pas un XML lisible (attendu : XML 1.0{_place(fault, 'ligne', 'colonne')})"
+    )
 
 
 def _xml_en(fault: Fault) -> str:
@@ -97,11 +125,14 @@ def _xml_en(fault: Fault) -> str:
 
 _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "json": lambda f: (
-        f"le corps n'est pas un JSON lisible (attendu : {_fr(f.expected)}{_place(f, 'ligne', 'colonne')})"
+        "le corps n'est pas un JSON lisible (attendu : "
+        f"{_fr(f.expected)}{_place(f, 'ligne', 'colonne')})"
     ),
     "surrogate": lambda f: (
-        f"un texte contient la moitié d'un caractère (surrogate{_place(f, 'ligne', 'colonne')}), sans doute d'un"
-        " emoji : écrivez chaque caractère en entier, et ne tronquez un texte qu'entre deux caractères"
+        f"un texte contient la moitié d'un caractère (surrogate{_place(f, 'ligne', 'colonne')}), "
+        "sans doute d'un"
+        " emoji : écrivez chaque caractère en entier, "
+        "et ne tronquez un texte qu'entre deux caractères"
     ),
     "utf8": _utf8_fr,
     "type": lambda f: f"attendu : {_fr(f.expected)}, trouvé : {_fr(f.found)}",
@@ -112,7 +143,10 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "format": lambda f: (
         "attendu : une date qui existe, sans heure ni fuseau, comme 2024-01-31"
         if f.expected == "date"
-        else "attendu : date et heure RFC 3339 avec décalage horaire, comme 2024-01-31T12:00:00+01:00"
+        else (
+            "attendu : date et heure RFC 3339 avec décalage horaire, "
+            "comme 2024-01-31T12:00:00+01:00"
+        )
     ),
     "min_length": lambda f: f"texte trop court (longueur minimale : {f.expected})",
     "max_length": lambda f: f"texte trop long (longueur maximale : {f.expected})",
@@ -123,34 +157,49 @@ _FRENCH: Final[dict[str, Callable[[Fault], str]]] = {
     "min_items": lambda f: f"trop peu d'éléments (minimum : {f.expected})",
     "max_items": lambda f: f"trop d'éléments (maximum : {f.expected})",
     "use_case": lambda f: _use_cases(
-        f, "aucun cas d'usage connu ; un est attendu parmi", "plusieurs cas d'usage ; un seul est attendu parmi"
+        f,
+        "aucun cas d'usage connu ; un est attendu parmi",
+        "plusieurs cas d'usage ; un seul est attendu parmi",
     ),
-    "repeated": lambda f: "champ présent plusieurs fois dans le même objet, ou écrit avec une autre casse",
+    "repeated": lambda f: (
+        "champ présent plusieurs fois dans le même objet, ou écrit avec une autre casse"
+    ),
     "model": lambda f: f"refusé par le modèle {f.expected}",
     "nomenclature": lambda f: f"code absent de la nomenclature {f.expected}",
     "xml": _xml_fr,
     "doctype": lambda f: "DOCTYPE interdit",
-    "root": lambda f: f"élément racine inconnu (permis : {_listed(f.expected, 4 * MAX_EXPECTED_LENGTH)})",
-    "namespace": lambda f: f"espace de noms incorrect (attendu : {f.expected or 'celui du parent'})",
+    "root": lambda f: (
+        f"élément racine inconnu (permis : {_listed(f.expected, 4 * MAX_EXPECTED_LENGTH)})"
+    ),
+    "namespace": lambda f: (
+        f"espace de noms incorrect (attendu : {f.expected or 'celui du parent'})"
+    ),
     "order": lambda f: f"élément mal placé : il doit précéder {f.expected}",
     "attribute": lambda f: f"attribut inconnu (attributs permis : {f.expected or 'aucun'})",
     "text": lambda f: "texte entre les éléments",
     "torn": lambda f: "texte coupé par un commentaire, une instruction ou une section CDATA",
     "namespace_alias": lambda f: f"ancien espace de noms, lu comme {f.expected}",
     "open": lambda f: "contenu libre que l'XML ne peut pas porter",
-    "xml_list": lambda f: "liste que l'XML ne peut pas porter (vide, de listes, ou d'un seul élément libre)",
+    "xml_list": lambda f: (
+        "liste que l'XML ne peut pas porter (vide, de listes, ou d'un seul élément libre)"
+    ),
     "xml_name": lambda f: "nom de champ qui n'est pas un nom XML",
     "xml_int": lambda f: "nombre entier que l'XML ne peut pas porter (plus de 32 bits)",
     "xml_size": lambda f: f"trop long en XML (maximum : {f.expected} octets)",
-    "left_out": lambda f: "partie que le JSON ne peut pas porter : seuls ceux qui lisent l'XML la reçoivent",
+    "left_out": lambda f: (
+        "partie que le JSON ne peut pas porter : seuls ceux qui lisent l'XML la reçoivent"
+    ),
     "values": lambda f: f"trop de valeurs (maximum : {f.expected})",
     "xml_text": lambda f: "texte avec un caractère que l'XML 1.0 ne peut pas porter",
     "more": lambda f: f"autres erreurs non détaillées : {f.expected}",
 }
 _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
-    "json": lambda f: f"the body is no readable JSON (expected: {f.expected}{_place(f, 'line', 'column')})",
+    "json": lambda f: (
+        f"the body is no readable JSON (expected: {f.expected}{_place(f, 'line', 'column')})"
+    ),
     "surrogate": lambda f: (
-        f"a text has half of a character (a surrogate{_place(f, 'line', 'column')}), probably of an emoji:"
+        f"a text has half of a character (a surrogate{_place(f, 'line', 'column')}), "
+        "probably of an emoji:"
         " write each character whole, and cut a text only between two characters"
     ),
     "utf8": _utf8_en,
@@ -173,22 +222,30 @@ _ENGLISH: Final[dict[str, Callable[[Fault], str]]] = {
     "min_items": lambda f: f"too few items (minimum: {f.expected})",
     "max_items": lambda f: f"too many items (maximum: {f.expected})",
     "use_case": lambda f: _use_cases(
-        f, "no known use case; one is expected among", "several use cases; only one is expected among"
+        f,
+        "no known use case; one is expected among",
+        "several use cases; only one is expected among",
     ),
     "repeated": lambda f: "field that stands more than once in the same object, or in another case",
     "model": lambda f: f"refused by the model {f.expected}",
     "nomenclature": lambda f: f"code outside the nomenclature {f.expected}",
     "xml": _xml_en,
     "doctype": lambda f: "DOCTYPE is forbidden",
-    "root": lambda f: f"unknown root element (allowed: {_listed(f.expected, 4 * MAX_EXPECTED_LENGTH)})",
-    "namespace": lambda f: f"wrong namespace (expected: {f.expected or 'that of the element around it'})",
+    "root": lambda f: (
+        f"unknown root element (allowed: {_listed(f.expected, 4 * MAX_EXPECTED_LENGTH)})"
+    ),
+    "namespace": lambda f: (
+        f"wrong namespace (expected: {f.expected or 'that of the element around it'})"
+    ),
     "order": lambda f: f"misplaced element: it must come before {f.expected}",
     "attribute": lambda f: f"unknown attribute (allowed attributes: {f.expected or 'none'})",
     "text": lambda f: "text between elements",
     "torn": lambda f: "text cut in two by a comment, an instruction or a CDATA section",
     "namespace_alias": lambda f: f"earlier namespace, read as {f.expected}",
     "open": lambda f: "free content that XML cannot carry",
-    "xml_list": lambda f: "a list that XML cannot carry (empty, of lists, or of a single free item)",
+    "xml_list": lambda f: (
+        "a list that XML cannot carry (empty, of lists, or of a single free item)"
+    ),
     "xml_name": lambda f: "a field name that is no XML name",
     "xml_int": lambda f: "a whole number that XML cannot carry (beyond 32 bits)",
     "xml_size": lambda f: f"too long in XML (at most {f.expected} bytes)",
@@ -214,9 +271,13 @@ def explanation(fault: Fault, lang: Lang) -> str:
 
 
 def error_cause(
-    faults: Sequence[Fault], lang: Lang = "fr", limit: int = DEFAULT_MAX_FAULTS, max_chars: int = DEFAULT_MAX_CHARS
+    faults: Sequence[Fault],
+    lang: Lang = "fr",
+    limit: int = DEFAULT_MAX_FAULTS,
+    max_chars: int = DEFAULT_MAX_CHARS,
 ) -> str:
-    """Describe up to `limit` faults in at most `max_chars` characters, and say how many were left out."""
+    """Describe up to `limit` faults in at most `max_chars` characters, and say how many were left
+    out."""
     listed = [fault for fault in faults if fault.rule != "more"]
     left_out = sum(int(fault.expected) for fault in faults if fault.rule == "more")
     room = max_chars - len(_and_more(10**9, lang))
@@ -232,4 +293,8 @@ def error_cause(
 
 
 def _and_more(count: int, lang: Lang) -> str:
-    return f"Autres erreurs non détaillées : {count}." if lang == "fr" else f"Further faults not listed: {count}."
+    return (
+        f"Autres erreurs non détaillées : {count}."
+        if lang == "fr"
+        else f"Further faults not listed: {count}."
+    )

@@ -1,7 +1,8 @@
-"""The slow path of validation: one fastjsonschema function per model, compiled from its JSON Schema.
+"""The slow path of validation: one fastjsonschema function per model, compiled from its JSON
+Schema.
 
-Patterns and dates are handed to our own functions (`patterns`, `dates`) as formats, so that they mean the same on
-all paths.
+Patterns and dates are handed to our own functions (`patterns`, `dates`) as formats, so that they
+mean the same on all paths.
 """
 
 from collections.abc import Callable, Mapping
@@ -23,14 +24,17 @@ class ModelValidator:
     `codes` maps `$ref` names to code lists. The definitions in `opaque` accept any object.
     """
 
-    def __init__(self, schema: Schema, codes: Mapping[str, Schema], opaque: frozenset[str] = frozenset()) -> None:
+    def __init__(
+        self, schema: Schema, codes: Mapping[str, Schema], opaque: frozenset[str] = frozenset()
+    ) -> None:
         self._schema = schema
         self._codes = codes
         self._opaque = opaque
         self._formats: dict[str, Matcher] = {}
 
     def __call__(self, value: Any) -> bool:
-        """Return whether the value is valid. Raises only RecursionError, for a value that is nested too deeply."""
+        """Return whether the value is valid. Raises only RecursionError, for a value that is nested
+        too deeply."""
         try:
             self.function(value)
         except fastjsonschema.JsonSchemaValueException:
@@ -49,14 +53,21 @@ class ModelValidator:
         return made
 
     def _translated(self, schema: Schema) -> dict[str, Any]:
-        """Return the schema for fastjsonschema, with code lists inlined and patterns replaced by formats."""
+        """Return the schema for fastjsonschema, with code lists inlined and patterns replaced by
+        formats."""
         reference = schema.get("$ref")
         if reference is not None:
-            return dict(schema) if reference.startswith(DEFINITION) else self._translated(self._codes[reference])
+            return (
+                dict(schema)
+                if reference.startswith(DEFINITION)
+                else self._translated(self._codes[reference])
+            )
         out = {key: value for key, value in schema.items() if key not in ("title", "description")}
         for keyword in ("properties", "definitions"):
             if keyword in out:
-                out[keyword] = {name: self._translated(inner) for name, inner in out[keyword].items()}
+                out[keyword] = {
+                    name: self._translated(inner) for name, inner in out[keyword].items()
+                }
         for name in self._opaque & out.get("definitions", {}).keys():
             out["definitions"][name] = dict(ANY_OBJECT)
         if "items" in out:
@@ -70,6 +81,7 @@ class ModelValidator:
         name = f"format-{len(self._formats)}"
         checks: list[Matcher] = [] if pattern is None else [matcher(pattern)]
         checks += [] if form is None else [FORMATS[form]]
-        first, last = checks[0], checks[-1]
+        first = checks[0]
+        last = checks[-1]
         self._formats[name] = first if first is last else lambda text: first(text) and last(text)
         return name

@@ -1,6 +1,7 @@
 """The HTTP API of `hubex watch` (`/events`, `/summary`), and its client.
 
-Other programs read these pages: add fields, never rename them. They send `Authorization: Bearer <watch.token>`.
+Other programs read these pages: add fields, never rename them. They send
+`Authorization: Bearer <watch.token>`.
 """
 
 from collections.abc import Collection
@@ -35,16 +36,23 @@ class EventsError(Exception):
 
 
 class Query(
-    Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True, rename={"sender": "from", "recipient": "to"}
+    Struct,
+    frozen=True,
+    omit_defaults=True,
+    forbid_unknown_fields=True,
+    rename={"sender": "from", "recipient": "to"},
 ):
     """The parameters of `/events`. There are four ways to ask:
 
     - `id`: every event that has or references one of these ids, oldest first.
-    - `after`: the events after this number, oldest first. The answer waits up to `wait` seconds for one.
-    - Otherwise the newest first, filtered by `sender` (or publisher), `recipient`, `client` (either side), `use_case`,
-      `outcome` (an action), `since` and `until` (seconds ago) and `before` (a number). A party is given by its id, or
-      by its name as the pages show it ("SDIS 50"). The outcome `unreported` finds every recorded report.
-    - `state`, with the filters of parties, use case and time: every event of the newest 500 messages in this state.
+    - `after`: the events after this number, oldest first. The answer waits up to `wait` seconds for
+      one.
+    - Otherwise the newest first, filtered by `sender` (or publisher), `recipient`, `client` (either
+      side), `use_case`, `outcome` (an action), `since` and `until` (seconds ago) and `before` (a
+      number). A party is given by its id, or by its name as the pages show it ("SDIS 50"). The
+      outcome `unreported` finds every recorded report.
+    - `state`, with the filters of parties, use case and time: every event of the newest 500
+      messages in this state.
     """
 
     id: list[str] = []
@@ -70,8 +78,9 @@ class IndexedEvent(Struct, frozen=True):
 
 
 class Events(Struct, frozen=True):
-    """An answer of `/events`. Ask with `after=last` for what follows. `oldest` is the first number that is still kept:
-    if it is above `after` + 1, the reader has missed events."""
+    """An answer of `/events`. Ask with `after=last` for what follows. `oldest` is the first number
+    that is still kept: if it is above `after` + 1, the reader has missed events.
+    """
 
     oldest: int
     last: int
@@ -79,15 +88,18 @@ class Events(Struct, frozen=True):
 
 
 class ClientDay(Struct, frozen=True):
-    """A client's last day. It was connected for `connected_seconds` of the `observed_seconds` in which the watch knew.
+    """A client's last day. It was connected for `connected_seconds` of the `observed_seconds` in
+    which the watch knew.
 
-    `sent` and `received` count deliveries, without acknowledgements and error reports. `refused` counts what it sent,
-    by cause, and as `unread_answers` the answers to it that were refused because it did not read them. The percentiles
-    are of the times that it took for its `acknowledged` messages. `unreported` counts the reports that it did not get.
+    `sent` and `received` count deliveries, without acknowledgements and error reports. `refused`
+    counts what it sent, by cause, and as `unread_answers` the answers to it that were refused
+    because it did not read them. The percentiles are of the times that it took for its
+    `acknowledged` messages. `unreported` counts the reports that it did not get.
 
-    The times are epoch seconds. At `over_quota_at` its last message was refused for quota, which was for the client
-    `over_quota_recipient`. At `unread_answers_at` the last answer to it was. At `not_listening_at` a report last found
-    its `info` inbox full."""
+    The times are epoch seconds. At `over_quota_at` its last message was refused for quota, which
+    was for the client `over_quota_recipient`. At `unread_answers_at` the last answer to it was. At
+    `not_listening_at` a report last found its `info` inbox full.
+    """
 
     client: str
     connected_seconds: float
@@ -106,7 +118,8 @@ class ClientDay(Struct, frozen=True):
 
 
 class Minute(Struct, frozen=True, array_like=True):
-    """The deliveries and refusals of the whole hub in the minute that begins `at` (epoch seconds)."""
+    """The deliveries and refusals of the whole hub in the minute that begins `at` (epoch
+    seconds)."""
 
     at: int
     forwarded: int
@@ -114,11 +127,14 @@ class Minute(Struct, frozen=True, array_like=True):
 
 
 class ClientStatus(Struct, frozen=True):
-    """Whether a client is served on `vhosts`, or why not, and what waits for it there (docs/delivery.md#the-verdict).
+    """Whether a client is served on `vhosts`, or why not, and what waits for it there
+    (docs/delivery.md#the-verdict).
 
-    `messages` lie in its inboxes for messages (None: not known). It has not acknowledged `cases` cases, and `overdue`
-    messages are late. The reason has held at least `since` then, in epoch seconds; None while it is served.
-    `earlier` of the late messages are from before it was served again, and no longer count against it."""
+    `messages` lie in its inboxes for messages (None: not known). It has not acknowledged `cases`
+    cases, and `overdue` messages are late. The reason has held at least `since` then, in epoch
+    seconds; None while it is served. `earlier` of the late messages are from before it was served
+    again, and no longer count against it.
+    """
 
     client: str
     reason: Reason
@@ -134,14 +150,21 @@ class ClientStatus(Struct, frozen=True):
     @property
     def waiting(self) -> int:
         """How many messages wait because the client is not served."""
-        return 0 if self.reason is Reason.SERVED else max(self.messages or 0, self.overdue - self.earlier)
+        return (
+            0
+            if self.reason is Reason.SERVED
+            else max(self.messages or 0, self.overdue - self.earlier)
+        )
 
 
 class Summary(Struct, frozen=True):
-    """The answer of `/summary`: the last day, and what waits now. Unless the watch `hears`, it has no verdicts.
+    """The answer of `/summary`: the last day, and what waits now. Unless the watch `hears`, it has
+    no verdicts.
 
-    Each client has one verdict, or one for each reason if messages wait for several. The most urgent comes first.
-    `latency` counts the messages by the next bound, in seconds, of their time in the hub; the fastest first."""
+    Each client has one verdict, or one for each reason if messages wait for several. The most
+    urgent comes first. `latency` counts the messages by the next bound, in seconds, of their time
+    in the hub; the fastest first.
+    """
 
     hears: bool
     last_forwarded_at: float | None
@@ -152,26 +175,34 @@ class Summary(Struct, frozen=True):
 
 
 class WatchClient:
-    """Asks `hubex watch`. Every method blocks, is thread-safe, and raises EventsError if the watch does not answer."""
+    """Asks `hubex watch`. Every method blocks, is thread-safe, and raises EventsError if the watch
+    does not answer."""
 
     def __init__(self, watch: WatchConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
         self._watch = watch
-        self._address, self._timeout_seconds = host_and_port(watch.host, watch.port), timeout_seconds
+        self._address = host_and_port(watch.host, watch.port)
+        self._timeout_seconds = timeout_seconds
 
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
         """Return every event that has or references one of `ids`."""
         wanted = sorted(filter(None, ids))
         found: dict[int, MessageEvent] = {}
         for at in range(0, len(wanted), IDS_AT_ONCE):
-            found |= {each.number: each.event for each in self.events(Query(id=wanted[at : at + IDS_AT_ONCE])).events}
+            found |= {
+                each.number: each.event
+                for each in self.events(Query(id=wanted[at : at + IDS_AT_ONCE])).events
+            }
         return list(found.values())
 
     def following(self, after: int, wait_seconds: float = WAIT_SECONDS_MAX) -> Events:
-        """Return the events after a number, oldest first. Wait for the first one, but at most `wait_seconds`."""
+        """Return the events after a number, oldest first. Wait for the first one, but at most
+        `wait_seconds`."""
         return self.events(Query(after=after, wait=wait_seconds))
 
     def events(self, query: Query) -> Events:
-        return self._get(f"events?{urlencode(msgspec.to_builtins(query), doseq=True)}", Events, query.wait)
+        return self._get(
+            f"events?{urlencode(msgspec.to_builtins(query), doseq=True)}", Events, query.wait
+        )
 
     def summary(self) -> Summary:
         return self._get("summary", Summary)

@@ -1,7 +1,8 @@
 """The figures of the last day, for each client and for the whole hub, in SQLite.
 
-Counts are added up when they arrive, so neither memory nor the time of a reading grows with the traffic. They leave in
-slots of 15 minutes: "the last day" is up to that much longer than 24 hours. Times are seconds since 1970.
+Counts are added up when they arrive, so neither memory nor the time of a reading grows with the
+traffic. They leave in slots of 15 minutes: "the last day" is up to that much longer than 24 hours.
+Times are seconds since 1970.
 """
 
 import math
@@ -24,14 +25,17 @@ from watch.waiting import Wait
 DAY_SECONDS: Final = 86_400
 SLOT_SECONDS: Final = 900
 STEP: Final = 1.1
-"""Times to acknowledge are counted in buckets that grow by this factor, so a percentile is within 5 %."""
+"""Times to acknowledge are counted in buckets that grow by this factor, so a percentile is within
+5 %."""
 SHORTEST_SECONDS: Final = 0.001
 BY_POLICY: Final = "policy"
 BY_QUOTA: Final = "quota"
-"""The causes of a refusal by the sharing policy and by the quota. Most others are the code of the error report."""
+"""The causes of a refusal by the sharing policy and by the quota. Most others are the code of the
+error report."""
 UNREAD_ANSWERS: Final = "unread_answers"
-"""The cause of an answer's refusal by the quota. It counts for the client that does not read its answers: their sender
-has only answered what it was sent."""
+"""The cause of an answer's refusal by the quota. It counts for the client that does not read its
+answers: their sender has only answered what it was sent.
+"""
 
 SCHEMA: Final = """
 CREATE TABLE slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) WITHOUT ROWID;
@@ -49,7 +53,9 @@ _SET_LATEST: Final = """
 INSERT INTO latest VALUES (?, ?, ?, ?)
 ON CONFLICT DO UPDATE SET at = excluded.at, other_client = excluded.other_client WHERE excluded.at >= at
 """
-_SUBTRACT: Final = f"INSERT INTO day SELECT client, name, label, -count FROM slot WHERE at < ? {_ADD}"  # noqa: S608
+_SUBTRACT: Final = (
+    f"INSERT INTO day SELECT client, name, label, -count FROM slot WHERE at < ? {_ADD}"  # noqa: S608
+)
 _SENT, _RECEIVED, _REFUSED, _UNREPORTED, _WAITED, _CONNECTED, _OBSERVED, _PASSED = (
     "sent", "received", "refused", "unreported", "waited", "connected_ms", "observed_ms", "passed",
 )  # fmt: skip
@@ -59,14 +65,16 @@ _Key = tuple[int, str, str, str]
 
 
 class Daily:
-    """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise sqlite3.Error."""
+    """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise
+    sqlite3.Error."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
     def count_events(self, events: Iterable[MessageEvent], client_of: ClientOf = str) -> None:
         """Count deliveries, refusals and recorded reports. The caller gives each event once."""
-        counts, minutes = Counter[_Key](), defaultdict[int, list[float]](lambda: [0, 0, 0.0])
+        counts = Counter[_Key]()
+        minutes = defaultdict[int, list[float]](lambda: [0, 0, 0.0])
         latest: dict[tuple[str, str], tuple[float, str]] = {}
         for event in events:
             if event.unreported:
@@ -76,7 +84,12 @@ class Daily:
             if event.action not in (Action.FORWARDED, Action.REFUSED):
                 continue
             at = event.at.timestamp()
-            counts[_slot(at), "", _PASSED, _BOUNDS[bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9)]] += 1
+            counts[
+                _slot(at),
+                "",
+                _PASSED,
+                _BOUNDS[bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9)],
+            ] += 1
             minute = minutes[int(at // 60) * 60]
             if event.action == Action.REFUSED:
                 minute[1] += 1
@@ -105,12 +118,19 @@ class Daily:
         """Count `seconds` as observed for each client, and as connected for those that are."""
         ms = round(1000 * seconds)
         self._add({(_slot(now), client, _OBSERVED, ""): ms for client in is_connected})
-        self._add({(_slot(now), client, _CONNECTED, ""): ms for client in filter(is_connected.get, is_connected)})
+        self._add(
+            {
+                (_slot(now), client, _CONNECTED, ""): ms
+                for client in filter(is_connected.get, is_connected)
+            }
+        )
 
     def _add(self, counts: Mapping[_Key, int]) -> None:
         rows = [(*key, count) for key, count in counts.items()]
         self._database.executemany(f"INSERT INTO slot VALUES (?, ?, ?, ?, ?) {_ADD}", rows)  # noqa: S608
-        self._database.executemany(f"INSERT INTO day VALUES (?, ?, ?, ?) {_ADD}", [row[1:] for row in rows])  # noqa: S608
+        self._database.executemany(
+            f"INSERT INTO day VALUES (?, ?, ?, ?) {_ADD}", [row[1:] for row in rows]
+        )  # noqa: S608
 
     def trim(self, now: float) -> None:
         first = _slot(now - DAY_SECONDS)
@@ -150,10 +170,17 @@ class Daily:
 
     def minutes(self) -> list[Minute]:
         """Return the minutes in which something was delivered or refused, oldest first."""
-        return [Minute(*row) for row in self._database.execute("SELECT at, forwarded, refused FROM minute ORDER BY at")]
+        return [
+            Minute(*row)
+            for row in self._database.execute(
+                "SELECT at, forwarded, refused FROM minute ORDER BY at"
+            )
+        ]
 
     def latency(self) -> list[tuple[str, int]]:
-        rows = self._database.execute("SELECT label, count FROM day WHERE client = '' AND name = ?", (_PASSED,))
+        rows = self._database.execute(
+            "SELECT label, count FROM day WHERE client = '' AND name = ?", (_PASSED,)
+        )
         return sorted(rows, key=lambda row: float(row[0]))
 
     def last_forwarded_at(self) -> float | None:
@@ -162,7 +189,8 @@ class Daily:
 
 
 def _attribute_refusal(event: MessageEvent, client_of: ClientOf) -> tuple[str, str, str]:
-    """Return the client for which a refusal counts, its cause, and the other client of a refusal for quota."""
+    """Return the client for which a refusal counts, its cause, and the other client of a refusal
+    for quota."""
     if not event.over_quota:
         return event.client, BY_POLICY if event.rule else str(event.status_code), ""
     reader = client_of(event.recipient)
@@ -176,7 +204,11 @@ def _slot(at: float) -> int:
 
 
 def _percentile_seconds(buckets: Mapping[str, int], percent: int) -> float | None:
-    """Return the middle of the bucket that has the percentile's nearest rank; None without a count."""
-    ordered, total = sorted(buckets, key=int), sum(buckets.values())
+    """Return the middle of the bucket that has the percentile's nearest rank; None without a
+    count."""
+    ordered = sorted(buckets, key=int)
+    total = sum(buckets.values())
     ranks = zip(ordered, accumulate(map(buckets.__getitem__, ordered)), strict=True)
-    return next((STEP ** int(bucket) for bucket, rank in ranks if 100 * rank >= percent * total), None)
+    return next(
+        (STEP ** int(bucket) for bucket, rank in ranks if 100 * rank >= percent * total), None
+    )

@@ -14,16 +14,19 @@ def connect(file: Path) -> sqlite3.Connection:
     """Open a database for one thread. Raises OSError, sqlite3.Error.
 
     Only its owner can read a new file, because it says who writes to whom."""
-    # Never open a file that is there: closing it again would drop the locks of this process's other connections, and
-    # another process could then remove the write-ahead log that they use (sqlite.org/howtocorrupt.html, 2.2).
+    # Never open a file that is there: closing it again would drop the locks of this process's other
+    # connections, and another process could then remove the write-ahead log that they use
+    # (sqlite.org/howtocorrupt.html, 2.2).
     if not file.exists():
         os.close(os.open(file, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600))
     database = sqlite3.connect(file, timeout=BUSY_SECONDS, isolation_level=None)
     try:
         database.execute("PRAGMA journal_mode = WAL")
-        # Only a file that outlasts a power cut shows that the stream has lost its end (docs/delivery.md#power-cuts).
+        # Only a file that outlasts a power cut shows that the stream has lost its end
+        # (docs/delivery.md#power-cuts).
         database.execute("PRAGMA synchronous = FULL")
-        database.execute("PRAGMA cache_size = -32768")  # KiB at most; ids are random, so a flood needs all pages
+        # KiB at most; ids are random, so a flood needs all pages.
+        database.execute("PRAGMA cache_size = -32768")
     except Exception:
         database.close()
         raise
@@ -33,5 +36,7 @@ def connect(file: Path) -> sqlite3.Connection:
 @contextmanager
 def transaction(database: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
     """Commit the block's changes, or none if it raises. One inside another is a part of it."""
-    with nullcontext() if database.in_transaction else database.execute("BEGIN IMMEDIATE").connection:
+    with (
+        nullcontext() if database.in_transaction else database.execute("BEGIN IMMEDIATE").connection
+    ):
         yield database

@@ -1,7 +1,8 @@
 """The record of `hubex watch`: the events of all messages of the last 24 hours, in SQLite.
 
-Each event is kept once, and numbers have no holes. Rows and bytes are bounded: the oldest events go first, and those
-that go before their time are counted. `watch.rate_limit` keeps one client's flood from evicting everybody's events.
+Each event is kept once, and numbers have no holes. Rows and bytes are bounded: the oldest events go
+first, and those that go before their time are counted. `watch.rate_limit` keeps one client's flood
+from evicting everybody's events.
 """
 
 import json
@@ -45,21 +46,26 @@ CREATE INDEX event_unreported ON event (number) WHERE is_unreported;
 CREATE TABLE term (slice, hash, number, PRIMARY KEY (slice, hash, number)) WITHOUT ROWID;
 CREATE TABLE newest (number);
 """
-"""`fields` are those of the event in their order, as MessagePack. The two indexes find a day's few refusals without
-reading all its events. `term` finds events by the CRC-32 of their ids. An index over a whole day's ids would be written
-in a thousand places for a thousand events. One for each slice of 2^14 events stays small, and costs a third of the time
-(measured)."""
-_WITH_IDS: Final = "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
+"""`fields` are those of the event in their order, as MessagePack. The two indexes find a day's few
+refusals without reading all its events. `term` finds events by the CRC-32 of their ids. An index
+over a whole day's ids would be written in a thousand places for a thousand events. One for each
+slice of 2^14 events stays small, and costs a third of the time (measured).
+"""
+_WITH_IDS: Final = (
+    "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
+)
 
 
 class Index:
-    """The tables of events. Uses the connection of a `Store`, in the same thread. Write inside a transaction."""
+    """The tables of events. Uses the connection of a `Store`, in the same thread. Write inside a
+    transaction."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
     def begin(self, now: float) -> None:
-        """Begin a new file. Numbers start at the time in microseconds, so they exceed any that a reader still holds."""
+        """Begin a new file. Numbers start at the time in microseconds, so they exceed any that a
+        reader still holds."""
         self._database.execute("INSERT INTO newest VALUES (?)", (int(now * 1e6),))
 
     @property
@@ -73,17 +79,25 @@ class Index:
         (oldest,) = self._database.execute("SELECT min(number) FROM event").fetchone()
         return oldest or self.last + 1
 
-    # ---- writing -----------------------------------------------------------------------------------
+    # ---- writing ---------------------------------------------------------------------------------
 
     def add(self, events: Sequence[MessageEvent], now: float) -> None:
         """Store at least one event. Raises sqlite3.Error."""
         # A new file reads yesterday's events today.
         number = self.last
         heard_at = max(min(now, events[-1].at.timestamp()), self._heard_at(number))
-        rows, terms = [], []
+        rows = []
+        terms = []
         for event in events:
             number += 1
-            filters = event.action, event.sender, event.recipient, event.client, event.use_case, bool(event.unreported)
+            filters = (
+                event.action,
+                event.sender,
+                event.recipient,
+                event.client,
+                event.use_case,
+                bool(event.unreported),
+            )
             rows.append((number, heard_at, *filters, msgpack.encode(astuple(event))))
             terms += [(number >> SLICE_BITS, hashed, number) for hashed in _hashes(event.ids)]
         self._database.executemany("INSERT INTO event VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)", rows)
@@ -91,12 +105,16 @@ class Index:
         self._database.execute("UPDATE newest SET number = ?", (number,))
 
     def trim(self, now: float) -> int:
-        """Drop the events beyond the limits. Return how many went for room, before their time. Raises sqlite3.Error."""
-        database, oldest, last = self._database, self.oldest, self.last
+        """Drop the events beyond the limits. Return how many went for room, before their time.
+        Raises sqlite3.Error."""
+        database = self._database
+        oldest = self.oldest
+        last = self.last
         in_time = self._first_since(now - KEPT_SECONDS)
         first = max(in_time, last + 1 - EVENTS_MAX)
         pages, free, page_bytes = (
-            database.execute(f"PRAGMA {name}").fetchone()[0] for name in ("page_count", "freelist_count", "page_size")
+            database.execute(f"PRAGMA {name}").fetchone()[0]
+            for name in ("page_count", "freelist_count", "page_size")
         )
         if (used := (pages - free) * page_bytes) > BYTES_MAX:
             first = max(first, last + 1 - int((last + 1 - oldest) * BYTES_MAX / used))
@@ -105,34 +123,49 @@ class Index:
             database.execute("DELETE FROM term WHERE slice < ?", (first >> SLICE_BITS,))
         return first - in_time
 
-    # ---- reading -----------------------------------------------------------------------------------
+    # ---- reading ---------------------------------------------------------------------------------
 
     def find(self, ids: set[str]) -> Events:
-        """Return the events that have or reference one of `ids`, oldest first; at most the last `MOST_EVENTS`."""
-        oldest, last = self.oldest, self.last
+        """Return the events that have or reference one of `ids`, oldest first; at most the last
+        `MOST_EVENTS`."""
+        oldest = self.oldest
+        last = self.last
         hashes = str(sorted(_hashes(ids)))
         slices = range(oldest >> SLICE_BITS, (last >> SLICE_BITS) + 1)
-        numbers = {number for each in slices for (number,) in self._database.execute(_WITH_IDS, (each, hashes))}
+        numbers = {
+            number
+            for each in slices
+            for (number,) in self._database.execute(_WITH_IDS, (each, hashes))
+        }
         found: list[IndexedEvent] = []
         for number in sorted(filter(last.__ge__, numbers), reverse=True):
-            rows = self._database.execute("SELECT number, fields FROM event WHERE number = ?", (number,))
+            rows = self._database.execute(
+                "SELECT number, fields FROM event WHERE number = ?", (number,)
+            )
             found += [each for each in _decode_rows(rows) if not ids.isdisjoint(each.event.ids)]
             if len(found) == MOST_EVENTS:
                 break
         return Events(oldest, last, found[::-1])
 
     def newest(self, query: Query, now: float, listings: Sequence[Listing] = ()) -> Events:
-        """Return the events that match the query's filters, newest first. `listings` give parties more names."""
-        oldest, last = self.oldest, self.last
+        """Return the events that match the query's filters, newest first. `listings` give parties
+        more names."""
+        oldest = self.oldest
+        last = self.last
         bounds = {"first": self._first_since(now - query.since) if query.since else oldest}
-        bounds["before"] = min(query.before, self._first_since(now - query.until) if query.until else last + 1)
+        bounds["before"] = min(
+            query.before, self._first_since(now - query.until) if query.until else last + 1
+        )
         is_rare = query.outcome not in ("", Action.RECEIVED, Action.FORWARDED)
         stage = f"stage = :outcome AND {_IS_RARE}" if is_rare else ":outcome IN ('', stage)"
         if query.outcome == Action.UNREPORTED:
             stage = "is_unreported"
         self._database.create_function("is_named", 2, is_named, deterministic=True)
         patterns = {f"{key}_like": _like_pattern(getattr(query, key)) for key in PARTIES}
-        listed = {f"{key}_listed": json.dumps(listed_ids(getattr(query, key), listings)) for key in PARTIES}
+        listed = {
+            f"{key}_listed": json.dumps(listed_ids(getattr(query, key), listings))
+            for key in PARTIES
+        }
         rows = self._database.execute(
             f"""SELECT number, fields FROM event WHERE number >= :first AND number < :before AND {stage}
             AND {" AND ".join(map(_named_as, PARTIES))} AND :use_case IN ('', use_case)
@@ -142,13 +175,16 @@ class Index:
         return Events(oldest, last, _decode_rows(rows))
 
     def following(self, after: int, most: int) -> Events:
-        """Return the events after a number, oldest first; all of them after a number of a younger watch's file."""
-        oldest, last = self.oldest, self.last
+        """Return the events after a number, oldest first; all of them after a number of a younger
+        watch's file."""
+        oldest = self.oldest
+        last = self.last
         if after > last:
             after = oldest - 1
         query = "SELECT number, fields FROM event WHERE number > ? ORDER BY number LIMIT ?"
         found = _decode_rows(self._database.execute(query, (after, most)))
-        # Without events, the caller goes on from `last`. Otherwise its next request would not wait either.
+        # Without events, the caller goes on from `last`. Otherwise its next request would not wait
+        # either.
         return Events(oldest, found[-1].number if found else last, found)
 
     def _first_since(self, when: float) -> int:
@@ -158,7 +194,9 @@ class Index:
 
     def _heard_at(self, number: int) -> float:
         """Return when an event arrived, in epoch seconds; 0 if it is not kept."""
-        found = self._database.execute("SELECT heard_at FROM event WHERE number = ?", (number,)).fetchone()
+        found = self._database.execute(
+            "SELECT heard_at FROM event WHERE number = ?", (number,)
+        ).fetchone()
         return found[0] if found else 0.0
 
 
@@ -173,17 +211,21 @@ def _named_as(key: str) -> str:
 
 
 def _like_pattern(name: str) -> str:
-    """Return a LIKE pattern for the ids that may have this name. An id holds its name's first word and its numbers."""
+    """Return a LIKE pattern for the ids that may have this name. An id holds its name's first word
+    and its numbers."""
     words = _words(name)
     return f"%{'%'.join([*words[:1], *filter(str.isdecimal, words[1:])])}%"
 
 
 @lru_cache(maxsize=4096)
 def is_named(name: str, party: str) -> bool:
-    """Return whether a name is a party's id, or begins the id's last part or its short name: "SAMU 01", "samu"."""
+    """Return whether a name is a party's id, or begins the id's last part or its short name: "SAMU
+    01", "samu"."""
     if name == party:
         return True
-    return "." not in name and any(_begins(name, whole) for whole in (party.rpartition(".")[2], short_name(party)))
+    return "." not in name and any(
+        _begins(name, whole) for whole in (party.rpartition(".")[2], short_name(party))
+    )
 
 
 def listed_ids(name: str, listings: Iterable[Listing]) -> list[str]:
@@ -207,7 +249,9 @@ def _decode_rows(rows: Iterable[tuple[int, bytes]]) -> list[IndexedEvent]:
 
 def _decode_event(fields: bytes) -> MessageEvent:
     event = MessageEvent(*msgpack.decode(fields))
-    event.more_references = convert(event.more_references, tuple[Reference, ...]) if event.more_references else ()
+    event.more_references = (
+        convert(event.more_references, tuple[Reference, ...]) if event.more_references else ()
+    )
     return event
 
 

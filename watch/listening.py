@@ -1,6 +1,8 @@
-"""The watch's connection to the hub's own vhost: it reads the stream `hub.events`, and holds the lock if it can.
+"""The watch's connection to the hub's own vhost: it reads the stream `hub.events`, and holds the
+lock if it can.
 
-A watch knows that it has read up to the present when a mark that it has written into the stream comes back.
+A watch knows that it has read up to the present when a mark that it has written into the stream
+comes back.
 """
 
 import asyncio
@@ -29,14 +31,17 @@ from router.status.watches import WatchState
 PREFETCH: Final = 64
 """Batches of up to 512 KiB each. Most are heartbeats."""
 PAUSE_SHARE: Final = 0.05
-"""Storing blocks the event loop, and a notice needs some twenty turns of it. So in a flood the listener stores one full
-batch at a time, and then pauses for this share of the time that it took."""
+"""Storing blocks the event loop, and a notice needs some twenty turns of it. So in a flood the
+listener stores one full batch at a time, and then pauses for this share of the time that it took.
+"""
 SILENT_SECONDS: Final = 15.0
 """A stream that brings nothing for so long after a mark is on a node that is cut off."""
 TAKE_OVER_SECONDS: Final = 6.0
-"""A stand-by asks for the lock only after so long without a mark of its holder: the broker logs each refusal."""
+"""A stand-by asks for the lock only after so long without a mark of its holder: the broker logs
+each refusal."""
 CLOCK_MARGIN_SECONDS: Final = 300.0
-"""The broker's clock may be so far behind. A batch that is read twice counts once, by its number."""
+"""The broker's clock may be so far behind. A batch that is read twice counts once, by its
+number."""
 ANNOUNCE_SECONDS: Final = 2.0
 SHOWN_STATES: Final = 4
 """The broker lists a new consumer up to 5 s late, so the consumers of the last states stay."""
@@ -54,23 +59,35 @@ class Entry(Struct, frozen=True, gc=False):
     body: bytes
 
 
-async def _subscribe(channel: AbstractChannel, offset: int | str | datetime) -> Callable[[], Awaitable[list[Entry]]]:
-    """Consume the stream. The result waits for an entry, and returns it with those behind it, up to a full batch."""
+async def _subscribe(
+    channel: AbstractChannel, offset: int | str | datetime
+) -> Callable[[], Awaitable[list[Entry]]]:
+    """Consume the stream. The result waits for an entry, and returns it with those behind it, up to
+    a full batch."""
     arrived = asyncio.Queue[DeliveredMessage | None]()
     channel.closing.add_done_callback(lambda _: arrived.put_nowait(None))
     channel.on_consumer_cancel_callbacks.add(lambda _: arrived.put_nowait(None))
     await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
-    await channel.basic_consume(EVENTS, arrived.put, arguments={_OFFSET: offset}, timeout=RPC_TIMEOUT_SECONDS)
+    await channel.basic_consume(
+        EVENTS, arrived.put, arguments={_OFFSET: offset}, timeout=RPC_TIMEOUT_SECONDS
+    )
 
     async def read() -> list[Entry]:
-        entries, size_bytes, tag = list[Entry](), 0, 0
+        entries = list[Entry]()
+        size_bytes = 0
+        tag = 0
         while not entries or (size_bytes < BATCH_MAX_BYTES and not arrived.empty()):
             if (message := await arrived.get()) is None:
                 raise BrokerRefusal(_ENDED)
             entries.append(
-                Entry(parse(raw_properties(message)).number(_OFFSET), message.routing_key or "", message.body)
+                Entry(
+                    parse(raw_properties(message)).number(_OFFSET),
+                    message.routing_key or "",
+                    message.body,
+                )
             )
-            size_bytes, tag = size_bytes + len(message.body), message.delivery_tag or 0
+            size_bytes = size_bytes + len(message.body)
+            tag = message.delivery_tag or 0
         await channel.basic_ack(tag, multiple=True)  # a stream keeps them: this only asks for more
         return entries
 
@@ -85,13 +102,21 @@ class Listener:
         self._channel: AbstractChannel | None = None
         self.is_active = False
         """Whether it holds the lock, or stands in for a holder that writes no marks."""
-        self._mark, self._has_mark, self._marked_at = "", asyncio.Event(), time.monotonic()
-        self._took_seconds, self._heard_at, self._other_at, self._refusals = 0.0, -inf, -inf, 0
+        self._mark = ""
+        self._has_mark = asyncio.Event()
+        self._marked_at = time.monotonic()
+        self._took_seconds = 0.0
+        self._heard_at = -inf
+        self._other_at = -inf
+        self._refusals = 0
 
     @property
     def behind_seconds(self) -> float:
         """How long its last mark took to come back, or has been away."""
-        return max(self._took_seconds, 0.0 if self._has_mark.is_set() else time.monotonic() - self._marked_at)
+        return max(
+            self._took_seconds,
+            0.0 if self._has_mark.is_set() else time.monotonic() - self._marked_at,
+        )
 
     async def _new_channel(self) -> AbstractChannel:
         return await self._connection.channel(timeout=RPC_TIMEOUT_SECONDS, on_return_raises=True)
@@ -104,28 +129,39 @@ class Listener:
     async def _write_mark(self) -> str:
         self._mark = f"{_OF_ACTIVE if self.is_active else MARK}{secrets.token_hex(8)}"
         await (await self._own_channel()).basic_publish(
-            b"", exchange=EVENTS, routing_key=self._mark, mandatory=True, timeout=RPC_TIMEOUT_SECONDS
+            b"",
+            exchange=EVENTS,
+            routing_key=self._mark,
+            mandatory=True,
+            timeout=RPC_TIMEOUT_SECONDS,
         )
         return self._mark
 
     async def is_same_stream(self, offset: int, key: str) -> bool:
-        """Return whether the stream is the one that had this key at this offset. It may have dropped that entry.
+        """Return whether the stream is the one that had this key at this offset. It may have
+        dropped that entry.
 
-        Only a new mark shows where it ends: the replica of this node may be behind."""
+        Only a new mark shows where it ends: the replica of this node may be behind.
+        """
         async with asyncio.timeout(SILENT_SECONDS):
-            read, entries = await _subscribe(channel := await self._new_channel(), "next"), list[Entry]()
+            read = await _subscribe(channel := await self._new_channel(), "next")
+            entries = list[Entry]()
             mark = await self._write_mark()
             while not (end := [entry for entry in entries if entry.key == mark]):
                 entries = await read()
             await channel.close()
             if end[0].offset <= offset:
                 return False
-            # From the entry before: in another stream, the broker may have taken this offset for a new segment.
-            read, entries = await _subscribe(channel := await self._new_channel(), max(offset - 1, 0)), []
+            # From the entry before: in another stream, the broker may have taken this offset for a
+            # new segment.
+            read = await _subscribe(channel := await self._new_channel(), max(offset - 1, 0))
+            entries = []
             while not entries or entries[-1].offset < offset:
                 entries += await read()
             await channel.close()
-        return entries[0].offset > offset or any((entry.offset, entry.key) == (offset, key) for entry in entries)
+        return entries[0].offset > offset or any(
+            (entry.offset, entry.key) == (offset, key) for entry in entries
+        )
 
     async def directory_origin(self) -> int:
         """Return the `first_number` of the directory on this broker."""
@@ -134,15 +170,21 @@ class Listener:
         except BrokerError as error:
             raise BrokerRefusal(f"the directory: {error.what}") from None
 
-    async def read(self, offset: int, take: Callable[[list[Entry]], None], stored_at: float = 0.0) -> None:
-        """Pass the entries after an offset to `take`, until cancelled. With an offset of -1, pass those that may be
-        newer than the epoch time `stored_at`."""
-        since = datetime.fromtimestamp(stored_at - CLOCK_MARGIN_SECONDS, UTC) if stored_at else "first"
+    async def read(
+        self, offset: int, take: Callable[[list[Entry]], None], stored_at: float = 0.0
+    ) -> None:
+        """Pass the entries after an offset to `take`, until cancelled. With an offset of -1, pass
+        those that may be newer than the epoch time `stored_at`.
+        """
+        since = (
+            datetime.fromtimestamp(stored_at - CLOCK_MARGIN_SECONDS, UTC) if stored_at else "first"
+        )
         read = await _subscribe(await self._new_channel(), since if offset < 0 else offset)
         while True:
             entries = await read()
             self._heard_at = time.monotonic()
-            if entries[-1].offset > offset:  # an entry that is stored already does not show that the file works
+            # An entry that is stored already does not show that the file works.
+            if entries[-1].offset > offset:
                 take(entries)
             for entry in entries:
                 if entry.key == self._mark:
@@ -165,20 +207,29 @@ class Listener:
                     raise BrokerRefusal(f"the stream {EVENTS} brings nothing") from None
 
     async def try_lock(self) -> None:
-        """Take the lock if it is free, or make sure that it still holds it. The broker frees it with the connection."""
+        """Take the lock if it is free, or make sure that it still holds it. The broker frees it
+        with the connection."""
         if time.monotonic() - self._other_at < TAKE_OVER_SECONDS:
             return
         try:
-            await (await self._own_channel()).queue_declare(EVENTS_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS)
-            self.is_active, self._other_at = True, -inf
+            await (await self._own_channel()).queue_declare(
+                EVENTS_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS
+            )
+            self.is_active = True
+            self._other_at = -inf
         except ChannelLockedResource:
-            self._refusals += 1  # a node that is down keeps its queues: see docs/delivery.md#several-watches
-            self.is_active, self._other_at = self._refusals >= 3, time.monotonic()
+            # A node that is down keeps its queues: see docs/delivery.md#several-watches.
+            self._refusals += 1
+            self.is_active = self._refusals >= 3
+            self._other_at = time.monotonic()
 
 
 async def announce(connection: AbstractConnection, read_state: Callable[[], WatchState]) -> None:
-    """Show the watch's state to the routers' health whenever it has changed, until cancelled. Raises as `Listener`."""
-    channel, tags, shown = await connection.channel(timeout=RPC_TIMEOUT_SECONDS), list[str](), None
+    """Show the watch's state to the routers' health whenever it has changed, until cancelled.
+    Raises as `Listener`."""
+    channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS)
+    tags = list[str]()
+    shown = None
     is_cancelled = asyncio.Event()
     channel.on_consumer_cancel_callbacks.add(lambda _: is_cancelled.set())
     await channel.basic_qos(prefetch_count=1, timeout=RPC_TIMEOUT_SECONDS)
@@ -192,7 +243,9 @@ async def announce(connection: AbstractConnection, read_state: Callable[[], Watc
         if (state := read_state()) != shown:
             shown = state
             tags.append(replace(state, number=number).tag())
-            await channel.basic_consume(DIRECTORY, skip, consumer_tag=tags[-1], timeout=RPC_TIMEOUT_SECONDS)
+            await channel.basic_consume(
+                DIRECTORY, skip, consumer_tag=tags[-1], timeout=RPC_TIMEOUT_SECONDS
+            )
         if len(tags) > SHOWN_STATES:
             await channel.basic_cancel(tags.pop(0), timeout=RPC_TIMEOUT_SECONDS)
         await asyncio.sleep(ANNOUNCE_SECONDS)

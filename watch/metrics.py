@@ -19,30 +19,50 @@ from watch.listening import Listener
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """Software acknowledges in seconds, people in minutes."""
 BLIND_SECONDS: Final = 60.0
-"""If the watch has not judged at a new hub time for so long, its verdicts are too old to be shown."""
+"""If the watch has not judged at a new hub time for so long, its verdicts are too old to be
+shown."""
 OF_A_DAY: Final = tuple(metric for metric in METRICS if metric.name.startswith("hubex_watch_day_"))
 
-_OWN: Final = tuple(metric for metric in METRICS if metric.home is Home.WATCH and metric not in OF_A_DAY)
-_FAMILY: Final[dict[MetricType, Any]] = {MetricType.COUNTER: CounterMetricFamily, MetricType.GAUGE: GaugeMetricFamily}
+_OWN: Final = tuple(
+    metric for metric in METRICS if metric.home is Home.WATCH and metric not in OF_A_DAY
+)
+_FAMILY: Final[dict[MetricType, Any]] = {
+    MetricType.COUNTER: CounterMetricFamily,
+    MetricType.GAUGE: GaugeMetricFamily,
+}
 
 Sample = tuple[str, tuple[str, ...], float]
 """A metric's name, its labels and its value."""
 
 
 class Findings:
-    """The event loop writes these, and the threads of the pages read them. Only `damage` goes the other way."""
+    """The event loop writes these, and the threads of the pages read them. Only `damage` goes the
+    other way."""
 
     def __init__(self) -> None:
         self.content: Content | None = None
         self.listener: Listener | None = None
-        self.judgement, self.heard_at, self.last_number, self.damage = Judgement(), -inf, 0, ""
-        self.counts = {metric.name: 0 for metric in _OWN if metric.kind is MetricType.COUNTER and not metric.labels}
-        self.notices = Counter[Reason]({reason: 0 for reason in Reason if reason is not Reason.SERVED})
+        self.judgement = Judgement()
+        self.heard_at = -inf
+        self.last_number = 0
+        self.damage = ""
+        self.counts = {
+            metric.name: 0
+            for metric in _OWN
+            if metric.kind is MetricType.COUNTER and not metric.labels
+        }
+        self.notices = Counter[Reason](
+            {reason: 0 for reason in Reason if reason is not Reason.SERVED}
+        )
         (waits,) = (metric for metric in _OWN if metric.kind is MetricType.HISTOGRAM)
         self.registry = Registry([metric for metric in _OWN if metric is not waits], self._samples)
         disable_created_metrics()  # type: ignore[no-untyped-call]
         self.waits = Histogram(
-            waits.name, waits.meaning, waits.labels, registry=self.registry, buckets=ACKNOWLEDGEMENT_BOUNDS_SECONDS
+            waits.name,
+            waits.meaning,
+            waits.labels,
+            registry=self.registry,
+            buckets=ACKNOWLEDGEMENT_BOUNDS_SECONDS,
         )
 
     @property
@@ -56,13 +76,26 @@ class Findings:
 
     def _samples(self) -> Iterator[Sample]:
         yield from [(name, (), count) for name, count in self.counts.copy().items()]
-        yield from [("hubex_watch_notices_total", (reason,), count) for reason, count in self.notices.items()]
-        yield "hubex_watch_active", (), (listener := self.listener) is not None and listener.is_active
+        yield from [
+            ("hubex_watch_notices_total", (reason,), count)
+            for reason, count in self.notices.items()
+        ]
+        yield (
+            "hubex_watch_active",
+            (),
+            (listener := self.listener) is not None and listener.is_active,
+        )
         if listener is not None:
             yield "hubex_watch_behind_seconds", (), listener.behind_seconds
         for each in self.verdicts:
             if each.reason is not Reason.SERVED:
-                labels = each.client, ", ".join(each.vhosts), each.reason, each.phone, str(each.is_test).lower()
+                labels = (
+                    each.client,
+                    ", ".join(each.vhosts),
+                    each.reason,
+                    each.phone,
+                    str(each.is_test).lower(),
+                )
                 yield "hubex_client_waiting", labels, each.waiting
 
 
@@ -71,10 +104,14 @@ class Registry(CollectorRegistry):
 
     def __init__(self, metrics: Sequence[Metric], read: Callable[[], Iterable[Sample]]) -> None:
         super().__init__()
-        self._metrics, self._read = metrics, read
+        self._metrics = metrics
+        self._read = read
 
     def collect(self) -> list[Any]:
-        found = {each.name: _FAMILY[each.kind](each.name, each.meaning, labels=each.labels) for each in self._metrics}
+        found = {
+            each.name: _FAMILY[each.kind](each.name, each.meaning, labels=each.labels)
+            for each in self._metrics
+        }
         for name, labels, value in self._read():
             found[name].add_metric(labels, value)
         return [*found.values(), *super().collect()]

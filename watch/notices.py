@@ -18,16 +18,23 @@ from watch.waiting import WaitingMessage, WaitingTable
 
 TURN_MAX_REQUESTS: Final = 100
 PUBLISH_SECONDS: Final = 1.0
-"""Clients take turns of so many requests, and no turn begins after this time. The rest are due in the next round: a
-watch that stores a flood publishes slowly, and another client's notice must not wait for all of the flooder's."""
+"""Clients take turns of so many requests, and no turn begins after this time. The rest are due in
+the next round: a watch that stores a flood publishes slowly, and another client's notice must not
+wait for all of the flooder's.
+"""
 
 Request = tuple[WaitingMessage, Overdue]
 
 
-async def publish_requests(login: Login, requests: list[Request], table: WaitingTable, sent: Counter[Reason]) -> None:
-    """Publish each request in the vhost of its message, and count it in `sent`. Raises BrokerRefusal, sqlite3.Error.
+async def publish_requests(
+    login: Login, requests: list[Request], table: WaitingTable, sent: Counter[Reason]
+) -> None:
+    """Publish each request in the vhost of its message, and count it in `sent`. Raises
+    BrokerRefusal, sqlite3.Error.
 
-    A watch that ends before the confirm leaves the request to the next one. The notice then has the same id."""
+    A watch that ends before the confirm leaves the request to the next one. The notice then has the
+    same id.
+    """
 
     async def ask(channel: AbstractChannel, message: WaitingMessage, overdue: Overdue) -> None:
         properties = Basic.Properties(
@@ -58,7 +65,8 @@ async def publish_requests(login: Login, requests: list[Request], table: Waiting
 
 def in_turns(requests: Iterable[Request]) -> Iterable[list[Request]]:
     """Group requests so that each group has the next `TURN_MAX_REQUESTS` of each client."""
-    turns, counts = defaultdict[int, list[Request]](list), Counter[str]()
+    turns = defaultdict[int, list[Request]](list)
+    counts = Counter[str]()
     for message, overdue in requests:
         turns[counts[message.client] // TURN_MAX_REQUESTS].append((message, overdue))
         counts[message.client] += 1
@@ -66,7 +74,8 @@ def in_turns(requests: Iterable[Request]) -> Iterable[list[Request]]:
 
 
 async def _finish_all(work: Iterable[Awaitable[None]]) -> None:
-    """Run all at once and to their end, so that one that fails holds up no other. Then raise the first error."""
+    """Run all at once and to their end, so that one that fails holds up no other. Then raise the
+    first error."""
     for result in await asyncio.gather(*work, return_exceptions=True):
         if result is not None:
             raise result

@@ -1,6 +1,7 @@
 """The pages of `hubex watch`.
 
-Every page needs the token of `watch.token_file`, except those for Prometheus and probes. These name no message.
+Every page needs the token of `watch.token_file`, except those for Prometheus and probes. These name
+no message.
 """
 
 import asyncio
@@ -23,7 +24,16 @@ from starlette.types import ASGIApp, Receive, Scope, Send
 
 from router.settings.sections import ConfigError, WatchConfig
 from router.status.http import json_response, metrics_route
-from watch.api import IDS_MAX, OVERDUE, WAIT_SECONDS_MAX, ClientDay, Events, EventsError, Query, Summary
+from watch.api import (
+    IDS_MAX,
+    OVERDUE,
+    WAIT_SECONDS_MAX,
+    ClientDay,
+    Events,
+    EventsError,
+    Query,
+    Summary,
+)
 from watch.index import PARTIES, is_named, listed_ids
 from watch.metrics import OF_A_DAY, Findings, Registry, day_samples
 from watch.store import FILE_ERRORS, Store, Unusable, is_damage
@@ -41,7 +51,8 @@ class WatchPages:
     """Runs in the server's threads. Each request opens the store by itself."""
 
     def __init__(self, findings: Findings, file: Path) -> None:
-        self._findings, self._file = findings, file
+        self._findings = findings
+        self._file = file
 
     def routes(self) -> list[Route]:
         of_a_day = Registry(OF_A_DAY, lambda: day_samples(self._read(self._days)))
@@ -61,27 +72,49 @@ class WatchPages:
         except msgspec.ValidationError as error:
             return json_response({"error": str(error)}, 400)
         deadline = time.monotonic() + min(query.wait, WAIT_SECONDS_MAX)
-        while query.after is not None and self._findings.last_number <= query.after and time.monotonic() < deadline:  # noqa: ASYNC110
+        while (
+            query.after is not None
+            and self._findings.last_number <= query.after
+            and time.monotonic() < deadline
+        ):  # noqa: ASYNC110
             await asyncio.sleep(POLL_SECONDS)
-        return json_response(await run_in_threadpool(self._read, lambda store: self._search(store, query)))
+        return json_response(
+            await run_in_threadpool(self._read, lambda store: self._search(store, query))
+        )
 
     def _search(self, store: Store, query: Query) -> Events:
-        index, now = store.index, time.time()
+        index = store.index
+        now = time.time()
         listings = self._findings.content.listings if self._findings.content else ()
         if query.state:
             late = set(self._findings.judgement.late)
-            overdue = (attrgetter(*_FIELDS)(each) for each in store.waiting.all() if each.rowid in late)
+            overdue = (
+                attrgetter(*_FIELDS)(each) for each in store.waiting.all() if each.rowid in late
+            )
             rows = overdue if query.state == OVERDUE else store.waiting.failed()
             listed = {key: listed_ids(getattr(query, key), listings) for key in PARTIES}
-            found = (row[0] for row in rows if _matches(dict(zip(_FIELDS, row, strict=True)), query, listed, now))
+            found = (
+                row[0]
+                for row in rows
+                if _matches(dict(zip(_FIELDS, row, strict=True)), query, listed, now)
+            )
             return index.find(set(islice(found, IDS_MAX)))
         if query.after is not None:
             return index.following(query.after, query.most)
         return index.find(set(query.id)) if query.id else index.newest(query, now, listings)
 
     def _summarise(self, store: Store) -> Summary:
-        day, hears, verdicts = store.daily, self._findings.hears, self._findings.verdicts
-        return Summary(hears, day.last_forwarded_at(), day.minutes(), self._days(store), verdicts, day.latency())
+        day = store.daily
+        hears = self._findings.hears
+        verdicts = self._findings.verdicts
+        return Summary(
+            hears,
+            day.last_forwarded_at(),
+            day.minutes(),
+            self._days(store),
+            verdicts,
+            day.latency(),
+        )
 
     def _days(self, store: Store) -> list[ClientDay]:
         content = self._findings.content
@@ -91,25 +124,34 @@ class WatchPages:
         return json_response({"alive": True})
 
     async def _readyz(self, request: Request) -> Response:
-        """Say whether the file has reached the present. It stays ready without the broker: `hubex trace` needs it."""
+        """Say whether the file has reached the present. It stays ready without the broker:
+        `hubex trace` needs it."""
         is_ready = self._findings.heard_at > -inf
         return json_response({"ready": is_ready}, 200 if is_ready else 503)
 
     def _read(self, read: Callable[[Store], _T]) -> _T:
-        """Read the store. Raises EventsError; if the file is damaged, the watch builds a new one."""
+        """Read the store. Raises EventsError; if the file is damaged, the watch builds a new
+        one."""
         try:
             with closing(Store(self._file)) as store:
                 return read(store)
         except FILE_ERRORS as error:
-            if is_damage(error) and not isinstance(error, Unusable):  # the watch sees that by itself
+            # The watch sees that by itself.
+            if is_damage(error) and not isinstance(error, Unusable):
                 self._findings.damage = str(error)
             raise EventsError(f"its file cannot be read: {error}") from None
 
 
-def _matches(message: dict[str, Any], query: Query, listed: dict[str, list[str]], now: float) -> bool:
-    """Apply the query's filters. `listed` has, for each of `PARTIES`, the ids with that name in the directory."""
+def _matches(
+    message: dict[str, Any], query: Query, listed: dict[str, list[str]], now: float
+) -> bool:
+    """Apply the query's filters. `listed` has, for each of `PARTIES`, the ids with that name in the
+    directory."""
     has_parties = all(
-        any(is_named(getattr(query, key), message[field]) or message[field] in listed[key] for field in fields)
+        any(
+            is_named(getattr(query, key), message[field]) or message[field] in listed[key]
+            for field in fields
+        )
         for key, fields in PARTIES.items()
         if getattr(query, key)
     )
@@ -118,15 +160,21 @@ def _matches(message: dict[str, Any], query: Query, listed: dict[str, list[str]]
 
 
 def require_token(routes: Sequence[Route], settings: WatchConfig) -> list[Route]:
-    """Return the routes, of which all but `OPEN_PATHS` answer 401 to a request without the token."""
-    return [each if each.path in OPEN_PATHS else Route(each.path, _TokenCheck(each, settings)) for each in routes]
+    """Return the routes, of which all but `OPEN_PATHS` answer 401 to a request without the
+    token."""
+    return [
+        each if each.path in OPEN_PATHS else Route(each.path, _TokenCheck(each, settings))
+        for each in routes
+    ]
 
 
 class _TokenCheck:
-    """Reads the token for each request, so that a new one needs no restart. Without a token it refuses everybody."""
+    """Reads the token for each request, so that a new one needs no restart. Without a token it
+    refuses everybody."""
 
     def __init__(self, page: ASGIApp, settings: WatchConfig) -> None:
-        self._page, self._settings = page, settings
+        self._page = page
+        self._settings = settings
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         page = self._page

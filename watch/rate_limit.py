@@ -1,10 +1,12 @@
 """Limits the rate at which the watch keeps the events of one client. Pure.
 
-The hub delivers a flood for as long as its recipient reads. If the watch kept all its events, they would evict those of
-other clients from the index, and the watch would fall behind. So each event takes a token from a few token buckets, and
-an event that finds one of them empty is only counted. The log has all events.
+The hub delivers a flood for as long as its recipient reads. If the watch kept all its events, they
+would evict those of other clients from the index, and the watch would fall behind. So each event
+takes a token from a few token buckets, and an event that finds one of them empty is only counted.
+The log has all events.
 
-One client can cause at most 4.9 million kept events a day, answers included. That is less than half of the index.
+One client can cause at most 4.9 million kept events a day, answers included. That is less than half
+of the index.
 """
 
 from collections.abc import Callable, Iterable
@@ -20,11 +22,13 @@ from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 
 ClientOf = Callable[[str], str]
-"""Returns the id of the client that receives for a party: the party itself, or a partner hub. "" if there is none."""
+"""Returns the id of the client that receives for a party: the party itself, or a partner hub. "" if
+there is none."""
 
 
 class RateClass(Enum):
-    """A class of events with its own token buckets, so that positions and statuses never displace cases."""
+    """A class of events with its own token buckets, so that positions and statuses never displace
+    cases."""
 
     POSITIONS = auto()
     STATUSES = auto()
@@ -41,13 +45,18 @@ EVENTS_PER_HOUR: Final = {
 }
 """The rate of a client's bucket, and also its size. Most messages have one event."""
 PAIR_SHARE: Final = 0.5
-"""One sender's messages to one recipient get this share of the client's rate. So a loop between two parties leaves
-tokens for the client's other recipients, and for the other senders behind a partner hub."""
+"""One sender's messages to one recipient get this share of the client's rate. So a loop between two
+parties leaves tokens for the client's other recipients, and for the other senders behind a partner
+hub.
+"""
 OUTCOME_RESERVE: Final = 0.1
-"""This last share of a bucket is not spent on `received` events. An outcome tells all that matters without its
-`received` event, whereas that event alone would show a message that never left the router."""
+"""This last share of a bucket is not spent on `received` events. An outcome tells all that matters
+without its `received` event, whereas that event alone would show a message that never left the
+router.
+"""
 PRUNE_SECONDS: Final = 60.0
-"""So often the full buckets are removed. A client can invent recipients, but only a kept event creates a bucket."""
+"""So often the full buckets are removed. A client can invent recipients, but only a kept event
+creates a bucket."""
 
 _HOUR_SECONDS: Final = 3600.0
 _RATE_CLASS_OF_TRAFFIC: Final = {
@@ -58,14 +67,16 @@ _RATE_CLASS_OF_TRAFFIC: Final = {
 
 
 def rate_class_of(event: MessageEvent) -> RateClass:
-    """Return the class of an event. Unlike the quota, the rate limit counts answers apart from cases."""
+    """Return the class of an event. Unlike the quota, the rate limit counts answers apart from
+    cases."""
     if event.kind in ABOUT_ANOTHER:
         return RateClass.ANSWERS
     return _RATE_CLASS_OF_TRAFFIC[TRAFFIC_OF_USE_CASE.get(event.use_case, Traffic.CASE)]
 
 
 def client_finder(clients: Iterable[Client]) -> ClientOf:
-    """Return the `ClientOf` of a directory. A client's id wins over a prefix, and a long prefix over a short one."""
+    """Return the `ClientOf` of a directory. A client's id wins over a prefix, and a long prefix
+    over a short one."""
     clients = tuple(clients)
     ids = {client.id for client in clients}
     partners = {prefix: client.id for client in clients for prefix in client.speaks_for}
@@ -82,14 +93,16 @@ def client_finder(clients: Iterable[Client]) -> ClientOf:
 
 
 class _Bucket(Struct, gc=False):
-    """A token bucket that fills within an hour. `filled_at` is the time of an event, in epoch seconds."""
+    """A token bucket that fills within an hour. `filled_at` is the time of an event, in epoch
+    seconds."""
 
     size: float
     tokens: float
     filled_at: float
 
     def refill(self, now: float) -> None:
-        # The clocks of two workers may differ. A step backwards adds nothing, and a large one is not waited out.
+        # The clocks of two workers may differ. A step backwards adds nothing, and a large one is
+        # not waited out.
         seconds = now - self.filled_at
         if seconds > 0:
             self.tokens = min(self.size, self.tokens + self.size * seconds / _HOUR_SECONDS)
@@ -98,7 +111,8 @@ class _Bucket(Struct, gc=False):
 
 
 class RateLimiter:
-    """Decides by the times in the events, so a watch that rebuilds its file keeps about the same events again."""
+    """Decides by the times in the events, so a watch that rebuilds its file keeps about the same
+    events again."""
 
     def __init__(self) -> None:
         self._buckets: dict[tuple[object, ...], _Bucket] = {}
@@ -106,7 +120,8 @@ class RateLimiter:
 
     def admit(self, event: MessageEvent, client_of: ClientOf) -> bool:
         """Return whether an event is within the limits, and take its tokens if it is."""
-        now, rate_class = event.at.timestamp(), rate_class_of(event)
+        now = event.at.timestamp()
+        rate_class = rate_class_of(event)
         if abs(now - self._pruned_at) > PRUNE_SECONDS:
             self._prune(now)
         reserve = OUTCOME_RESERVE if event.action == Action.RECEIVED else 0.0
@@ -125,19 +140,26 @@ class RateLimiter:
     def _prune(self, now: float) -> None:
         for bucket in self._buckets.values():
             bucket.refill(now)
-        self._buckets = {key: bucket for key, bucket in self._buckets.items() if bucket.tokens < bucket.size}
+        self._buckets = {
+            key: bucket for key, bucket in self._buckets.items() if bucket.tokens < bucket.size
+        }
         self._pruned_at = now
 
 
 def _bucket_shares(
     event: MessageEvent, rate_class: RateClass, client_of: ClientOf
 ) -> tuple[tuple[tuple[object, ...], float], ...]:
-    """Return the key of each bucket that an event takes a token from, and that bucket's share of a client's rate."""
+    """Return the key of each bucket that an event takes a token from, and that bucket's share of a
+    client's rate."""
     from_client = (rate_class, "from", event.client), 1.0
     if rate_class is not RateClass.ANSWERS:
-        return ((rate_class, "pair", event.client, event.sender, event.recipient), PAIR_SHARE), from_client
-    # A flood to a hundred recipients comes back as their answers, so answers also count against the client that gets
-    # them. Their pair is one of clients: a partner hub cannot exhaust a SAMU's bucket by inventing parties.
+        return (
+            (rate_class, "pair", event.client, event.sender, event.recipient),
+            PAIR_SHARE,
+        ), from_client
+    # A flood to a hundred recipients comes back as their answers, so answers also count against the
+    # client that gets them. Their pair is one of clients: a partner hub cannot exhaust a SAMU's
+    # bucket by inventing parties.
     reader = client_of(event.recipient)
     between_clients = (rate_class, "pair", event.client, reader), PAIR_SHARE
     to_reader = (rate_class, "to", reader), 1.0

@@ -1,6 +1,8 @@
-"""`hubex watch` as a process: it stores the hub's events, judges and serves its pages, until a signal ends it.
+"""`hubex watch` as a process: it stores the hub's events, judges and serves its pages, until a
+signal ends it.
 
-It can be killed at any time. Any number may run, each with its own file; the one that holds the lock sends the notices.
+It can be killed at any time. Any number may run, each with its own file; the one that holds the
+lock sends the notices.
 """
 
 import asyncio
@@ -45,48 +47,69 @@ if TYPE_CHECKING:
 ROUND_SECONDS: Final = 1.5
 ROUND_MAX_SECONDS: Final = 5.0
 REST_FACTOR: Final = 4
-"""Between two rounds the watch rests for so many times as long as one took, within the two bounds."""
+"""Between two rounds the watch rests for so many times as long as one took, within the two
+bounds."""
 REST_SECONDS_PER_CLIENT: Final = 0.01
 LARGE_REST_MAX_SECONDS: Final = 15.0
-"""A round costs the broker 2.5 ms for each client, so a large hub rests longer (docs/how-to/scale.md#limits)."""
+"""A round costs the broker 2.5 ms for each client, so a large hub rests longer
+(docs/how-to/scale.md#limits)."""
 READING_STALE_SECONDS: Final = 10.0
 """An older reading tells nothing: a client may have come back since."""
 HAND_OVER_SECONDS: Final = 2.0
 """Hub time after taking the lock, in which the events of the last watch's notices arrive."""
 STAND_IN_SECONDS: Final = 30.0
-"""Then a stand-by reports the losses that are left: the active watch may have lost its file with the broker's data."""
+"""Then a stand-by reports the losses that are left: the active watch may have lost its file with
+the broker's data."""
 TRIM_SECONDS: Final = 10.0
-EVENTS_LOST: Final = "events were lost: a message that waited until now is late only while it lies in its inbox"
+EVENTS_LOST: Final = (
+    "events were lost: a message that waited until now is late only while it lies in its inbox"
+)
 DATA_LOST: Final = "the broker has lost its data"
 
 
 async def watch(config: Config, server: HttpServer) -> None:
-    """Run until SIGTERM or SIGINT. Raises SettingsError at once if the file or `otlp.url` cannot be used."""
+    """Run until SIGTERM or SIGINT. Raises SettingsError at once if the file or `otlp.url` cannot be
+    used."""
     with ExitStack() as stack:
         try:
-            lock = os.open(f"{config.watch.file}.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+            lock = os.open(
+                f"{config.watch.file}.lock", os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600
+            )
             stack.callback(os.close, lock)
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             running = stack.enter_context(closing(Watch(config)))
         except (OSError, sqlite3.Error) as error:
-            why = "another watch has it" if isinstance(error, BlockingIOError) else getattr(error, "strerror", error)
+            why = (
+                "another watch has it"
+                if isinstance(error, BlockingIOError)
+                else getattr(error, "strerror", error)
+            )
             allowed = "a file of this watch alone, in a folder that it can write"
-            raise SettingsError(SettingsFault("watch.file", f"cannot be used ({why})", allowed)) from None
+            raise SettingsError(
+                SettingsFault("watch.file", f"cannot be used ({why})", allowed)
+            ) from None
         await running.run(server)
 
 
 class Watch:
-    """Connects the stream, the store, the verdict and the pages. Belongs to the event loop's thread."""
+    """Connects the stream, the store, the verdict and the pages. Belongs to the event loop's
+    thread."""
 
     def __init__(self, config: Config) -> None:
-        self._settings, self._ca_file, self._spans = config.watch, config.broker.ca_file, _spans(config.otlp)
-        self._login = watch_login(config, lambda why: _say(why or "its certificate can be used again"))
+        self._settings = config.watch
+        self._ca_file = config.broker.ca_file
+        self._spans = _spans(config.otlp)
+        self._login = watch_login(
+            config, lambda why: _say(why or "its certificate can be used again")
+        )
         self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
         self._store = open_store(config.watch.file, _say)
         self._client_of: ClientOf = str
         self._directory_origin: int | None = None
         self._trouble: dict[str, str] = {}
-        self._hub_time, self._sends_from, self._trimmed_at = -inf, inf, -inf
+        self._hub_time = -inf
+        self._sends_from = inf
+        self._trimmed_at = -inf
         self.findings = Findings()
 
     def close(self) -> None:
@@ -95,18 +118,26 @@ class Watch:
             self._spans.close()
 
     async def run(self, server: HttpServer) -> None:
-        stop, login = asyncio.Event(), self._login
+        stop = asyncio.Event()
+        login = self._login
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, stop.set)
         try:
             self._settings.pages_secret()
         except SettingsError as error:  # senders get their overdue notices all the same
             _say(f"its pages refuse everybody, also `hubex trace`: {error}")
-        server.serve(require_token(WatchPages(self.findings, self._settings.file).routes(), self._settings))
-        directory = DirectoryLink(
-            login.url, lambda: next_context(login.tls), self._take_directory, lambda why: self._tell("directory", why)
+        server.serve(
+            require_token(WatchPages(self.findings, self._settings.file).routes(), self._settings)
         )
-        await _until_one_ends(stop.wait(), directory.run(), self._connect_often(), self._announce_often())
+        directory = DirectoryLink(
+            login.url,
+            lambda: next_context(login.tls),
+            self._take_directory,
+            lambda why: self._tell("directory", why),
+        )
+        await _until_one_ends(
+            stop.wait(), directory.run(), self._connect_often(), self._announce_often()
+        )
 
     def _take_directory(self, version: Version) -> None:
         self.findings.content = version.content
@@ -120,7 +151,8 @@ class Watch:
         self._trouble[part] = why
 
     async def _announce_often(self) -> None:
-        """Show the state on a connection of its own, which lasts when the stream or the file fails."""
+        """Show the state on a connection of its own, which lasts when the stream or the file
+        fails."""
         while True:
             with suppress(BrokerRefusal):  # the directory's link reports the same
                 async with connected(self._login) as connection, refusals(self._login):
@@ -128,25 +160,33 @@ class Watch:
             await asyncio.sleep(ROUND_SECONDS)
 
     def _state(self) -> WatchState:
-        listener, name = self.findings.listener, f"{socket.gethostname()}/{os.getpid()}"
+        listener = self.findings.listener
+        name = f"{socket.gethostname()}/{os.getpid()}"
         trouble = next((f"{part}: {why}" for part, why in self._trouble.items() if why), "")
-        is_active, seconds = (listener.is_active, listener.behind_seconds) if listener else (False, 0.0)
+        is_active, seconds = (
+            (listener.is_active, listener.behind_seconds) if listener else (False, 0.0)
+        )
         clock_seconds = self._readings.clock_ahead_seconds if self._readings else 0
         behind_seconds = int(seconds) if seconds >= 2 else 0
         ends = file_ends(self._settings.certificate_file, self._ca_file)
-        return WatchState(name, is_active, behind_seconds, clock_seconds, trouble, certificate_ends=ends)
+        return WatchState(
+            name, is_active, behind_seconds, clock_seconds, trouble, certificate_ends=ends
+        )
 
     # ---- reading the stream ----------------------------------------------------------------------
 
     async def _connect_often(self) -> None:
-        backoff, findings = Backoff(most_seconds=2.0), self.findings
+        backoff = Backoff(most_seconds=2.0)
+        findings = self.findings
         while True:
             try:
                 if findings.damage:
                     self._store.close()
                     self._store = open_store(self._settings.file, _say, findings.damage)
-                    self._hub_time, findings.damage = -inf, ""
-                    findings.judgement, findings.heard_at = Judgement(), -inf
+                    self._hub_time = -inf
+                    findings.damage = ""
+                    findings.judgement = Judgement()
+                    findings.heard_at = -inf
                 async with connected(self._login) as connection, refusals(self._login):
                     await self._work(Listener(connection))
             except BrokerRefusal as error:
@@ -159,15 +199,23 @@ class Watch:
 
     async def _work(self, listener: Listener) -> None:
         position = self._store.position()
-        if position.offset >= 0 and not await listener.is_same_stream(position.offset, position.key):
+        if position.offset >= 0 and not await listener.is_same_stream(
+            position.offset, position.key
+        ):
             self._directory_origin = await listener.directory_origin()
             lost = self._store.leave_stream(self._directory_origin)
-            _say(EVENTS_LOST if lost is None else f"{DATA_LOST}: the senders of {lost} messages will be told")
+            _say(
+                EVENTS_LOST
+                if lost is None
+                else f"{DATA_LOST}: the senders of {lost} messages will be told"
+            )
             position = self._store.position()
-        self.findings.listener, self._sends_from = listener, inf
+        self.findings.listener = listener
+        self._sends_from = inf
         self._tell("events", "")
         await _until_one_ends(
-            listener.read(position.offset, self.take, position.stored_at), self._judge_often(listener)
+            listener.read(position.offset, self.take, position.stored_at),
+            self._judge_often(listener),
         )
 
     def take(self, entries: list[Entry]) -> None:
@@ -176,14 +224,17 @@ class Watch:
         self._tell("file", "")
         if taken.has_gap:
             _say(EVENTS_LOST)
-        findings, counts, index = self.findings, self.findings.counts, self._store.index
+        findings = self.findings
+        counts = self.findings.counts
+        index = self._store.index
         findings.last_number = index.last
         counts["hubex_watch_events_total"] += len(taken.events)
         counts["hubex_watch_unreadable_total"] += taken.unreadable
         counts["hubex_watch_forgotten_total"] += taken.untracked
         for wait in taken.waits:
             findings.waits.labels(wait.vhost).observe(wait.seconds)
-        if self._spans is not None and self._sends_from < inf:  # no other watch exports them, and none is a replay
+        # No other watch exports them, and none is a replay.
+        if self._spans is not None and self._sends_from < inf:
             self._spans.add(taken.kept)
             counts["hubex_watch_spans_lost_total"] = self._spans.lost_spans
         if findings.damage:
@@ -192,7 +243,8 @@ class Watch:
             forgotten, early = self._store.trim(time.time())
             counts["hubex_watch_forgotten_total"] += forgotten
             counts["hubex_watch_events_early_total"] += early
-            counts["hubex_watch_events_kept"], self._trimmed_at = index.last + 1 - index.oldest, time.monotonic()
+            counts["hubex_watch_events_kept"] = index.last + 1 - index.oldest
+            self._trimmed_at = time.monotonic()
 
     # ---- judging ---------------------------------------------------------------------------------
 
@@ -203,17 +255,26 @@ class Watch:
             await listener.try_lock()
             if listener.is_active != was_active:
                 _say("sends the notices" if (was_active := listener.is_active) else "stands by")
-                self._sends_from = self._store.position().time.now + HAND_OVER_SECONDS if listener.is_active else inf
+                self._sends_from = (
+                    self._store.position().time.now + HAND_OVER_SECONDS
+                    if listener.is_active
+                    else inf
+                )
             began = time.monotonic()
             # What the watch stores while it asks the broker may be newer than the answer.
             known_until = self._store.position().time.known_until
-            if (content := self.findings.content) and (seen := await self._read_broker(content)) is not None:
+            if (content := self.findings.content) and (
+                seen := await self._read_broker(content)
+            ) is not None:
                 await self._judge(content, seen, known_until)
-            rest_seconds = min(max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS)
+            rest_seconds = min(
+                max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS
+            )
             await asyncio.sleep(max(rest_seconds, _least_rest_seconds(content)))
 
     async def _read_broker(self, content: Content) -> dict[ClientKey, ClientObservation] | None:
-        """Return what the broker says; nothing if it cannot be asked. None: wait for the next round."""
+        """Return what the broker says; nothing if it cannot be asked. None: wait for the next
+        round."""
         if (readings := self._readings) is None:
             return {}
         try:
@@ -229,16 +290,24 @@ class Watch:
             self._store.daily.count_presence(is_connected, time.time(), seconds)
         return readings.seen
 
-    async def _judge(self, content: Content, seen: dict[ClientKey, ClientObservation], now: float) -> None:
-        findings, table = self.findings, self._store.waiting
+    async def _judge(
+        self, content: Content, seen: dict[ClientKey, ClientObservation], now: float
+    ) -> None:
+        findings = self.findings
+        table = self._store.waiting
         found = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())
         findings.judgement = Judgement(found.verdicts, found.late)  # all that the pages need
         if now > self._hub_time:
-            self._hub_time, findings.heard_at = now, time.monotonic()
+            self._hub_time = now
+            findings.heard_at = time.monotonic()
         self._tell("workers", "" if findings.hears else "none that is ready is heard")
         with transaction(self._store.database):
             table.drop(found.gone, now)
-        left_over = [each for each in found.requests if each[0].is_lost and now >= each[0].stamp + STAND_IN_SECONDS]
+        left_over = [
+            each
+            for each in found.requests
+            if each[0].is_lost and now >= each[0].stamp + STAND_IN_SECONDS
+        ]
         requests = found.requests if now >= self._sends_from else left_over
         try:
             await publish_requests(self._login, requests, table, findings.notices)
@@ -264,13 +333,16 @@ async def _until_one_ends(*work: Coroutine[Any, Any, object]) -> None:
 
 
 def _spans(settings: OtlpConfig) -> "Spans | None":
-    """Start the export of spans if `otlp.url` is set. Raises SettingsError if the SDK is not installed."""
+    """Start the export of spans if `otlp.url` is set. Raises SettingsError if the SDK is not
+    installed."""
     if not settings.url:
         return None
     try:
         from watch.spans import Spans
     except ImportError:
-        fault = SettingsFault("otlp.url", "needs the OpenTelemetry SDK", "no value, or install requirements/otel.lock")
+        fault = SettingsFault(
+            "otlp.url", "needs the OpenTelemetry SDK", "no value, or install requirements/otel.lock"
+        )
         raise SettingsError(fault) from None
     return Spans(settings)
 

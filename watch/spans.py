@@ -1,7 +1,9 @@
-"""Turns the outcomes of messages into OpenTelemetry spans, children of their senders' `traceparent`.
+"""Turns the outcomes of messages into OpenTelemetry spans, children of their senders'
+`traceparent`.
 
-It needs the extra `otel`, so the watch imports it only if `otlp.url` is set. Spans have ids, parties and outcomes only.
-The SDK sends them from a thread of its own; those that the collector does not take are dropped and counted.
+It needs the extra `otel`, so the watch imports it only if `otlp.url` is set. Spans have ids,
+parties and outcomes only. The SDK sends them from a thread of its own; those that the collector
+does not take are dropped and counted.
 """
 
 from collections.abc import Iterable, Sequence
@@ -45,10 +47,13 @@ class Spans:
 
     def __init__(self, settings: OtlpConfig) -> None:
         session = requests.Session()
-        session.trust_env = False  # as for every request of the hub, only the configuration names a proxy
+        # As for every request of the hub, only the configuration names a proxy.
+        session.trust_env = False
         session.proxies = dict.fromkeys(("http", "https"), settings.proxy) if settings.proxy else {}
         self._exporter = _CountingExporter(settings.url, timeout=TIMEOUT_SECONDS, session=session)
-        self._provider = TracerProvider(resource=Resource.create({"service.name": SERVICE}), shutdown_on_exit=False)
+        self._provider = TracerProvider(
+            resource=Resource.create({"service.name": SERVICE}), shutdown_on_exit=False
+        )
         self._provider.add_span_processor(BatchSpanProcessor(self._exporter, MOST_SPANS, GATHER_MS))
         self._tracer = self._provider.get_tracer(SERVICE)
         self._added_spans = self._surplus_spans = 0

@@ -1,4 +1,5 @@
-"""The watch's SQLite file: a cache of the stream `hub.events`. It survives kill -9, and is built again if it cannot."""
+"""The watch's SQLite file: a cache of the stream `hub.events`. It survives kill -9, and is built
+again if it cannot."""
 
 import sqlite3
 import time
@@ -20,7 +21,8 @@ from watch.rate_limit import ClientOf, RateLimiter
 
 _SCHEMA: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
 VERSION: Final = crc32(f"2{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >> 1
-"""Changes with the tables and with the fields of an event. Raise the 2 when only a meaning changes."""
+"""Changes with the tables and with the fields of an event. Raise the 2 when only a meaning
+changes."""
 ASIDE: Final = ".old"
 ASIDE_SECONDS: Final = 3600.0
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_IOERR_READ", "SQLITE_IOERR_SHORT_READ")
@@ -36,11 +38,14 @@ def is_damage(error: Exception) -> bool:
     if name := getattr(error, "sqlite_errorname", ""):
         return name.startswith(_DAMAGE)
     # The last two are Python's own, for a value or a schema that is no UTF-8.
-    return isinstance(error, Unusable | msgspec.MsgspecError | sqlite3.OperationalError | UnicodeDecodeError)
+    return isinstance(
+        error, Unusable | msgspec.MsgspecError | sqlite3.OperationalError | UnicodeDecodeError
+    )
 
 
 class Position(Struct):
-    """The last entry of the stream that is stored, and the time there. `offset` is -1 before the first."""
+    """The last entry of the stream that is stored, and the time there. `offset` is -1 before the
+    first."""
 
     offset: int = -1
     key: str = ""
@@ -48,12 +53,15 @@ class Position(Struct):
     stored_at: float = 0.0
     """When that entry was stored, in epoch seconds."""
     directory_origin: int | None = None
-    """The `first_number` of the directory on the broker that the entry came from; None if it is not known."""
+    """The `first_number` of the directory on the broker that the entry came from; None if it is not
+    known."""
 
 
 class Taken(Struct):
-    """What some entries brought. `kept` are the events within the rate limit, and `untracked` counts the messages
-    beyond it that can get no overdue notice. `has_gap`: events before them are missing."""
+    """What some entries brought. `kept` are the events within the rate limit, and `untracked`
+    counts the messages beyond it that can get no overdue notice. `has_gap`: events before them are
+    missing.
+    """
 
     events: list[MessageEvent] = []
     kept: list[MessageEvent] = []
@@ -69,9 +77,11 @@ class Store:
     def __init__(self, file: Path, *, may_create: bool = False) -> None:
         if not (may_create or file.exists()):
             raise Unusable("it is missing")
-        self._file, self.database = file, connect(file)
+        self._file = file
+        self.database = connect(file)
         self.index, self.daily = index.Index(self.database), daily.Daily(self.database)
-        self.waiting, self._limiter = waiting.WaitingTable(self.database), RateLimiter()
+        self.waiting = waiting.WaitingTable(self.database)
+        self._limiter = RateLimiter()
         try:
             if may_create and not self.database.execute("SELECT 1 FROM sqlite_schema").fetchone():
                 self._create()
@@ -97,14 +107,22 @@ class Store:
     def _set_position(self, position: Position) -> None:
         self.database.execute("UPDATE position SET json = ?", (msgspec.json.encode(position),))
 
-    def take(self, entries: Iterable[Entry], client_of: ClientOf = str, directory_origin: int | None = None) -> Taken:
-        """Store the entries that are new, all or none. Without `client_of`, each party counts as a client."""
+    def take(
+        self,
+        entries: Iterable[Entry],
+        client_of: ClientOf = str,
+        directory_origin: int | None = None,
+    ) -> Taken:
+        """Store the entries that are new, all or none. Without `client_of`, each party counts as a
+        client."""
         with transaction(self.database):
-            position, taken = self.position(), Taken()
+            position = self.position()
+            taken = Taken()
             for entry in entries:
                 if entry.offset > position.offset:
                     self._take(entry, position, taken, client_of)
-                    position.offset, position.key = entry.offset, entry.key
+                    position.offset = entry.offset
+                    position.key = entry.key
             position.stored_at = time.time()
             if directory_origin is not None:
                 position.directory_origin = directory_origin
@@ -114,10 +132,12 @@ class Store:
         return taken
 
     def _take(self, entry: Entry, position: Position, taken: Taken, client_of: ClientOf) -> None:
-        step, events = 1, []
+        step = 1
+        events = []
         try:
             if not entry.key.startswith(MARK):
-                events, step = decode_events(entry.body), position.time.hear(Stamp.of(entry.key))
+                events = decode_events(entry.body)
+                step = position.time.hear(Stamp.of(entry.key))
         except ValueError:  # msgspec's errors too
             taken.unreadable += 1
         # The broker uses one offset for itself whenever it begins a segment of the stream.
@@ -126,7 +146,9 @@ class Store:
             self.waiting.set_doubtful()
         if step and events:
             taken.events += events
-            followed = self.waiting.take(events, position.time.now, lambda each: self._limiter.admit(each, client_of))
+            followed = self.waiting.take(
+                events, position.time.now, lambda each: self._limiter.admit(each, client_of)
+            )
             taken.kept += followed.kept
             taken.waits += followed.waits
             taken.untracked += followed.untracked
@@ -136,21 +158,25 @@ class Store:
     def leave_stream(self, directory_origin: int) -> int | None:
         """Note that the stream no longer has the last entry that is stored.
 
-        If the directory has begun anew too, the broker has lost what it had synced: return how many messages waited.
-        Otherwise return None: only events are lost, as in a power cut (docs/delivery.md#lost-data).
+        If the directory has begun anew too, the broker has lost what it had synced: return how many
+        messages waited. Otherwise return None: only events are lost, as in a power cut
+        (docs/delivery.md#lost-data).
         """
         with transaction(self.database):
             before = self.position()
             is_lost = before.directory_origin not in (None, directory_origin)
             stored_at = 0.0 if is_lost else before.stored_at
-            self._set_position(Position(time=before.time, stored_at=stored_at, directory_origin=directory_origin))
+            self._set_position(
+                Position(time=before.time, stored_at=stored_at, directory_origin=directory_origin)
+            )
             if is_lost:
                 return self.waiting.set_lost(before.time.now)
             self.waiting.set_doubtful()
             return None
 
     def trim(self, now: float) -> tuple[int, int]:
-        """Apply all limits at this epoch time. Return how many waiting messages, and events, were dropped for room."""
+        """Apply all limits at this epoch time. Return how many waiting messages, and events, were
+        dropped for room."""
         if not self._file.exists():
             raise Unusable("it is missing")
         with suppress(OSError):
@@ -162,9 +188,11 @@ class Store:
 
 
 def open_store(file: Path, say: Callable[[str], None], damage: str = "") -> Store:
-    """Open the watch's file, or a new one in its place if it has `damage`. Raises OSError, sqlite3.Error.
+    """Open the watch's file, or a new one in its place if it has `damage`. Raises OSError,
+    sqlite3.Error.
 
-    The old one stays for an hour, in case it was not the watch's."""
+    The old one stays for an hour, in case it was not the watch's.
+    """
     if damage:
         say(f"file: is set aside and built again ({damage})")
         with suppress(FileNotFoundError):

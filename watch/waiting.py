@@ -1,10 +1,12 @@
-"""The one table of the messages that wait, in SQLite. An event costs a few lookups by key, whatever its id.
+"""The one table of the messages that wait, in SQLite. An event costs a few lookups by key, whatever
+its id.
 
-A message waits from its first outcome until its recipient answers or the hub gives it up. Events come in the order of
-the stream, in which an answer may be ahead of its message: `ended` remembers it. `stamp` is hub time, `at` an event's.
+A message waits from its first outcome until its recipient answers or the hub gives it up. Events
+come in the order of the stream, in which an answer may be ahead of its message: `ended` remembers
+it. `stamp` is hub time, `at` an event's.
 
-A message beyond the limits of `watch.rate_limit` does not begin to wait. But every event that ends a wait is followed,
-so a flood never makes a recipient that acknowledges look late.
+A message beyond the limits of `watch.rate_limit` does not begin to wait. But every event that ends
+a wait is followed, so a flood never makes a recipient that acknowledges look late.
 """
 
 import sqlite3
@@ -23,15 +25,18 @@ from watch.rate_limit import RateClass, rate_class_of
 from watch.state import State, ending_after, is_answer
 
 WAITING_SECONDS: Final = 86_400.0
-"""No inbox keeps a message for longer. Those that failed at their recipient can be searched for as long."""
+"""No inbox keeps a message for longer. Those that failed at their recipient can be searched for as
+long."""
 ENDED_SECONDS: Final = 3_600.0
 """For so long a repetition of an acknowledged message waits for nothing."""
 OVERTAKEN_SECONDS: Final = 30.0
-"""The most by which the event of an answer may be ahead of that of a message which was sent again."""
+"""The most by which the event of an answer may be ahead of that of a message which was sent
+again."""
 ROWS_MAX: Final = 200_000
 CLIENT_ROWS_MAX: Final = 50_000
-"""The most waiting messages of one client, and the most failed ones. Each round of judging reads all waiting messages,
-so more of them would delay the notices of other clients."""
+"""The most waiting messages of one client, and the most failed ones. Each round of judging reads
+all waiting messages, so more of them would delay the notices of other clients.
+"""
 
 SCHEMA: Final = """
 CREATE TABLE waiting (
@@ -45,10 +50,14 @@ CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != rec
 CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, UNIQUE (key, recipient, sender));
 CREATE TABLE acknowledged (vhost, reader, stamp, PRIMARY KEY (vhost, reader)) WITHOUT ROWID;
 """
-"""`key` is the id by which answers refer to a message. `resent_at` is when a later copy of it reached the inbox, or 0.
-In `ended`, `id` is NULL until the message itself is heard."""
+"""`key` is the id by which answers refer to a message. `resent_at` is when a later copy of it
+reached the inbox, or 0. In `ended`, `id` is NULL until the message itself is heard.
+"""
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
-_WAITS: Final = "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, 0, NULL)"
+_WAITS: Final = (
+    "INSERT OR REPLACE INTO waiting VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, 0, 0, 0, "
+    "NULL)"
+)
 _ENDS: Final = """
 INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excluded.stamp
@@ -62,17 +71,22 @@ _LEAVES: Final = """
 INSERT OR IGNORE INTO ended SELECT key, recipient, sender, ?, at, ?, id, client, use_case FROM waiting WHERE rowid = ?
 """
 _HAS_FAILED: Final = f"state = '{State.FAILED}' AND id IS NOT NULL"
-_DROP_OLD_ENDED: Final = f"DELETE FROM ended WHERE stamp < ? - iif({_HAS_FAILED}, {WAITING_SECONDS}, {ENDED_SECONDS})"  # noqa: S608
+_DROP_OLD_ENDED: Final = (
+    f"DELETE FROM ended WHERE stamp < ? - iif({_HAS_FAILED}, {WAITING_SECONDS}, {ENDED_SECONDS})"  # noqa: S608
+)
 _ENDED_POOLS: Final = ("id IS NULL", f"id IS NOT NULL AND state != '{State.FAILED}'")
-"""Each has its own limit. The answers to a flood are in the first, and must not evict the messages in the second."""
+"""Each has its own limit. The answers to a flood are in the first, and must not evict the messages
+in the second."""
 _OF_REFUSALS: Final = (names.REASON_REPORT_REFUSED, names.REASON_REPORT_FAILED)
 """The reasons for which a message that was refused is parked or retried."""
 _POSITIONS_FIRST: Final = "use_case NOT LIKE 'GEO-%', rowid"
 
 
 class WaitingMessage(Struct, frozen=True, gc=False):
-    """A message that `client` published in `vhost`. It was put into the inbox of `reader` in `inbox_vhost`; both are ""
-    while it is retried or parked. Only `inbox_vhost` is "" if its recipient's error report did not reach its sender."""
+    """A message that `client` published in `vhost`. It was put into the inbox of `reader` in
+    `inbox_vhost`; both are "" while it is retried or parked. Only `inbox_vhost` is "" if its
+    recipient's error report did not reach its sender.
+    """
 
     rowid: int
     id: str
@@ -99,7 +113,8 @@ class WaitingMessage(Struct, frozen=True, gc=False):
 
 
 class Wait(Struct, frozen=True, gc=False):
-    """How long a message waited for its acknowledgement, which came at `ended_at` (epoch seconds)."""
+    """How long a message waited for its acknowledgement, which came at `ended_at` (epoch
+    seconds)."""
 
     vhost: str
     reader: str
@@ -108,8 +123,10 @@ class Wait(Struct, frozen=True, gc=False):
 
 
 class Followed(Struct):
-    """The result of following events. `kept` are those for the index, and `waits` those that an acknowledgement has
-    ended. `untracked` counts the delivered messages, except positions, that were beyond the rate limit."""
+    """The result of following events. `kept` are those for the index, and `waits` those that an
+    acknowledgement has ended. `untracked` counts the delivered messages, except positions, that
+    were beyond the rate limit.
+    """
 
     kept: list[MessageEvent] = []
     waits: list[Wait] = []
@@ -117,16 +134,22 @@ class Followed(Struct):
 
 
 class WaitingTable:
-    """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise sqlite3.Error."""
+    """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise
+    sqlite3.Error."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
-        self._database, self._execute = database, database.execute
+        self._database = database
+        self._execute = database.execute
 
     def take(
-        self, events: Iterable[MessageEvent], now: float, admit: Callable[[MessageEvent], bool] = lambda _: True
+        self,
+        events: Iterable[MessageEvent],
+        now: float,
+        admit: Callable[[MessageEvent], bool] = lambda _: True,
     ) -> Followed:
-        """Follow events at this hub time. `admit` is called once for each, and for each further reference, and says if
-        it is within the rate limit."""
+        """Follow events at this hub time. `admit` is called once for each, and for each further
+        reference, and says if it is within the rate limit.
+        """
         followed = Followed()
         for event in events:
             is_kept = admit(event)
@@ -134,15 +157,24 @@ class WaitingTable:
                 is_kept = is_kept and all(admit(event) for _ in event.more_references)
                 event = event if is_kept else self._with_awaited_references(event)
             if event.kind in ABOUT_ANOTHER:
-                # The answer to a waiting message is always kept, or the trace would call that message unacknowledged.
+                # The answer to a waiting message is always kept, or the trace would call that
+                # message unacknowledged.
                 for answer in event.per_reference():
                     if _is_accepted_answer(answer):
                         is_kept |= self._answer(answer, now, followed.waits)
             elif event.action != Action.RECEIVED and event.distribution_id:
                 followed.waits += self._step(event, now, may_wait=is_kept)
-                if not is_kept and event.action == Action.FORWARDED and rate_class_of(event) is not RateClass.POSITIONS:
+                if (
+                    not is_kept
+                    and event.action == Action.FORWARDED
+                    and rate_class_of(event) is not RateClass.POSITIONS
+                ):
                     followed.untracked += 1
-            if event.references and event.action == Action.REFUSED and not _is_accepted_answer(event):
+            if (
+                event.references
+                and event.action == Action.REFUSED
+                and not _is_accepted_answer(event)
+            ):
                 self._note_refused_answer(event)
             if is_kept:
                 followed.kept.append(event)
@@ -151,9 +183,12 @@ class WaitingTable:
         return followed
 
     def _with_awaited_references(self, event: MessageEvent) -> MessageEvent:
-        """Return an event beyond the rate limit without the further references that no message waits for."""
+        """Return an event beyond the rate limit without the further references that no message
+        waits for."""
         ids = msgspec.json.encode([each.about for each in event.more_references]).decode()
-        query = "SELECT key FROM waiting WHERE key IN (SELECT value FROM json_each(?)) AND reader = ?"
+        query = (
+            "SELECT key FROM waiting WHERE key IN (SELECT value FROM json_each(?)) AND reader = ?"
+        )
         awaited = {key for (key,) in self._execute(query, (ids, event.client))}
         kept = tuple(each for each in event.more_references if each.about in awaited)
         return msgspec.structs.replace(event, more_references=kept)
@@ -180,30 +215,51 @@ class WaitingTable:
                 query = "DELETE FROM waiting WHERE key = ? AND client = ? AND (reader != '') = ?"
                 self._execute(query, (key[0], event.client, bool(event.dead_in)))
             case _:
-                # A refused or untracked copy ends none that is in an inbox, and anybody may write any id into one.
-                query = "DELETE FROM waiting WHERE key = ? AND recipient IN (?, '') AND client = ? AND reader = ''"
+                # A refused or untracked copy ends none that is in an inbox, and anybody may write
+                # any id into one.
+                query = (
+                    "DELETE FROM waiting WHERE key = ? AND recipient IN (?, "
+                    "'') AND client = ? AND reader = ''"
+                )
                 self._execute(query, (*key[:2], event.client))
         return []
 
     def _arrive(self, event: MessageEvent, key: tuple[str, str, str], now: float) -> list[Wait]:
         """Let a message wait, unless an earlier copy waits in an inbox or it has ended already."""
-        is_delivered, at = event.action == Action.FORWARDED, event.at.timestamp()
-        vhost, reader = (event.inbox_vhost or event.vhost, names.reader_of(event.queue)) if is_delivered else ("", "")
+        is_delivered = event.action == Action.FORWARDED
+        at = event.at.timestamp()
+        vhost, reader = (
+            (event.inbox_vhost or event.vhost, names.reader_of(event.queue))
+            if is_delivered
+            else ("", "")
+        )
         if ended := self._ended(key):
             state, ended_at, stamp, is_early = ended
             if is_early and is_delivered:
                 about = event.distribution_id, event.client, event.use_case
-                self._execute(f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}", (*about, *key))  # noqa: S608
-                return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))] * (state == State.ACKNOWLEDGED)
-            has_ended = ending_after(state, event) if is_delivered else is_early or state == State.ACKNOWLEDGED
+                self._execute(
+                    f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}",
+                    (*about, *key),
+                )  # noqa: S608
+                return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))] * (
+                    state == State.ACKNOWLEDGED
+                )
+            has_ended = (
+                ending_after(state, event)
+                if is_delivered
+                else is_early or state == State.ACKNOWLEDGED
+            )
             if has_ended or (ended_at >= at and now - stamp < OVERTAKEN_SECONDS):
                 return []
             self._execute(f"DELETE FROM ended WHERE {_KEY}", key)  # noqa: S608
         resent_at = at if is_delivered and not event.redelivered else 0
-        query = f"UPDATE waiting SET resent_at = max(resent_at, ?) WHERE {_KEY} AND inbox_vhost != ''"  # noqa: S608
+        query = (
+            f"UPDATE waiting SET resent_at = max(resent_at, ?) WHERE {_KEY} AND inbox_vhost != ''"  # noqa: S608
+        )
         if self._execute(query, (resent_at, *key)).rowcount:
             return []
-        by_partner = reader != event.recipient and self._ended((key[0], reader, key[2]))  # see `_answer`
+        # See `_answer`.
+        by_partner = reader != event.recipient and self._ended((key[0], reader, key[2]))
         is_told = bool(by_partner and by_partner[0] == State.FAILED)
         route = *key[1:], event.client, event.vhost, vhost, reader
         facts = event.use_case, event.case_id, at, now, event.life_ms / 1000, is_told
@@ -211,9 +267,11 @@ class WaitingTable:
         return []
 
     def _follow_later_copy(self, key: tuple[str, str, str], death: MessageEvent) -> bool:
-        """Let a copy that was delivered after this death wait in the place of the dead one. Return whether one was.
+        """Let a copy that was delivered after this death wait in the place of the dead one. Return
+        whether one was.
 
-        The sender may send the message again as soon as it is told, and two workers' events can come in any order.
+        The sender may send the message again as soon as it is told, and two workers' events can
+        come in any order.
         """
         query = f"""
             UPDATE waiting SET stamp = stamp + resent_at - at, at = resent_at, resent_at = 0, is_told = 0
@@ -222,38 +280,64 @@ class WaitingTable:
         return self._execute(query, (*key, death.at.timestamp())).rowcount > 0
 
     def _ended(self, key: tuple[str, str, str]) -> Any:
-        return self._execute(f"SELECT state, at, stamp, id IS NULL FROM ended WHERE {_KEY}", key).fetchone()  # noqa: S608
+        return self._execute(
+            f"SELECT state, at, stamp, id IS NULL FROM ended WHERE {_KEY}", key
+        ).fetchone()  # noqa: S608
 
-    def _end(self, key: tuple[str, str, str], event: MessageEvent, now: float, about: Iterable[str] | None) -> State:
-        """Note an answer or a death. `about` has the id, client and use case of the message, if it has been waiting."""
+    def _end(
+        self,
+        key: tuple[str, str, str],
+        event: MessageEvent,
+        now: float,
+        about: Iterable[str] | None,
+    ) -> State:
+        """Note an answer or a death. `about` has the id, client and use case of the message, if it
+        has been waiting."""
         before = None if about else self._ended(key)
         state = ending_after(before and before[0], event, is_answering=event.kind in ABOUT_ANOTHER)
         self._execute(_ENDS, (*key, state, event.at.timestamp(), now, *(about or (None, "", ""))))
         return state or State.UNKNOWN
 
     def _answer(self, answer: MessageEvent, now: float, waits: list[Wait]) -> bool:
-        """End the messages that an answer is about, add their waits to `waits`, and return whether there were any.
+        """End the messages that an answer is about, add their waits to `waits`, and return whether
+        there were any.
 
-        A partner hub may stand for either party."""
-        key, at = answer.references, answer.at.timestamp()
+        A partner hub may stand for either party.
+        """
+        key = answer.references
+        at = answer.at.timestamp()
         if answer.unreported:  # the recipient has done its part, but the sender knows nothing yet
-            query = "UPDATE waiting SET inbox_vhost = '' WHERE key = ? AND recipient IN (?, ?) AND sender = ?"
+            query = (
+                "UPDATE waiting SET inbox_vhost = '' WHERE key = ? AND recipient IN (?, "
+                "?) AND sender = ?"
+            )
             self._execute(query, (key, answer.sender, answer.client, answer.recipient))
             rows = []
         else:
-            rows = self._execute(_ANSWERED, (key, answer.sender, answer.client, answer.recipient)).fetchall()
+            rows = self._execute(
+                _ANSWERED, (key, answer.sender, answer.client, answer.recipient)
+            ).fetchall()
         for recipient, sender, vhost, reader, delivered_at, *about in rows:
-            if self._end((key, recipient, sender), answer, now, about) is State.ACKNOWLEDGED and vhost:
+            if (
+                self._end((key, recipient, sender), answer, now, about) is State.ACKNOWLEDGED
+                and vhost
+            ):
                 waits.append(Wait(vhost, reader, at, max(0.0, at - delivered_at)))
-        state = None if rows else self._end((key, answer.sender, answer.recipient), answer, now, None)
+        state = (
+            None if rows else self._end((key, answer.sender, answer.recipient), answer, now, None)
+        )
         if state is State.FAILED and answer.sender == answer.client and not answer.unreported:
             # A partner hub's own report about a party behind it takes the place of the notice.
-            query = "DELETE FROM waiting WHERE key = ? AND reader = ? AND sender = ? AND reader != recipient"
+            query = (
+                "DELETE FROM waiting WHERE key = ? AND reader = ? AND sender = ? AND "
+                "reader != recipient"
+            )
             self._execute(query, (key, answer.client, answer.recipient))
         return bool(rows)
 
     def _note_refused_answer(self, refusal: MessageEvent) -> None:
-        """Note that the hub refused the recipient's acknowledgement of a message, or its error report about it.
+        """Note that the hub refused the recipient's acknowledgement of a message, or its error
+        report about it.
 
         A dead-lettered answer does not count, because the hub had accepted it.
         """
@@ -263,48 +347,66 @@ class WaitingTable:
 
     def all(self) -> Iterator[WaitingMessage]:
         """Yield the waiting messages, the newest first. A list of `ROWS_MAX` would take 200 MB."""
-        query = f"SELECT {', '.join(WaitingMessage.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
+        query = (
+            f"SELECT {', '.join(WaitingMessage.__struct_fields__)} FROM waiting ORDER BY rowid DESC"  # noqa: S608
+        )
         return starmap(WaitingMessage, self._execute(query))
 
     def acknowledged_at(self) -> dict[tuple[str, str], float]:
-        """Return the hub time of each client's last acknowledgement, by the vhost of its inbox and its id."""
-        return {(vhost, reader): stamp for vhost, reader, stamp in self._execute("SELECT * FROM acknowledged")}
+        """Return the hub time of each client's last acknowledgement, by the vhost of its inbox and
+        its id."""
+        return {
+            (vhost, reader): stamp
+            for vhost, reader, stamp in self._execute("SELECT * FROM acknowledged")
+        }
 
     def set_told(self, message: WaitingMessage) -> None:
         self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ?", (message.rowid,))
 
     def drop(self, rowids: list[int], now: float) -> None:
-        """End messages that expect no acknowledgement and have left their inbox. A refusal may still follow."""
+        """End messages that expect no acknowledgement and have left their inbox. A refusal may
+        still follow."""
         self._database.executemany(_LEAVES, ((State.DELIVERED, now, each) for each in rowids))
-        self._database.executemany("DELETE FROM waiting WHERE rowid = ?", ((each,) for each in rowids))
+        self._database.executemany(
+            "DELETE FROM waiting WHERE rowid = ?", ((each,) for each in rowids)
+        )
 
     def set_doubtful(self) -> None:
         self._execute("UPDATE waiting SET is_doubtful = 1 WHERE NOT is_doubtful")
 
     def set_lost(self, now: float) -> int:
         """Note that the broker has lost all that waits. Return how many messages these are."""
-        query = "UPDATE waiting SET is_lost = 1, is_told = 0, inbox_vhost = '', reader = '', stamp = ?"
+        query = (
+            "UPDATE waiting SET is_lost = 1, is_told = 0, inbox_vhost = '', reader = '', stamp = ?"
+        )
         return self._execute(query, (now,)).rowcount
 
     def trim(self, now: float) -> int:
         """Apply the limits. Return how many waiting messages were dropped for room."""
         self._execute(_DROP_OLD_ENDED, (now,))
         for pool in _ENDED_POOLS:
-            last_dropped = f"SELECT rowid FROM ended WHERE {pool} ORDER BY rowid DESC LIMIT 1 OFFSET ?"  # noqa: S608
-            self._execute(f"DELETE FROM ended WHERE {pool} AND rowid <= ({last_dropped})", (ROWS_MAX,))  # noqa: S608
+            last_dropped = (
+                f"SELECT rowid FROM ended WHERE {pool} ORDER BY rowid DESC LIMIT 1 OFFSET ?"  # noqa: S608
+            )
+            self._execute(
+                f"DELETE FROM ended WHERE {pool} AND rowid <= ({last_dropped})", (ROWS_MAX,)
+            )  # noqa: S608
         self._drop_surplus("ended", _HAS_FAILED)
         self._execute("DELETE FROM waiting WHERE stamp < ?", (now - WAITING_SECONDS,))
         return self._drop_surplus("waiting", "TRUE")
 
     def _drop_surplus(self, table: str, condition: str) -> int:
-        """Limit the rows that meet a condition, for each client and in all. Return how many were dropped.
+        """Limit the rows that meet a condition, for each client and in all. Return how many were
+        dropped.
 
-        The client with the most rows loses rows first: its positions, then its oldest messages."""
+        The client with the most rows loses rows first: its positions, then its oldest messages.
+        """
         query = f"SELECT client, count(*) FROM {table} WHERE {condition} GROUP BY client ORDER BY 2 DESC"  # noqa: S608
         counts = self._execute(query).fetchall()
         oldest = f"SELECT rowid FROM {table} WHERE {condition} AND client = ? ORDER BY {_POSITIONS_FIRST} LIMIT ?"  # noqa: S608
         delete = f"DELETE FROM {table} WHERE rowid IN ({oldest})"  # noqa: S608
-        total_surplus, dropped = sum(count for _, count in counts) - ROWS_MAX, 0
+        total_surplus = sum(count for _, count in counts) - ROWS_MAX
+        dropped = 0
         for client, count in counts:
             surplus = max(count - CLIENT_ROWS_MAX, total_surplus - dropped)
             if surplus > 0:
@@ -312,21 +414,28 @@ class WaitingTable:
         return dropped
 
     def failed(self) -> Iterable[tuple[str, str, str, str, str, float]]:
-        """Yield id, sender, client, recipient, use case and time of what failed at its recipient, the newest first."""
+        """Yield id, sender, client, recipient, use case and time of what failed at its recipient,
+        the newest first."""
         columns = "id, sender, client, recipient, use_case, at"
         return self._execute(f"SELECT {columns} FROM ended WHERE {_HAS_FAILED} ORDER BY rowid DESC")  # noqa: S608
 
 
 def _is_accepted_answer(event: MessageEvent) -> bool:
-    """Return whether an event says that the hub has a valid answer, even if that has not reached its inbox.
+    """Return whether an event says that the hub has a valid answer, even if that has not reached
+    its inbox.
 
-    An answer is refused for quota because the message's sender does not read. Its author has done its part."""
-    is_on_its_way = event.action in (Action.RETRIED, Action.PARKED) and event.reason not in _OF_REFUSALS
+    An answer is refused for quota because the message's sender does not read. Its author has done
+    its part.
+    """
+    is_on_its_way = (
+        event.action in (Action.RETRIED, Action.PARKED) and event.reason not in _OF_REFUSALS
+    )
     return is_answer(event) or (bool(event.references) and (is_on_its_way or event.over_quota))
 
 
 def _may_be_report(event: MessageEvent) -> bool:
-    """Return whether a message was parked undecoded and without a word to its sender, as an error report is. No report
-    may follow about it (docs/protocol.md#error-report)."""
+    """Return whether a message was parked undecoded and without a word to its sender, as an error
+    report is. No report may follow about it (docs/protocol.md#error-report).
+    """
     is_untold = event.reason == names.REASON_REPORT_REFUSED or not event.status_code
     return event.action == Action.PARKED and not event.kind and is_untold

@@ -1,4 +1,5 @@
-"""`hubex ihm`: the web server of the operators' pages, of the test interface, and of the annuaire and /health."""
+"""`hubex ihm`: the web server of the operators' pages, of the test interface, and of the annuaire
+and /health."""
 
 import asyncio
 import sqlite3
@@ -59,7 +60,9 @@ VENDOR: Final = Path(str(files("web") / "vendor"))
 TRIM_SECONDS: Final = 60.0
 STOP_SECONDS: Final = 3
 HEADERS: Final = {
-    b"content-security-policy": b"default-src 'self'; img-src 'self' data:; frame-ancestors 'none'; base-uri 'none'",
+    b"content-security-policy": (
+        b"default-src 'self'; img-src 'self' data:; frame-ancestors 'none'; base-uri 'none'"
+    ),
     b"x-content-type-options": b"nosniff",
     b"referrer-policy": b"no-referrer",
     b"cache-control": b"no-cache",
@@ -71,13 +74,17 @@ class SecurityMiddleware:
 
     def __init__(self, app: ASGIApp, address: str) -> None:
         # As a browser writes it: in lower case, and without the scheme's own port.
-        self._app, self._origin = app, str(URL(address))
+        self._app = app
+        self._origin = str(URL(address))
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         async def guarded(message: Message) -> None:
             if message["type"] == "http.response.start":
                 own = dict(message["headers"])  # a report has a policy of its own
-                message["headers"] = [*message["headers"], *(each for each in HEADERS.items() if each[0] not in own)]
+                message["headers"] = [
+                    *message["headers"],
+                    *(each for each in HEADERS.items() if each[0] not in own),
+                ]
             await send(message)
 
         if scope["type"] == "http" and _is_foreign(Request(scope), self._origin):
@@ -87,14 +94,18 @@ class SecurityMiddleware:
 
 
 def _is_foreign(request: Request, own_origin: str) -> bool:
-    """Return whether the request's Origin is another site. Browsers omit that header only for reads."""
-    if request.scope["path"] == CALLBACK:  # it comes from the identity provider's site; its state protects it
+    """Return whether the request's Origin is another site. Browsers omit that header only for
+    reads."""
+    # It comes from the identity provider's site; its state protects it.
+    if request.scope["path"] == CALLBACK:
         return False
     if is_public(request.scope["path"]):
         return False
     origin = request.headers.get("origin")
     # A proxy may put its upstream's address into Host.
-    return origin not in (None, own_origin) and urlsplit(origin).netloc != request.headers.get("host")
+    return origin not in (None, own_origin) and urlsplit(origin).netloc != request.headers.get(
+        "host"
+    )
 
 
 async def _wrong(request: Request, error: Exception) -> Response:
@@ -115,20 +126,30 @@ async def _page(request: Request) -> Response:
 
 
 def application(config: Config) -> Starlette:
-    """Build the web application. Raises SettingsError if the configuration, its packs or its file are unusable."""
+    """Build the web application. Raises SettingsError if the configuration, its packs or its file
+    are unusable."""
     access = Access(config.ihm.file, signing_key(config))
-    history, parties = History(config.ihm.file), Parties(config)
+    history = History(config.ihm.file)
+    parties = Parties(config)
     players = Players(config.ihm.file)
-    following, mailboxes = Following(parties, history, access), Mailboxes(parties, history, players)
+    following = Following(parties, history, access)
+    mailboxes = Mailboxes(parties, history, players)
     robots = Robots(parties, history)
     recette = Runner(Store(config.ihm.file), parties, robots, history)
     parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
-    packs, folders = Packs(config.packs.folder), pack_folders(config.packs.folder)
+    packs = Packs(config.packs.folder)
+    folders = pack_folders(config.packs.folder)
     by_name = {name: packs.load(name)[1] for name in folders}
 
     @asynccontextmanager
     async def living(_: Starlette) -> AsyncIterator[None]:
-        jobs = following.run(), SentCopies(parties, history).run(), robots.run(), recette.run(), _trim_often(history)
+        jobs = (
+            following.run(),
+            SentCopies(parties, history).run(),
+            robots.run(),
+            recette.run(),
+            _trim_often(history),
+        )
         tasks = [asyncio.create_task(job) for job in jobs]
         try:
             yield
@@ -150,7 +171,10 @@ def application(config: Config) -> Starlette:
             *serving.ROUTES,
             Mount("/pages", CompressedFiles(directory=PAGES)),
             Mount("/vendor", CompressedFiles(directory=VENDOR)),
-            *(Mount(f"/packs/{name}", CompressedFiles(directory=folder)) for name, folder in folders.items()),
+            *(
+                Mount(f"/packs/{name}", CompressedFiles(directory=folder))
+                for name, folder in folders.items()
+            ),
             *(Route(path, _page) for path in ("/", "/c/{rest:path}", "/verifier", "/exploitation")),
             *(Route(path, _page) for path in ("/exploitation/messages", "/recette/{rest:path}")),
         ],
@@ -165,13 +189,23 @@ def application(config: Config) -> Starlette:
     app.state.recette = recette
     app.state.specifications = Site(config, parties.vhosts)
     app.state.hub = Hub(
-        parties, history, access, mailboxes, robots, following, Overview(config, monitor_of(config)), by_name
+        parties,
+        history,
+        access,
+        mailboxes,
+        robots,
+        following,
+        Overview(config, monitor_of(config)),
+        by_name,
     )
     return app
 
 
-def _forget_former_holders(config: Config, access: Access, history: History, store: Store, version: Version) -> None:
-    """Drop the guests and contents of each id's former holder, and the contents of clients outside the sandbox."""
+def _forget_former_holders(
+    config: Config, access: Access, history: History, store: Store, version: Version
+) -> None:
+    """Drop the guests and contents of each id's former holder, and the contents of clients outside
+    the sandbox."""
     access.withdraw(removed_at := version.removed_at)
     ended = {
         change.name: change.at.timestamp()
@@ -180,7 +214,9 @@ def _forget_former_holders(config: Config, access: Access, history: History, sto
     }
     store.forget(ended)
     outside = (
-        each.id for each in version.content.clients if not (each.test and any(map(each.is_on, config.ihm.vhosts)))
+        each.id
+        for each in version.content.clients
+        if not (each.test and any(map(each.is_on, config.ihm.vhosts)))
     )
     history.forget_contents(ended | dict.fromkeys(outside, float("inf")))
 

@@ -1,1 +1,2 @@
-"""Adds, moves and removes clients, tells their editors how to connect, and shows their connections."""
+"""Adds, moves and removes clients, tells their editors how to connect, and shows their
+connections."""

@@ -1,4 +1,5 @@
-"""Adding clients to the clients directory and removing them. Pure. An addition never takes anything away.
+"""Adding clients to the clients directory and removing them. Pure. An addition never takes anything
+away.
 
 Blocking a client is in `admin/topology/blocking.py`.
 """
@@ -26,18 +27,23 @@ class Wanted(Struct, frozen=True):
 
 
 def with_client(content: Content, wanted: Wanted) -> Content:
-    """Return the content with this client added, or changed: editor, format, further vhosts and logins.
+    """Return the content with this client added, or changed: editor, format, further vhosts and
+    logins.
 
-    Raises NotPossible for a new client without a vhost, for a change of naming, which would replace its queues, and for
-    making a real client a test one.
+    Raises NotPossible for a new client without a vhost, for a change of naming, which would replace
+    its queues, and for making a real client a test one.
     """
     clients = content.clients
     known = next((client for client in clients if client.id == wanted.id), None)
     if known is None:
         if not wanted.vhosts:
-            raise NotPossible(f"{wanted.id} is not in the directory, and a new client needs --vhost")
+            raise NotPossible(
+                f"{wanted.id} is not in the directory, and a new client needs --vhost"
+            )
         naming = wanted.naming or Naming.IN_OUT
-        new = Client(wanted.id, wanted.editor, naming, wanted.format, wanted.test, logins=wanted.logins)
+        new = Client(
+            wanted.id, wanted.editor, naming, wanted.format, wanted.test, logins=wanted.logins
+        )
         return replace(content, clients=(*clients, _with_vhosts(new, wanted.vhosts, content)))
     if wanted.naming not in (None, known.naming):
         raise NotPossible(
@@ -46,19 +52,24 @@ def with_client(content: Content, wanted: Wanted) -> Content:
         )
     if wanted.test and not known.test:
         raise NotPossible(
-            f"client {wanted.id} already exists and is a real one. As a test client it would be cut off from all real"
-            " clients, and the test pages could read its inboxes: choose another id, or change the directory by hand"
+            f"client {wanted.id} already exists and is a real one. "
+            "As a test client it would be cut off from all real"
+            " clients, and the test pages could read its inboxes: choose another id, "
+            "or change the directory by hand"
         )
     form = known.format if wanted.format in (None, known.wire_format) else wanted.format
     updated = replace(known, editor=wanted.editor or known.editor, format=form)
     if further := [login for login in wanted.logins if login not in known.users]:
         updated = replace(updated, logins=(*known.users, *further))
     updated = _with_vhosts(updated, wanted.vhosts, content)
-    return replace(content, clients=tuple(updated if client is known else client for client in clients))
+    return replace(
+        content, clients=tuple(updated if client is known else client for client in clients)
+    )
 
 
 def _with_vhosts(client: Client, vhosts: Iterable[str], content: Content) -> Client:
-    """Return the client with rights on these vhosts too. It receives on one only if that gives it a route it lacks.
+    """Return the client with rights on these vhosts too. It receives on one only if that gives it a
+    route it lacks.
 
     A new client receives on the first one of each perimeter.
     """
@@ -69,11 +80,16 @@ def _with_vhosts(client: Client, vhosts: Iterable[str], content: Content) -> Cli
         if perimeters[name] not in served:
             receives += (name,)
             served.add(perimeters[name])
-    return replace(client, vhosts=tuple(dict.fromkeys((*client.vhosts, *vhosts))), receives=receives)
+    return replace(
+        client, vhosts=tuple(dict.fromkeys((*client.vhosts, *vhosts))), receives=receives
+    )
 
 
-def without_clients(clients: Sequence[Client], ids: Collection[str], gone: Collection[str]) -> tuple[Client, ...]:
-    """Return the clients without `ids`. Raises NotPossible for unknown ids, except those removed earlier (`gone`)."""
+def without_clients(
+    clients: Sequence[Client], ids: Collection[str], gone: Collection[str]
+) -> tuple[Client, ...]:
+    """Return the clients without `ids`. Raises NotPossible for unknown ids, except those removed
+    earlier (`gone`)."""
     if unknown := sorted({*ids} - {client.id for client in clients} - {*gone}):
         raise NotPossible(f"not in the directory: {', '.join(unknown)}")
     return tuple(

@@ -16,7 +16,8 @@ from router.settings.config import Config
 
 
 def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: str = "") -> Client:
-    """Return the client receiving on `to`, and no longer on its other vhosts of that perimeter, nor on `away_from`.
+    """Return the client receiving on `to`, and no longer on its other vhosts of that perimeter, nor
+    on `away_from`.
 
     Raises NotPossible.
     """
@@ -28,32 +29,54 @@ def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: s
         raise NotPossible(f"unknown vhost {to!r}; the directory has: {', '.join(perimeters)}")
     if to not in client.vhosts:
         raise NotPossible(
-            f"{client_id} may not connect to {to}: run `hubex clients add {client_id} --vhost {to}` first"
+            f"{client_id} may not connect to {to}: "
+            f"run `hubex clients add {client_id} --vhost {to}` first"
         )
     perimeter = perimeters[to]
     if away_from and perimeters.get(away_from) not in served_perimeters([to], perimeters):
         reached = " and ".join(filter(None, (perimeter, CROSSINGS.get(perimeter))))
-        raise NotPossible(f"{to} cannot take the place of {away_from!r}: it receives only what is sent in {reached}")
-    stays = (name for name in client.receives or client.vhosts if perimeters[name] != perimeter and name != away_from)
+        raise NotPossible(
+            f"{to} cannot take the place of {away_from!r}: "
+            f"it receives only what is sent in {reached}"
+        )
+    stays = (
+        name
+        for name in client.receives or client.vhosts
+        if perimeters[name] != perimeter and name != away_from
+    )
     order = [perimeters[name] for name in client.vhosts]
-    return replace(client, receives=tuple(sorted((*stays, to), key=lambda name: order.index(perimeters[name]))))
+    return replace(
+        client, receives=tuple(sorted((*stays, to), key=lambda name: order.index(perimeters[name])))
+    )
 
 
-def move(config: Config, api: Management, client_id: str, to: str, away_from: str, force: bool, say: Say) -> None:
-    """Route a client's messages to its inboxes in `to`. It keeps its rights, so it can read its old inboxes empty.
+def move(
+    config: Config, api: Management, client_id: str, to: str, away_from: str, force: bool, say: Say
+) -> None:
+    """Route a client's messages to its inboxes in `to`. It keeps its rights, so it can read its old
+    inboxes empty.
 
-    Raises NotPossible while one of the new inboxes has no consumer, unless `force`; and what `change` does.
+    Raises NotPossible while one of the new inboxes has no consumer, unless `force`; and what
+    `change` does.
     """
 
     def edit(before: Version | None) -> Content:
         content = completed(first_content(config, before), before)
         client = with_receiving_vhost(content, client_id, to, away_from)
-        wanted = replace(content, clients=tuple(client if each.id == client_id else each for each in content.clients))
+        wanted = replace(
+            content,
+            clients=tuple(client if each.id == client_id else each for each in content.clients),
+        )
         if not force and completed(wanted, before) != content:
             _check_consumers(config, client, to)
         return wanted
 
-    facts: dict[str, AuditFact] = {"client": client_id, "to": to, "from": away_from, "unread": force}
+    facts: dict[str, AuditFact] = {
+        "client": client_id,
+        "to": to,
+        "from": away_from,
+        "unread": force,
+    }
     done = change(config, api, edit, Options("clients move", facts), say)
     follow(config, done, [client_id], say)
     client = next(each for each in done.version.content.clients if each.id == client_id)
@@ -70,6 +93,7 @@ def _check_consumers(config: Config, client: Client, vhost: str) -> None:
         depths = {inbox: broker.depth(vhost, inbox) for inbox in inboxes}
     if unread := [inbox for inbox, depth in depths.items() if depth is None or not depth.consumers]:
         raise NotPossible(
-            f"nobody reads {', '.join(unread)} in {vhost}: move the client once its software is subscribed there, "
+            f"nobody reads {', '.join(unread)} in {vhost}: "
+            "move the client once its software is subscribed there, "
             "or use --force"
         )

@@ -31,34 +31,54 @@ class Sample(Struct, frozen=True):
 
 def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) -> str:
     """Format what an editor needs to connect to one vhost: address, names, limits and a sample."""
-    broker, delivery, topology = config.broker, config.delivery, config.topology
+    broker = config.broker
+    delivery = config.delivery
+    topology = config.topology
     by_password = bool(config.directory.clients_password_file)
-    login = "password" if by_password else "certificate whose CN it is (TLS 1.2 or newer, SASL EXTERNAL)"
+    login = (
+        "password"
+        if by_password
+        else "certificate whose CN it is (TLS 1.2 or newer, SASL EXTERNAL)"
+    )
     content_type = JSON_TYPE if client.wire_format is Format.JSON else XML_TYPE
     facts = [
         ("address", broker.public_address or host_and_port(broker.host, broker.port)),
         ("vhost", vhost),
         *(("user", f"{user}, by {login}") for user in client.users),
-        ("publish to", f"exchange {names.ENTRANCE}, persistent, content_type {content_type}, UTF-8"),
-        *((f"  {kind}", f"key {publish_key(client, kind)}  ({_KINDS[kind]})") for kind in names.KINDS),
+        (
+            "publish to",
+            f"exchange {names.ENTRANCE}, persistent, content_type {content_type}, UTF-8",
+        ),
+        *(
+            (f"  {kind}", f"key {publish_key(client, kind)}  ({_KINDS[kind]})")
+            for kind in names.KINDS
+        ),
         (
             "  confirms",
             "the hub has a message once its publish is confirmed; "
-            f"when no confirm comes for {CONFIRM_TIMEOUT_SECONDS:.0f} s, connect anew and send it again as it is",
+            f"when no confirm comes for {CONFIRM_TIMEOUT_SECONDS:.0f} s, "
+            "connect anew and send it again as it is",
         ),
         ("read from", "its own queues, which are there; it declares nothing"),
         *((f"  {kind}", f"queue {client.inbox(kind)}") for kind in names.KINDS),
         ("distributionID", f"{client.id}_<an id of its own>"),
         (
             "connections",
-            f"at most {topology.client_max_connections}, with {topology.client_max_channels} channels in all",
+            f"at most {topology.client_max_connections}, "
+            f"with {topology.client_max_channels} channels in all",
         ),
         ("largest body", f"{delivery.max_message_bytes} bytes"),
-        ("an inbox keeps", f"{delivery.inbox_ttl_seconds} s, and at most {topology.inbox_max_bytes} bytes"),
+        (
+            "an inbox keeps",
+            f"{delivery.inbox_ttl_seconds} s, and at most {topology.inbox_max_bytes} bytes",
+        ),
     ]
     lines = [f"{name:<16} {text}" for name, text in facts]
     if sample_of is not None:
-        lines += [f"sample, with the key {publish_key(client, sample_of.kind)}:", sample_of.body.decode()]
+        lines += [
+            f"sample, with the key {publish_key(client, sample_of.kind)}:",
+            sample_of.body.decode(),
+        ]
     return "\n".join(lines)
 
 
@@ -67,25 +87,38 @@ def sheet_with_sample(
 ) -> str:
     """Format a client's sheet with a sample that the hub will forward.
 
-    The sample is addressed to the client itself, or for a partner hub to a client of the hub's own force.
+    The sample is addressed to the client itself, or for a partner hub to a client of the hub's own
+    force.
     """
     client = directory.by_id[client_id]
     own = [other.id for other in directory.clients if other.is_of(directory.force)]
     recipient = client.id if client.id in own else next(iter(own), "")
     return sheet(
-        config, directory.vhost, client, sample_for(client, recipient, pack, unique, now) if recipient else None
+        config,
+        directory.vhost,
+        client,
+        sample_for(client, recipient, pack, unique, now) if recipient else None,
     )
 
 
-def sample_for(client: Client, recipient: str, pack: Pack, unique: str, now: datetime) -> Sample | None:
-    """Build a sample case in the client's format, or an acknowledgement if the pack refuses the case, or None.
+def sample_for(
+    client: Client, recipient: str, pack: Pack, unique: str, now: datetime
+) -> Sample | None:
+    """Build a sample case in the client's format, or an acknowledgement if the pack refuses the
+    case, or None.
 
     `now` must have an offset, and `unique` ends the id.
     """
-    case = readdress(sample_case(), MessageIdentity(new_id(client.id, unique), client.id, now), recipient)
-    answered = readdress(case, MessageIdentity(new_id(recipient, unique), recipient, now), client.id)
+    case = readdress(
+        sample_case(), MessageIdentity(new_id(client.id, unique), client.id, now), recipient
+    )
+    answered = readdress(
+        case, MessageIdentity(new_id(recipient, unique), recipient, now), client.id
+    )
     _, answer = acknowledgement(summary(answered), client.id, unique, now, step="")
     for kind, body in ((names.MESSAGE, case), (names.ACK, answer)):
         if not pack.check_message(body):
-            return Sample(kind, body if client.wire_format is Format.JSON else pack.xml.write_message(body))
+            return Sample(
+                kind, body if client.wire_format is Format.JSON else pack.xml.write_message(body)
+            )
     return None

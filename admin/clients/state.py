@@ -1,8 +1,8 @@
-"""What the broker knows of the clients: their connections, and the messages in their inboxes. Pure but for
-`read_states`.
+"""What the broker knows of the clients: their connections, and the messages in their inboxes. Pure
+but for `read_states`.
 
-The figures are as old as the broker's statistics, 10 s at most. Where these are off, only the connections and their
-addresses are known.
+The figures are as old as the broker's statistics, 10 s at most. Where these are off, only the
+connections and their addresses are known.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -21,14 +21,24 @@ from router.settings.sections import host_and_port
 from router.status.links import LinkState, link_states
 
 UNKNOWN: Final = "-"
-HEADING: Final = ("CLIENT", "VHOST", "SINCE (UTC)", "FROM", "LIBRARY", "TLS", "WAITING", "CERTIFICATE")
+HEADING: Final = (
+    "CLIENT",
+    "VHOST",
+    "SINCE (UTC)",
+    "FROM",
+    "LIBRARY",
+    "TLS",
+    "WAITING",
+    "CERTIFICATE",
+)
 _MOST_CHARACTERS: Final = 40
 """The library's name is truncated, because the client chooses it."""
 
 
 class ConnectionState(Struct, frozen=True):
-    """One connection of a client, or a client without one (`address` ""). `waiting`: messages in its inboxes of this
-    vhost, None where unknown; `days_left` of its certificate, None without one."""
+    """One connection of a client, or a client without one (`address` ""). `waiting`: messages in
+    its inboxes of this vhost, None where unknown; `days_left` of its certificate, None without one.
+    """
 
     client_id: str
     vhost: str
@@ -43,22 +53,38 @@ class ConnectionState(Struct, frozen=True):
     def row(self) -> tuple[str, ...]:
         """Return the cells of a row under `HEADING`."""
         away = "blocked" if self.blocked else "not connected"
-        since = f"{self.connected_at:%Y-%m-%d %H:%M:%S}" if self.connected_at else "connected" if self.address else away
+        since = (
+            f"{self.connected_at:%Y-%m-%d %H:%M:%S}"
+            if self.connected_at
+            else "connected"
+            if self.address
+            else away
+        )
         days = UNKNOWN if self.days_left is None else f"{self.days_left} days"
         waiting = UNKNOWN if self.waiting is None else str(self.waiting)
         told = (self.address, self.library, self.tls)
-        return (self.client_id, self.vhost, since, *(each or UNKNOWN for each in told), waiting, days)
+        return (
+            self.client_id,
+            self.vhost,
+            since,
+            *(each or UNKNOWN for each in told),
+            waiting,
+            days,
+        )
 
 
 def read_states(api: Management, content: Content, now: datetime) -> list[ConnectionState]:
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
     links = tuple(link_states(content.shovels, Monitor(api)))
-    # For all vhosts: the list of a single one is empty where the statistics are off (measured on 3.10).
+    # For all vhosts: the list of a single one is empty where the statistics are off (measured on
+    # 3.10).
     connections = api.get_long_list("connections")
     return [
         state
         for vhost in (each.name for each in content.vhosts)
-        for state in states_of(vhost, content.clients, connections, api.get_long_list("queues", vhost), now, links)
+        for state in states_of(
+            vhost, content.clients, connections, api.get_long_list("queues", vhost), now, links
+        )
     ]
 
 
@@ -70,10 +96,11 @@ def states_of(
     now: datetime,
     links: Iterable[LinkState] = (),
 ) -> list[ConnectionState]:
-    """Build the states of one vhost from the management API's lists: a row for each connection, oldest first.
+    """Build the states of one vhost from the management API's lists: a row for each connection,
+    oldest first.
 
-    A connection of a shared login has a row for each of its clients. A link's connections make one row.
-    The partner of a link that runs one way connects too, like any client.
+    A connection of a shared login has a row for each of its clients. A link's connections make one
+    row. The partner of a link that runs one way connects too, like any client.
     """
     depths = {queue["name"]: queue.get("messages") for queue in queues}
     linked = {state.link.client: state for state in links if state.link.vhost == vhost}
@@ -83,8 +110,13 @@ def states_of(
             continue
         counts = [depths.get(inbox) for inbox in client.inboxes]
         waiting = None if None in counts else sum(count for count in counts if count is not None)
-        logins = () if client.blocked else client.users  # a shared login stays connected for its other clients
-        own = [each for each in connections if each.get("user") in logins and each.get("vhost") == vhost]
+        # A shared login stays connected for its other clients.
+        logins = () if client.blocked else client.users
+        own = [
+            each
+            for each in connections
+            if each.get("user") in logins and each.get("vhost") == vhost
+        ]
         own.sort(key=lambda connection: int(connection.get("connected_at") or 0))
         if client.id in linked:
             found.append(_linked(client, linked[client.id], own, waiting))
@@ -97,8 +129,11 @@ def states_of(
     return found
 
 
-def _state(client: Client, vhost: str, told: Mapping[str, Any], waiting: int | None, now: datetime) -> ConnectionState:
-    since, end = told.get("connected_at"), _end(str(told.get("peer_cert_validity") or ""))
+def _state(
+    client: Client, vhost: str, told: Mapping[str, Any], waiting: int | None, now: datetime
+) -> ConnectionState:
+    since = told.get("connected_at")
+    end = _end(str(told.get("peer_cert_validity") or ""))
     announced = told.get("client_properties")
     announced = announced if isinstance(announced, Mapping) else {}
     library = " ".join(str(announced[key]) for key in ("product", "version") if announced.get(key))
@@ -116,7 +151,9 @@ def _state(client: Client, vhost: str, told: Mapping[str, Any], waiting: int | N
     )
 
 
-def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], waiting: int | None) -> ConnectionState:
+def _linked(
+    client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], waiting: int | None
+) -> ConnectionState:
     """Return the state of a partner hub that this hub links to."""
     link = state.link
     partner = ConnectionState(client.id, link.vhost, waiting=waiting)
@@ -125,11 +162,18 @@ def _linked(client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], 
     times = (each.get("connected_at") for each in own if each.get("type") == BY_THE_BROKER)
     since = next((each for each in times if isinstance(each, int)), None)
     at = datetime.fromtimestamp(since / 1000, UTC) if since else None
-    return replace(partner, connected_at=at, address=host_and_port(link.host, link.port), library="link", tls="yes")
+    return replace(
+        partner,
+        connected_at=at,
+        address=host_and_port(link.host, link.port),
+        library="link",
+        tls="yes",
+    )
 
 
 def _end(validity: str) -> datetime | None:
-    """Parse a certificate's expiry from the broker's `<from> - <until>`; return None for other text."""
+    """Parse a certificate's expiry from the broker's `<from> - <until>`; return None for other
+    text."""
     try:
         return datetime.fromisoformat(validity.partition(" - ")[2])
     except ValueError:

@@ -13,4 +13,5 @@ class Choices(Struct, frozen=True):
     adds_vehicles: bool = False
     """Whether the vhosts of 15-nexsis carry RC-RI, even if `supported.messages.csv` lacks it."""
     turns_on_notices: bool = False
-    """Whether the clients of the files get overdue notices, which the national hub does not send."""
+    """Whether the clients of the files get overdue notices, which the national hub does not
+    send."""

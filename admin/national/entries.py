@@ -17,7 +17,9 @@ Facts = dict[str, Any]
 """What is said of one client: by the keys of `_READERS`, and its versions by `versions_key`."""
 
 VERSIONS: Final = "versions of "
-_HARMLESS: Final = {"lrm_test": "lrm_test is for the national test interface, and makes no test client here"}
+_HARMLESS: Final = {
+    "lrm_test": "lrm_test is for the national test interface, and makes no test client here"
+}
 _FLAGS: Final = {
     **dict.fromkeys(("true", "1", "yes", "on", "oui"), True),
     **dict.fromkeys(("false", "0", "no", "off", "non"), False),
@@ -62,8 +64,11 @@ def texts(value: object) -> tuple[str, ...]:
 
 def use_cases(value: object) -> tuple[str, ...]:
     """Return the use cases of a list of Java classes."""
-    known, names = {name.lower(): cases for name, cases in CLASSES.items()}, texts(value)
-    if unknown := [f"{name}{suggestion(name, CLASSES)}" for name in names if name.lower() not in known]:
+    known = {name.lower(): cases for name, cases in CLASSES.items()}
+    names = texts(value)
+    if unknown := [
+        f"{name}{suggestion(name, CLASSES)}" for name in names if name.lower() not in known
+    ]:
         raise WrongValue(f"has the unknown class {', '.join(unknown)}")
     return tuple(dict.fromkeys(case for name in names for case in known[name.lower()]))
 
@@ -76,7 +81,8 @@ def _versions(value: object) -> tuple[str, ...]:
     versions = texts(value)
     if wrong := [version for version in versions if not _VERSION.fullmatch(version)]:
         raise WrongValue(f"has {wrong[0]!r}, which is no version")
-    return tuple(dict.fromkeys(reversed(versions)))[::-1]  # the last one counts, also if it is there twice
+    # The last one counts, also if it is there twice.
+    return tuple(dict.fromkeys(reversed(versions)))[::-1]
 
 
 def _perimeters(value: object) -> Iterator[tuple[str, tuple[str, ...]]]:
@@ -147,8 +153,12 @@ def read_entry(entry: Mapping[Any, object], file: str, place: str, findings: Fin
             elif value in (None, "", []):
                 findings.unapplied.add(f"{file}: the key {key} is unknown, and empty", place)
             else:
-                problem = f"the key {key}{suggestion(key, dict.fromkeys(_KEYS.values()))} is unknown"
-                findings.faults.add(f"{file}: {problem}; take it out if it does not decide who gets what", place)
+                problem = (
+                    f"the key {key}{suggestion(key, dict.fromkeys(_KEYS.values()))} is unknown"
+                )
+                findings.faults.add(
+                    f"{file}: {problem}; take it out if it does not decide who gets what", place
+                )
         except WrongValue as error:
             findings.faults.add(f"{file}: {written} {error}", place)
     return facts

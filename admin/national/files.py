@@ -1,6 +1,7 @@
 """Recognises the national hub's files by their content, and gathers what they say. Pure.
 
-A file speaks only of the keys that its form has. So one file never erases what only another form can say.
+A file speaks only of the keys that its form has. So one file never erases what only another form
+can say.
 """
 
 import re
@@ -39,7 +40,8 @@ _HELM_ENTRY: Final = tuple(map(versions_key, ("15-15", "15-nexsis", "15-smur", "
 
 
 class Told:
-    """What all files of one import say together. Two files that contradict each other are a fault."""
+    """What all files of one import say together. Two files that contradict each other are a
+    fault."""
 
     def __init__(self, findings: Findings) -> None:
         self._findings = findings
@@ -51,8 +53,11 @@ class Told:
         """By vhost, and `COMMON`."""
 
     def clients(self) -> dict[str, Facts]:
-        """Return the facts of each client. What one file says counts more than what another leaves out."""
-        return {client_id: self._left_out[client_id] | said for client_id, said in self._said.items()}
+        """Return the facts of each client. What one file says counts more than what another leaves
+        out."""
+        return {
+            client_id: self._left_out[client_id] | said for client_id, said in self._said.items()
+        }
 
     def says(self, client_id: str, key: str) -> bool:
         """Return whether a key is written in a client's entry."""
@@ -80,7 +85,9 @@ class Told:
     def _read_yaml(self, file: str, top: object) -> None:
         tables = list(_keys_of(top))
         if not any(plain(key) in _TOP_KEYS for key, _ in tables):
-            raise Unreadable("is no file of the national hub: clients in YAML or CSV, or supported messages")
+            raise Unreadable(
+                "is no file of the national hub: clients in YAML or CSV, or supported messages"
+            )
         for written, value in tables:
             key = _TOP_KEYS.get(plain(written))
             if key == "clients":
@@ -90,7 +97,9 @@ class Told:
             elif near := suggestion(written, dict.fromkeys(_TOP_KEYS.values())):
                 self._fault(file, f"the key {written}{near} is unknown")
             else:
-                self._findings.unapplied.add(f"{file}: the national dispatcher does not read these keys", written)
+                self._findings.unapplied.add(
+                    f"{file}: the national dispatcher does not read these keys", written
+                )
 
     def _read_list(self, file: str, clients: object) -> None:
         if not isinstance(clients, list) or not all(isinstance(entry, dict) for entry in clients):
@@ -99,10 +108,14 @@ class Told:
         keys = {plain(key) for entry in clients for key in entry}
         has_versions = any(key.endswith("perimeterversions") for key in keys)
         implied = _WHOLE_ENTRY if "perimeters" in keys else _HELM_ENTRY if has_versions else ()
-        self._read_entries(file, {f"client {at}": entry for at, entry in enumerate(clients, 1)}, implied)
+        self._read_entries(
+            file, {f"client {at}": entry for at, entry in enumerate(clients, 1)}, implied
+        )
 
     def _read_table(self, file: str, key: str, table: object) -> None:
-        if not isinstance(table, dict) or not all(isinstance(each, str) for pair in table.items() for each in pair):
+        if not isinstance(table, dict) or not all(
+            isinstance(each, str) for pair in table.items() for each in pair
+        ):
             self._fault(file, f"{key} is not a table of texts")
             return
         for name, value in table.items():
@@ -113,7 +126,11 @@ class Told:
             elif generation := GENERATION_NAMES.get(value.lower()):
                 self._put(self.generations, name, generation, file, key)
             else:
-                self._fault(file, f"{key} has {value!r}, which is none of {', '.join(GENERATION_NAMES)}", name)
+                self._fault(
+                    file,
+                    f"{key} has {value!r}, which is none of {', '.join(GENERATION_NAMES)}",
+                    name,
+                )
 
     # ---- CSV -------------------------------------------------------------------------------------
 
@@ -121,19 +138,27 @@ class Told:
         first = rows[0][1] if rows else [""]
         if "clientid" in map(plain, first):
             self._read_rows(file, first, rows[1:])
-        elif first[0].lower() in (COMMON, "vhost") or (len(first) < len(_NARROW_COLUMNS) and "_v" in first[0]):
+        elif first[0].lower() in (COMMON, "vhost") or (
+            len(first) < len(_NARROW_COLUMNS) and "_v" in first[0]
+        ):
             self._read_use_cases(file, rows[first[0].lower() == "vhost" :])
         else:
             self._read_rows(file, _NARROW_COLUMNS, rows)
 
-    def _read_rows(self, file: str, header: Sequence[str], rows: Iterable[tuple[int, list[str]]]) -> None:
+    def _read_rows(
+        self, file: str, header: Sequence[str], rows: Iterable[tuple[int, list[str]]]
+    ) -> None:
         columns = {at: name for at, name in enumerate(header) if name}
         if twice := [name for name, count in Counter(columns.values()).items() if count > 1]:
             raise Unreadable(f"the column {twice[0]} is there twice")
         entries = {}
         for number, cells in rows:
-            if len(cells) <= max(columns) or any(cell for at, cell in enumerate(cells) if at not in columns):
-                self._fault(file, f"the cells do not fit the columns {';'.join(header)}", f"line {number}")
+            if len(cells) <= max(columns) or any(
+                cell for at, cell in enumerate(cells) if at not in columns
+            ):
+                self._fault(
+                    file, f"the cells do not fit the columns {';'.join(header)}", f"line {number}"
+                )
             else:
                 entries[f"line {number}"] = {name: cells[at] for at, name in columns.items()}
         self._read_entries(file, entries, ())
@@ -150,26 +175,36 @@ class Told:
 
     # ---- clients, of any form --------------------------------------------------------------------
 
-    def _read_entries(self, file: str, entries: Mapping[str, Mapping[Any, object]], implied: Iterable[str]) -> None:
-        """Add a file's clients. An entry that lacks a key of another entry, or one of `implied`, says "none"."""
+    def _read_entries(
+        self, file: str, entries: Mapping[str, Mapping[Any, object]], implied: Iterable[str]
+    ) -> None:
+        """Add a file's clients. An entry that lacks a key of another entry, or one of `implied`,
+        says "none"."""
         found: dict[str, Facts] = {}
         for place, entry in entries.items():
-            client_id = next((value for key, value in entry.items() if plain(key) == "clientid"), None)
+            client_id = next(
+                (value for key, value in entry.items() if plain(key) == "clientid"), None
+            )
             if not isinstance(client_id, str) or not (client_id := text(client_id)):
                 self._fault(file, "client_id is missing", place)
                 continue
             facts = read_entry(entry, file, client_id, self._findings)
             facts.pop("client_id", None)
             if client_id != full_id(client_id) == facts.get("common_name"):
-                self._findings.rules.add("An id of one word gets the prefix that its common_name has", client_id)
+                self._findings.rules.add(
+                    "An id of one word gets the prefix that its common_name has", client_id
+                )
                 client_id = full_id(client_id)
             if found.setdefault(client_id, facts) is not facts:
                 self._fault(file, "a client is listed twice", client_id)
         keys = {*implied, *(key for facts in found.values() for key in facts)}
         for client_id, facts in found.items():
-            # An entry that gives a login gives all its rights, or a right that was taken out would stay.
+            # An entry that gives a login gives all its rights, or a right that was taken out would
+            # stay.
             own = keys | {"additional_permissions"} if "common_name" in facts else keys
-            self._left_out.setdefault(client_id, {}).update({key: absent(key) for key in sorted(own)})
+            self._left_out.setdefault(client_id, {}).update(
+                {key: absent(key) for key in sorted(own)}
+            )
             said = self._said.setdefault(client_id, {})
             for key, value in facts.items():
                 if value != "":
@@ -187,4 +222,8 @@ def _keys_of(top: object) -> Iterable[tuple[str, object]]:
 
 def versions_of(facts: Facts) -> dict[str, tuple[str, ...]]:
     """Return a client's versions in each perimeter that the files speak of."""
-    return {key.removeprefix(VERSIONS): value for key, value in facts.items() if key.startswith(VERSIONS)}
+    return {
+        key.removeprefix(VERSIONS): value
+        for key, value in facts.items()
+        if key.startswith(VERSIONS)
+    }

@@ -14,7 +14,8 @@ class Lines:
         self._in_full: set[str] = set()
 
     def add(self, sentence: str, *names: str, in_full: bool = False) -> None:
-        """Add a sentence. A long list of names is cut, unless the operator must look at each one (`in_full`)."""
+        """Add a sentence. A long list of names is cut, unless the operator must look at each one
+        (`in_full`)."""
         self._names.setdefault(sentence, {}).update(dict.fromkeys(names))
         if in_full:
             self._in_full.add(sentence)

@@ -1,4 +1,5 @@
-"""`hubex clients import`: reads national files, writes the directory's file, and says what changed."""
+"""`hubex clients import`: reads national files, writes the directory's file, and says what
+changed."""
 
 import json
 from collections.abc import Callable, Iterator, Sequence
@@ -29,12 +30,16 @@ from validators.manifest import MANIFEST, ManifestError, read_manifest
 _GIB: Final = 1024**3
 
 
-def import_files(config: Config, files: Sequence[Path], choices: Choices, say: Callable[[str], None]) -> None:
+def import_files(
+    config: Config, files: Sequence[Path], choices: Choices, say: Callable[[str], None]
+) -> None:
     """Merge national files into the directory's file, which may be missing.
 
-    Raises NotPossible with a line for each fault, DirectoryFileError and OSError. Then nothing was written.
+    Raises NotPossible with a line for each fault, DirectoryFileError and OSError. Then nothing was
+    written.
     """
-    findings, path = Findings(), config.directory.file
+    findings = Findings()
+    path = config.directory.file
     told = Told(findings)
     for file in files:
         try:
@@ -51,8 +56,12 @@ def import_files(config: Config, files: Sequence[Path], choices: Choices, say: C
             raise NotPossible("\n  ".join(("nothing was imported:", *faults)))
         changes = dict(_changes(before, after))
         if changes:
-            lines = [f"{head}: {'; '.join(keys)}" if keys else head for head, keys in changes.items()]
-            Audit.of(config).note("clients import", files=[*map(str, files)], vhosts=choices.vhosts, changes=lines)
+            lines = [
+                f"{head}: {'; '.join(keys)}" if keys else head for head, keys in changes.items()
+            ]
+            Audit.of(config).note(
+                "clients import", files=[*map(str, files)], vhosts=choices.vhosts, changes=lines
+            )
             write_directory_file(path, replace(old, content=after), config.ids)
     if len(after.vhosts) > len(before.vhosts):
         _note_disk(config, after, findings)
@@ -61,9 +70,12 @@ def import_files(config: Config, files: Sequence[Path], choices: Choices, say: C
 
 
 def _with_vhosts_written(content: Content) -> Content:
-    """Return the content with the only vhost named in each client, because the import may add a second one."""
+    """Return the content with the only vhost named in each client, because the import may add a
+    second one."""
     pairs = zip(content.clients, completed(content, None).clients, strict=True)
-    return replace(content, clients=tuple(replace(client, vhosts=whole.vhosts) for client, whole in pairs))
+    return replace(
+        content, clients=tuple(replace(client, vhosts=whole.vhosts) for client, whole in pairs)
+    )
 
 
 def _pack_generations(config: Config) -> dict[str, str]:
@@ -87,11 +99,17 @@ def _faults(config: Config, before: Content, after: Content, findings: Findings)
 
 
 def _note_disk(config: Config, content: Content, findings: Findings) -> None:
-    needed, budget = needed_bytes(config, content), config.topology.disk_budget_bytes
+    needed = needed_bytes(config, content)
+    budget = config.topology.disk_budget_bytes
     if not budget or needed > budget:
-        room = "a larger topology.disk_budget_bytes" if budget else f"{2 * needed / _GIB:.0f} GiB free on each node"
+        room = (
+            "a larger topology.disk_budget_bytes"
+            if budget
+            else f"{2 * needed / _GIB:.0f} GiB free on each node"
+        )
         findings.to_check.add(
-            f"The hub's own queues need {needed / _GIB:.1f} GiB, so `hubex topology apply` wants {room}. "
+            f"The hub's own queues need {needed / _GIB:.1f} GiB, "
+            f"so `hubex topology apply` wants {room}. "
             "With less, set topology.disk_budget_bytes to what the disks can hold"
         )
 
@@ -101,10 +119,16 @@ def _note_disk(config: Config, content: Content, findings: Findings) -> None:
 
 def _changes(before: Content, after: Content) -> Iterator[tuple[str, list[str]]]:
     """Yield each entry that differs, with the old and new value of each key that does."""
-    was, now = ({name_of(each): each for each in (*one.tables, *one.clients)} for one in (before, after))
+    was, now = (
+        {name_of(each): each for each in (*one.tables, *one.clients)} for one in (before, after)
+    )
     for name, new in now.items():
         if name not in was:
-            yield f"+ {name}" + (f" ({new.perimeter}, pack {new.pack})" if isinstance(new, Vhost) else ""), []
+            yield (
+                f"+ {name}"
+                + (f" ({new.perimeter}, pack {new.pack})" if isinstance(new, Vhost) else ""),
+                [],
+            )
         elif was[name] != new:
             yield f"~ {name}", list(_changed_keys(was[name], new))
     yield from ((f"- {name}", []) for name in was if name not in now)
@@ -124,7 +148,11 @@ def _shown(value: object) -> str:
 
 
 def _report(
-    config: Config, before: Content, after: Content, changes: dict[str, list[str]], findings: Findings
+    config: Config,
+    before: Content,
+    after: Content,
+    changes: dict[str, list[str]],
+    findings: Findings,
 ) -> Iterator[str]:
     new = [head for head in changes if head.startswith("+ ") and not head.startswith("+ vhost ")]
     counted = {*new} if len(new) > SCREEN_LINES else set()
@@ -137,11 +165,18 @@ def _report(
         yield from (f"+ {count} {what}" for what, count in counts.items() if count)
     for route in changed_routes(before.routes(config.hub.id), after.routes(config.hub.id)):
         yield f"route of {route}"
-    sections = {"National rules applied": findings.rules, "Not applied": findings.unapplied, "Check": findings.to_check}
+    sections = {
+        "National rules applied": findings.rules,
+        "Not applied": findings.unapplied,
+        "Check": findings.to_check,
+    }
     for title, lines in sections.items():
         if texts := lines.texts():
             yield from ("", f"{title}:", *(f"  {text}." for text in texts))
     yield from ("", *summary(after, findings))
     signs = [head[0] for head in changes]
-    done = f"{signs.count('+')} added, {len(signs) - signs.count('+')} changed; next: `hubex topology apply`"
+    done = (
+        f"{signs.count('+')} added, {len(signs) - signs.count('+')} changed; next: "
+        "`hubex topology apply`"
+    )
     yield f"\n{config.directory.file}: {done if changes else 'nothing changed'}"

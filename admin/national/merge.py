@@ -1,6 +1,8 @@
-"""Merges what national files say into the directory (docs/reference/national.md#what-the-import-does). Pure.
+"""Merges what national files say into the directory
+(docs/reference/national.md#what-the-import-does). Pure.
 
-The files decide what they speak of. All else stays as the operator wrote it, and no client is removed.
+The files decide what they speak of. All else stays as the operator wrote it, and no client is
+removed.
 """
 
 from collections import defaultdict
@@ -13,7 +15,13 @@ from admin.national.choices import Choices
 from admin.national.entries import Facts
 from admin.national.files import PARTNERS_KEY, Told, versions_of
 from admin.national.findings import Findings
-from admin.national.published import ACTIVE_VHOST, GENERATION_NAMES, NEXSIS, PERIMETERS, national_perimeter
+from admin.national.published import (
+    ACTIVE_VHOST,
+    GENERATION_NAMES,
+    NEXSIS,
+    PERIMETERS,
+    national_perimeter,
+)
 from admin.national.vhosts import Vhosts
 from router.core.directory.clients import Client, Format, Naming
 from router.core.directory.listing import Listing
@@ -23,15 +31,21 @@ from router.core.directory.vhosts import CROSSINGS, FIRE, HEALTH, Vhost
 
 _GRANTS: Final = "additional_permissions"
 _DIRECT_CISU: Final = (
-    "directCISU plays no part. A SAMU that lists 15-nexsis gets the fire service's models there; all others get health "
+    "directCISU plays no part. A SAMU that lists 15-nexsis gets the fire service's models there; "
+    "all others get health "
     "models on 15-15"
 )
 
 
 def merge(
-    before: Content, told: Told, choices: Choices, pack_generations: Mapping[str, str], findings: Findings
+    before: Content,
+    told: Told,
+    choices: Choices,
+    pack_generations: Mapping[str, str],
+    findings: Findings,
 ) -> Content:
-    """Return the directory with the files' vhosts, clients and listings. It is of no use if there are faults."""
+    """Return the directory with the files' vhosts, clients and listings. It is of no use if there
+    are faults."""
     entries = told.clients()
     vhosts = Vhosts(before, told, pack_generations, findings)
     clients = _Clients(before, told, vhosts, findings)
@@ -46,29 +60,48 @@ def merge(
     _explain_packs(clients.by_id.values(), vhosts.by_name, findings)
     vhosts.restrict_use_cases(choices.adds_vehicles)
     listings = _listings(before.listings, entries, findings)
-    return replace(before, clients=(*clients.by_id.values(),), vhosts=(*vhosts.by_name.values(),), listings=listings)
+    return replace(
+        before,
+        clients=(*clients.by_id.values(),),
+        vhosts=(*vhosts.by_name.values(),),
+        listings=listings,
+    )
 
 
 def nexsis_vhost(clients: Iterable[Client]) -> str:
     """Return the vhost on which NexSIS receives; "" if it is not among these clients."""
-    nexsis = next((client for client in clients if client.id == NEXSIS.id and client.speaks_for), None)
+    nexsis = next(
+        (client for client in clients if client.id == NEXSIS.id and client.speaks_for), None
+    )
     return (nexsis.receives or nexsis.vhosts or ("",))[0] if nexsis else ""
 
 
-def _explain_packs(clients: Collection[Client], vhosts: Mapping[str, Vhost], findings: Findings) -> None:
-    """Name the other clients of 15-nexsis that are affected if a vhost there has a pack of its own."""
+def _explain_packs(
+    clients: Collection[Client], vhosts: Mapping[str, Vhost], findings: Findings
+) -> None:
+    """Name the other clients of 15-nexsis that are affected if a vhost there has a pack of its
+    own."""
     home = vhosts.get(nexsis_vhost(clients))
     if home is None:
         return
     for vhost in (each for each in vhosts.values() if each.perimeter == FIRE):
-        others = [client.id for client in clients if client.is_on(vhost.name) and client.id != NEXSIS.id]
+        others = [
+            client.id for client in clients if client.is_on(vhost.name) and client.id != NEXSIS.id
+        ]
         if others and vhost.pack not in GENERATION_NAMES:
-            warning = f"The software of these must use the vehicle types and code lists of the pack {vhost.pack}"
-            findings.to_check.add(f"{warning}, because they are on {vhost.name}", *others, in_full=True)
+            warning = (
+                "The software of these must use the vehicle types and code lists of the "
+                f"pack {vhost.pack}"
+            )
+            findings.to_check.add(
+                f"{warning}, because they are on {vhost.name}", *others, in_full=True
+            )
         elif others and vhost.pack != home.pack:
             findings.to_check.add(
-                f"NexSIS has the pack {home.pack}, and {vhost.name} has {vhost.pack}. A vehicle of a type that"
-                f" {vhost.pack} lacks, such as VECTEUR_SANTE, is left out, and pages the on-call. Give that vhost the"
+                f"NexSIS has the pack {home.pack}, and {vhost.name} has {vhost.pack}. "
+                "A vehicle of a type that"
+                f" {vhost.pack} lacks, such as VECTEUR_SANTE, is left out, and pages the on-call. "
+                "Give that vhost the"
                 " `pack` of the release that the software of these clients runs",
                 *others,
                 in_full=True,
@@ -81,17 +114,25 @@ class _Clients:
     def __init__(self, before: Content, told: Told, vhosts: Vhosts, findings: Findings) -> None:
         self._before = {client.id: client for client in before.clients}
         self.by_id = dict(self._before)
-        self._told, self._vhosts, self._findings = told, vhosts, findings
+        self._told = told
+        self._vhosts = vhosts
+        self._findings = findings
         self._granted: defaultdict[str, list[str]] = defaultdict(list)
         """The further logins that the files give to each client."""
 
     def merge(self, entries: Mapping[str, Facts], given_vhosts: Sequence[str]) -> None:
         entries = dict(entries)
-        has_nexsis = NEXSIS.id in entries or NEXSIS.id in self.by_id or bool(self._told.partner_vhosts)
+        has_nexsis = (
+            NEXSIS.id in entries or NEXSIS.id in self.by_id or bool(self._told.partner_vhosts)
+        )
         if given_vhosts and all(map(versions_of, entries.values())):
-            self._findings.faults.add("--vhost is for a file of clients that does not name their versions itself")
+            self._findings.faults.add(
+                "--vhost is for a file of clients that does not name their versions itself"
+            )
         sender = entries.pop(NEXSIS.key, None) if has_nexsis else None
-        given = [vhost.name for name in given_vhosts if (vhost := self._vhosts.get(name, "--vhost"))]
+        given = [
+            vhost.name for name in given_vhosts if (vhost := self._vhosts.get(name, "--vhost"))
+        ]
         for client_id, facts in entries.items():
             if facts.get("isLinkedToNexsis") and _speaks_for(NEXSIS, client_id):
                 self._leave_to_nexsis(client_id, facts, has_nexsis)
@@ -118,7 +159,8 @@ class _Clients:
     # ---- one entry -------------------------------------------------------------------------------
 
     def _merge_entry(self, client_id: str, facts: Facts, given: Sequence[str]) -> None:
-        known, versions = self.by_id.get(client_id), versions_of(facts)
+        known = self.by_id.get(client_id)
+        versions = versions_of(facts)
         # Its software was made for a hub that sends no overdue notices.
         client = known or Client(client_id, naming=Naming.FLAT, notices=False)
         if any(versions.values()):
@@ -126,17 +168,26 @@ class _Clients:
         elif known is None and given and not versions:
             client = self._on_given(client, given, facts.get("directCISU", False))
         elif known is None and facts.get("annuaire") is not None:
-            self._findings.rules.add("An entry with `annuaire` and no version is listed, and is no client", client_id)
+            self._findings.rules.add(
+                "An entry with `annuaire` and no version is listed, and is no client", client_id
+            )
             return
         elif known is None or versions:
-            advice = "" if versions else "; import it with the file that has its versions, or give --vhost"
+            advice = (
+                ""
+                if versions
+                else "; import it with the file that has its versions, or give --vhost"
+            )
             self._findings.faults.add(f"a client has no perimeter{advice}", client_id)
             return
         elif given:
-            self._findings.unapplied.add("--vhost is for new clients, and these keep their vhosts", client_id)
+            self._findings.unapplied.add(
+                "--vhost is for new clients, and these keep their vhosts", client_id
+            )
         is_xml = facts.get("useXML", known is not None and known.wire_format is Format.XML)
         form = Format.XML if is_xml else Format.JSON
-        own, others = facts.get("common_name", client.users[0]) or client_id, client.users[1:]
+        own = facts.get("common_name", client.users[0]) or client_id
+        others = client.users[1:]
         self.by_id[client_id] = replace(
             _with_users(client, (own, *others)),
             editor=facts.get("editor") or client.editor,
@@ -145,31 +196,54 @@ class _Clients:
         )
 
     def _listed(self, client_id: str, versions: Mapping[str, tuple[str, ...]]) -> list[str]:
-        names = (f"{perimeter}_v{version}" for perimeter, listed in versions.items() for version in listed)
+        names = (
+            f"{perimeter}_v{version}"
+            for perimeter, listed in versions.items()
+            for version in listed
+        )
         vhosts = [vhost.name for name in names if (vhost := self._vhosts.get(name, client_id))]
         order = list(PERIMETERS.values())  # the same for every form of file
-        return sorted(vhosts, key=lambda name: (*order, self._perimeter(name)).index(self._perimeter(name)))
+        return sorted(
+            vhosts, key=lambda name: (*order, self._perimeter(name)).index(self._perimeter(name))
+        )
 
     def _on_versions(self, client: Client, versions: Mapping[str, tuple[str, ...]]) -> Client:
-        """Return the client receiving on the listed vhosts. It keeps those of which the files cannot speak."""
+        """Return the client receiving on the listed vhosts. It keeps those of which the files
+        cannot speak."""
         listed = self._listed(client.id, versions)
         kept = [name for name in client.vhosts if national_perimeter(name) not in versions]
         if kept:
-            self._findings.to_check.add(f"The files cannot speak of {', '.join(kept)}, so it stays for", client.id)
+            self._findings.to_check.add(
+                f"The files cannot speak of {', '.join(kept)}, so it stays for", client.id
+            )
         served = {*map(self._perimeter, listed)}
-        receives = [name for name in client.receives or kept if name in kept and self._perimeter(name) not in served]
+        receives = [
+            name
+            for name in client.receives or kept
+            if name in kept and self._perimeter(name) not in served
+        ]
         return replace(client, vhosts=(*listed, *kept), receives=(*listed, *receives))
 
     def _on_given(self, client: Client, given: Sequence[str], is_direct: bool) -> Client:
         fire = [name for name in self._vhosts.by_name if self._perimeter(name) == FIRE]
         if is_direct and fire and FIRE not in map(self._perimeter, given):
-            given = [*given, *([name for name in fire if name != ACTIVE_VHOST or client.id == NEXSIS.id] or fire)]
-            self._findings.rules.add("In a file without versions, directCISU puts a client on 15-18 too", client.id)
+            given = [
+                *given,
+                *(
+                    [name for name in fire if name != ACTIVE_VHOST or client.id == NEXSIS.id]
+                    or fire
+                ),
+            ]
+            self._findings.rules.add(
+                "In a file without versions, directCISU puts a client on 15-18 too", client.id
+            )
         return replace(client, vhosts=tuple(given), receives=tuple(given))
 
     def _with_receives_written(self, client: Client) -> Client:
-        """Return the client with `receives` wherever `topology apply` would otherwise keep its earlier routes."""
-        known, perimeters = self._before.get(client.id), {name: self._perimeter(name) for name in client.vhosts}
+        """Return the client with `receives` wherever `topology apply` would otherwise keep its
+        earlier routes."""
+        known = self._before.get(client.id)
+        perimeters = {name: self._perimeter(name) for name in client.vhosts}
         if known is not None and {*known.vhosts} == {*client.vhosts}:
             client = replace(client, vhosts=known.vhosts)
             is_open = not known.receives and share_a_perimeter(known.vhosts, perimeters)
@@ -184,41 +258,58 @@ class _Clients:
     # ---- NexSIS ----------------------------------------------------------------------------------
 
     def _leave_to_nexsis(self, client_id: str, facts: Facts, has_nexsis: bool) -> None:
-        """Make no client of a fire service that uses NexSIS. As a client it would get an inbox that nobody reads."""
+        """Make no client of a fire service that uses NexSIS. As a client it would get an inbox that
+        nobody reads."""
         findings = self._findings
         findings.rules.add(
-            "A fire service with isLinkedToNexsis is no client. NexSIS sends and receives for", client_id
+            "A fire service with isLinkedToNexsis is no client. NexSIS sends and receives for",
+            client_id,
         )
         if client_id in self.by_id:
             problem = "these have isLinkedToNexsis, but are clients here and so cut off from NexSIS"
-            findings.faults.add(f"{problem}; run `hubex clients remove` for them first", client_id, in_full=True)
+            findings.faults.add(
+                f"{problem}; run `hubex clients remove` for them first", client_id, in_full=True
+            )
         if not has_nexsis:
-            findings.to_check.add(f"No file has NexSIS ({NEXSIS.id}), so nothing reaches these yet", client_id)
+            findings.to_check.add(
+                f"No file has NexSIS ({NEXSIS.id}), so nothing reaches these yet", client_id
+            )
         for key in ("common_name", "inhibitedUseCases", _GRANTS):
             if facts.get(key):
                 findings.unapplied.add(f"{key} of a fire service that NexSIS serves", client_id)
 
     def _merge_nexsis(self, facts: Facts | None, sender: Facts | None) -> None:
-        """Make `fr.health.fire` the fire service's hub. `sender` is the entry of its routing key, if there is one."""
+        """Make `fr.health.fire` the fire service's hub. `sender` is the entry of its routing key,
+        if there is one."""
         rules = self._findings.rules
         if NEXSIS.id not in self.by_id:
             if facts is not None and not self._told.partner_vhosts:
                 return
             self._findings.to_check.add(
-                f"{PARTNERS_KEY} names NexSIS' vhost, but no file lists {NEXSIS.id}. It was added, with that login"
+                f"{PARTNERS_KEY} names NexSIS' vhost, but no file lists {NEXSIS.id}. "
+                "It was added, with that login"
             )
         client = self.by_id.get(NEXSIS.id, NEXSIS)
         if sender is not None:
-            rules.add(f"{NEXSIS.key} is NexSIS' routing key, and no client. {NEXSIS.id} gets its login and vhosts")
+            rules.add(
+                f"{NEXSIS.key} is NexSIS' routing key, and no client. "
+                f"{NEXSIS.id} gets its login and vhosts"
+            )
             self._granted[NEXSIS.id].append(sender.get("common_name") or NEXSIS.key)
-            client = replace(client, vhosts=(*client.vhosts, *self._listed(NEXSIS.key, versions_of(sender))))
+            client = replace(
+                client, vhosts=(*client.vhosts, *self._listed(NEXSIS.key, versions_of(sender)))
+            )
             if sender.get("inhibitedUseCases") or sender.get(_GRANTS):
-                self._findings.faults.add(f"{NEXSIS.key} is no client: move its inhibitions and rights to {NEXSIS.id}")
+                self._findings.faults.add(
+                    f"{NEXSIS.key} is no client: move its inhibitions and rights to {NEXSIS.id}"
+                )
         if (target := self._nexsis_vhost(client)) is None:
             return
         vhosts = dict.fromkeys((*client.vhosts, target))
         if others := [name for name in vhosts if self._perimeter(name) not in CROSSINGS]:
-            rules.add("Only 15-15 and 15-nexsis reach the fire service, so NexSIS is not on", *others)
+            rules.add(
+                "Only 15-15 and 15-nexsis reach the fire service, so NexSIS is not on", *others
+            )
         self.by_id[NEXSIS.id] = replace(
             client,
             vhosts=tuple(name for name in vhosts if name not in others),
@@ -227,32 +318,46 @@ class _Clients:
             **{key: getattr(NEXSIS, key) for key in ("format", "key", "force", "reports")},
         )
         rules.add(
-            f"{NEXSIS.id} is NexSIS, of the fire force. It publishes with the key {NEXSIS.key}, receives in XML for "
+            f"{NEXSIS.id} is NexSIS, of the fire force. It publishes with the key {NEXSIS.key}, "
+            "receives in XML for "
             f"{' and '.join(self.by_id[NEXSIS.id].speaks_for)}, and gets no error reports"
         )
         if facts is not None and self._told.says(NEXSIS.id, "useXML") and not facts["useXML"]:
-            self._findings.unapplied.add(f"useXML of {NEXSIS.id}: fire services that are not listed always get XML")
+            self._findings.unapplied.add(
+                f"useXML of {NEXSIS.id}: fire services that are not listed always get XML"
+            )
 
     def _nexsis_vhost(self, client: Client) -> str | None:
-        """Return where NexSIS receives, and say why. Add a fault and return None if that is nowhere."""
+        """Return where NexSIS receives, and say why. Add a fault and return None if that is
+        nowhere."""
         listed = [name for name in client.vhosts if self._perimeter(name) == FIRE]
         known = self._before.get(NEXSIS.id, NEXSIS)
-        now = [name for name in known.receives or known.vhosts if known.speaks_for and self._perimeter(name) == FIRE]
+        now = [
+            name
+            for name in known.receives or known.vhosts
+            if known.speaks_for and self._perimeter(name) == FIRE
+        ]
         if named := self._told.partner_vhosts.get("fire"):
             if (vhost := self._vhosts.get(named, PARTNERS_KEY)) is None:
                 return None
             if vhost.perimeter != FIRE:
-                self._findings.faults.add(f"{PARTNERS_KEY} names {named}, which is not of the perimeter 15-nexsis")
+                self._findings.faults.add(
+                    f"{PARTNERS_KEY} names {named}, which is not of the perimeter 15-nexsis"
+                )
                 return None
-            target, why = vhost.name, f"as {PARTNERS_KEY} says"
+            target = vhost.name
+            why = f"as {PARTNERS_KEY} says"
         elif now and (now[-1] in listed or ACTIVE_VHOST not in listed):
-            target, why = now[-1], f"as before, since no file has {PARTNERS_KEY}"
+            target = now[-1]
+            why = f"as before, since no file has {PARTNERS_KEY}"
         elif listed:
             target = ACTIVE_VHOST if ACTIVE_VHOST in listed else listed[-1]
             which = "its own vhost" if target == ACTIVE_VHOST else "the last one that it lists"
             why = f"{which}, since no file has {PARTNERS_KEY}"
         else:
-            self._findings.faults.add(f"{NEXSIS.id} is NexSIS: it needs a version of 15-nexsis, or {PARTNERS_KEY}")
+            self._findings.faults.add(
+                f"{NEXSIS.id} is NexSIS: it needs a version of 15-nexsis, or {PARTNERS_KEY}"
+            )
             return None
         self._findings.rules.add(f"NexSIS receives on {target}, {why}")
         return target
@@ -260,7 +365,8 @@ class _Clients:
     # ---- one login for several ids ---------------------------------------------------------------
 
     def _share_logins(self, entries: Mapping[str, Facts]) -> None:
-        """Apply `additional_permissions`. A client's first login is its own; the others are those of other clients."""
+        """Apply `additional_permissions`. A client's first login is its own; the others are those
+        of other clients."""
         spoken_of: set[str] = set()
         for client_id, facts in entries.items():
             if _GRANTS in facts and (client := self.by_id.get(client_id)):
@@ -268,68 +374,115 @@ class _Clients:
                 for other in facts[_GRANTS]:
                     self._granted[other].append(client.users[0])
                     if other not in self.by_id and other not in entries:
-                        self._findings.faults.add(f"{_GRANTS} has {other}, which is no client", client_id)
+                        self._findings.faults.add(
+                            f"{_GRANTS} has {other}, which is no client", client_id
+                        )
                     elif other not in self.by_id:
-                        self._findings.unapplied.add(f"{_GRANTS} for {other}, which became no client", client_id)
+                        self._findings.unapplied.add(
+                            f"{_GRANTS} for {other}, which became no client", client_id
+                        )
         for client in tuple(self.by_id.values()):
             own, *others = client.users
             wanted = self._granted[client.id]
             if lost := [login for login in others if login in spoken_of and login not in wanted]:
-                advice = f"No {_GRANTS} gives these rights any more. If another file does, import both together"
-                self._findings.to_check.add(advice, *(f"{login} for {client.id}" for login in lost), in_full=True)
+                advice = (
+                    f"No {_GRANTS} gives these rights any more. If another file does, "
+                    "import both together"
+                )
+                self._findings.to_check.add(
+                    advice, *(f"{login} for {client.id}" for login in lost), in_full=True
+                )
             kept = [login for login in others if login not in lost]
             if client.id in entries and (unsaid := sorted({*kept} - {*wanted})):
                 pairs = (f"{login} for {client.id}" for login in unsaid)
-                self._findings.to_check.add("These logins stay, although the files do not give them", *pairs)
+                self._findings.to_check.add(
+                    "These logins stay, although the files do not give them", *pairs
+                )
             self.by_id[client.id] = _with_users(client, (own, *kept, *wanted))
 
     # ---- what the operator should know -----------------------------------------------------------
 
     def _explain(self, entries: Mapping[str, Facts]) -> None:
-        rules, to_check = self._findings.rules, self._findings.to_check
+        rules = self._findings.rules
+        to_check = self._findings.to_check
         nexsis = self.by_id.get(NEXSIS.id)
         self._explain_authorized(entries)
-        if any(versions_of(facts) and self._told.says(each, "directCISU") for each, facts in entries.items()):
+        if any(
+            versions_of(facts) and self._told.says(each, "directCISU")
+            for each, facts in entries.items()
+        ):
             rules.add(_DIRECT_CISU)
-        for client in (self.by_id[each] for each in entries if each in self.by_id and each != NEXSIS.id):
-            facts, perimeters = entries[client.id], [*map(self._perimeter, client.receives or client.vhosts)]
+        for client in (
+            self.by_id[each] for each in entries if each in self.by_id and each != NEXSIS.id
+        ):
+            facts = entries[client.id]
+            perimeters = [*map(self._perimeter, client.receives or client.vhosts)]
             if len({*perimeters}) < len(perimeters):
-                rule = "With several versions of a perimeter, a client gets a message on the vhost where it was sent"
+                rule = (
+                    "With several versions of a perimeter, "
+                    "a client gets a message on the vhost where it was sent"
+                )
                 rules.add(f"{rule}, or else on the last one of its list", client.id)
-            if client.is_health and (versions_of(facts) or ("directCISU" in facts and client.id in self._before)):
+            if client.is_health and (
+                versions_of(facts) or ("directCISU" in facts and client.id in self._before)
+            ):
                 self._explain_direct_cisu(client.id, facts, perimeters)
             if nexsis and _speaks_for(nexsis, client.id):
-                warning = "A listed fire service is a client itself. It reads its own inboxes, and NexSIS can neither"
+                warning = (
+                    "A listed fire service is a client itself. It reads its own inboxes, "
+                    "and NexSIS can neither"
+                )
                 to_check.add(f"{warning} receive nor send for it", client.id, in_full=True)
             if client.naming is not Naming.FLAT:
-                to_check.add('These keep their queues and keys; national software needs naming = "flat"', client.id)
+                to_check.add(
+                    'These keep their queues and keys; national software needs naming = "flat"',
+                    client.id,
+                )
             if client.wire_format is Format.XML and "useXML" not in facts:
                 to_check.add("The files have no useXML, so XML stays for", client.id)
             if client.declines and "inhibitedUseCases" not in facts:
-                to_check.add("The files have no inhibitedUseCases, so `declines` stays for", client.id)
+                to_check.add(
+                    "The files have no inhibitedUseCases, so `declines` stays for", client.id
+                )
         if any(map(versions_of, entries.values())):
             listed = {*entries, NEXSIS.id} if self._told.partner_vhosts else entries
             if gone := [each for each in self._before if each not in listed]:
-                advice = "In the directory but not in the files; they stay until `hubex clients remove`"
+                advice = (
+                    "In the directory but not in the files; they stay until `hubex clients remove`"
+                )
                 to_check.add(advice, *gone, in_full=True)
             used = {name for client in self.by_id.values() for name in client.vhosts}
             if idle := [name for name in self._vhosts.by_name if name not in used]:
-                to_check.add("No client is on these vhosts; they stay until their [[vhost]] is deleted", *idle)
+                to_check.add(
+                    "No client is on these vhosts; they stay until their [[vhost]] is deleted",
+                    *idle,
+                )
 
     def _explain_authorized(self, entries: Mapping[str, Facts]) -> None:
         said = [client_id for client_id in entries if self._told.says(client_id, "authorized")]
         if said:
-            self._findings.unapplied.add("authorized: no public national code reads this key, so it blocks nobody")
-        if denied := [each for each in said if each in self.by_id and not entries[each]["authorized"]]:
-            advice = "If `authorized: false` means that a client may not connect, run `hubex clients block` for"
+            self._findings.unapplied.add(
+                "authorized: no public national code reads this key, so it blocks nobody"
+            )
+        if denied := [
+            each for each in said if each in self.by_id and not entries[each]["authorized"]
+        ]:
+            advice = (
+                "If `authorized: false` means that a client may not connect, "
+                "run `hubex clients block` for"
+            )
             self._findings.to_check.add(advice, *denied, in_full=True)
 
     def _explain_direct_cisu(self, client_id: str, facts: Facts, perimeters: Sequence[str]) -> None:
-        findings, is_direct = self._findings, facts.get("directCISU", False)
+        findings = self._findings
+        is_direct = facts.get("directCISU", False)
         if FIRE in perimeters or is_direct:
             findings.rules.add(_DIRECT_CISU)
         if FIRE in perimeters and HEALTH in perimeters and not is_direct:
-            warning = "These list 15-nexsis without directCISU. Their software must read its inboxes there"
+            warning = (
+                "These list 15-nexsis without directCISU. "
+                "Their software must read its inboxes there"
+            )
             findings.to_check.add(warning, client_id, in_full=True)
         elif is_direct and FIRE not in perimeters:
             warning = "These have directCISU without 15-nexsis, so they get health models"
@@ -342,21 +495,35 @@ def _speaks_for(partner: Client, party: str) -> bool:
 
 def _with_users(client: Client, users: Iterable[str]) -> Client:
     logins = tuple(dict.fromkeys(users))
-    return client if logins == client.users else replace(client, logins=() if logins == (client.id,) else logins)
+    return (
+        client
+        if logins == client.users
+        else replace(client, logins=() if logins == (client.id,) else logins)
+    )
 
 
-def _listings(before: Sequence[Listing], entries: Mapping[str, Facts], findings: Findings) -> tuple[Listing, ...]:
-    """Return the public list. As on the national hub, it has only entries with a table `annuaire`."""
+def _listings(
+    before: Sequence[Listing], entries: Mapping[str, Facts], findings: Findings
+) -> tuple[Listing, ...]:
+    """Return the public list. As on the national hub, it has only entries with a table
+    `annuaire`."""
     listings = {listing.id: listing for listing in before}
     for client_id, facts in entries.items():
-        name, kind = facts.get("client_name", ""), facts.get("client_type", "")
+        name = facts.get("client_name", "")
+        kind = facts.get("client_type", "")
         if facts.get("annuaire") is not None:
             listings[client_id] = Listing(client_id, name, kind, facts["annuaire"])
             continue
         if "annuaire" in facts:
             listings.pop(client_id, None)
         if name or kind:
-            findings.unapplied.add("client_name and client_type are published only with a table `annuaire`", client_id)
-    if any("annuaire" in facts for facts in entries.values()) and (gone := sorted(listings.keys() - entries)):
-        findings.to_check.add("Listed in the annuaire but not in the files; they stay", *gone, in_full=True)
+            findings.unapplied.add(
+                "client_name and client_type are published only with a table `annuaire`", client_id
+            )
+    if any("annuaire" in facts for facts in entries.values()) and (
+        gone := sorted(listings.keys() - entries)
+    ):
+        findings.to_check.add(
+            "Listed in the annuaire but not in the files; they stay", *gone, in_full=True
+        )
     return tuple(listings.values())

@@ -25,7 +25,8 @@ SHORT_NAMES: Final[Mapping[str, ListedPerimeter]] = {
     "smur": "15-smur",
     "gps": "15-gps",
 }
-"""The perimeters as Helm values call them: in the table `annuaire`, and before `PerimeterVersions`."""
+"""The perimeters as Helm values call them: in the table `annuaire`, and before
+`PerimeterVersions`."""
 
 ACTIVE_VHOST: Final = "15-nexsis_vactive"
 VHOST_GENERATIONS: Final[Mapping[str, str]] = {
@@ -45,8 +46,9 @@ GENERATION_NAMES: Final[Mapping[str, str]] = {"v1": "v1", "v2": "v2", "v3": "v3"
 
 SHIPPED_RELEASE: Final = "3.4.0"
 NEWEST_RELEASE: Final = "3.4.1"
-"""The releases of the national models whose RC-RI the shipped pack v3 has, and that NexSIS may run. Their lists of
-vehicle types differ."""
+"""The releases of the national models whose RC-RI the shipped pack v3 has, and that NexSIS may run.
+Their lists of vehicle types differ.
+"""
 
 NEXSIS: Final = Client(
     "fr.health.fire",

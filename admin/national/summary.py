@@ -10,8 +10,13 @@ from router.core.directory.version import Content
 
 
 def summary(content: Content, findings: Findings) -> Iterator[str]:
-    """Yield the lines that say what the directory now has, what was assumed, and what will differ from today."""
-    sections = {"Made": _made(content), "Assumed": _assumed(content, findings), "Different": _different(content)}
+    """Yield the lines that say what the directory now has, what was assumed, and what will differ
+    from today."""
+    sections = {
+        "Made": _made(content),
+        "Assumed": _assumed(content, findings),
+        "Different": _different(content),
+    }
     yield "Summary to sign off:"
     for title, sentences in sections.items():
         yield f"  {title}:"
@@ -20,21 +25,36 @@ def summary(content: Content, findings: Findings) -> Iterator[str]:
 
 def _made(content: Content) -> Iterator[str]:
     yield f"{_counted(len(content.clients), 'client')} on {_counted(len(content.vhosts), 'vhost')}"
-    receiving = Counter(vhost for client in content.clients for vhost in client.receives or client.vhosts)
+    receiving = Counter(
+        vhost for client in content.clients for vhost in client.receives or client.vhosts
+    )
     for vhost in content.vhosts:
-        yield f"{vhost.name} (pack {vhost.pack}) delivers to {_counted(receiving[vhost.name], 'client')}"
+        yield (
+            f"{vhost.name} (pack {vhost.pack}) delivers to "
+            f"{_counted(receiving[vhost.name], 'client')}"
+        )
     if vhost_name := nexsis_vhost(content.clients):
         yield f"Messages for fire services go to NexSIS ({NEXSIS.id}) on {vhost_name}"
 
 
 def _assumed(content: Content, findings: Findings) -> Iterator[str]:
-    rules, unapplied, to_check = (len(each.texts()) for each in (findings.rules, findings.unapplied, findings.to_check))
-    yield f"See above: {_counted(rules, 'national rule')}, {unapplied} not applied, {to_check} to check"
+    rules, unapplied, to_check = (
+        len(each.texts()) for each in (findings.rules, findings.unapplied, findings.to_check)
+    )
+    yield (
+        f"See above: {_counted(rules, 'national rule')}, {unapplied} not applied, "
+        f"{to_check} to check"
+    )
     vhost_name = nexsis_vhost(content.clients)
-    if any(vhost.name == vhost_name and vhost.pack == GENERATION_NAMES["vactive"] for vhost in content.vhosts):
+    if any(
+        vhost.name == vhost_name and vhost.pack == GENERATION_NAMES["vactive"]
+        for vhost in content.vhosts
+    ):
         yield (
-            f"Warning: NexSIS gets vehicles (RC-RI) as in release {SHIPPED_RELEASE} of the models. Release"
-            f" {NEWEST_RELEASE} refuses them. If NexSIS runs that, make its pack and import again with --nexsis-pack"
+            f"Warning: NexSIS gets vehicles (RC-RI) as in release {SHIPPED_RELEASE} of the "
+            "models. Release"
+            f" {NEWEST_RELEASE} refuses them. If NexSIS runs that, "
+            "make its pack and import again with --nexsis-pack"
         )
 
 
@@ -43,11 +63,16 @@ def _different(content: Content) -> Iterator[str]:
     without_notices = sum(not client.notices for client in readers)
     if without_notices:
         yield (
-            f"Overdue notices are off for {_counted(without_notices, 'client')}, as on the national hub: nobody tells"
-            " them that a case was not acknowledged. To turn them on, run `hubex clients import --notices FILE...`"
+            f"Overdue notices are off for {_counted(without_notices, 'client')}, "
+            "as on the national hub: nobody tells"
+            " them that a case was not acknowledged. To turn them on, "
+            "run `hubex clients import --notices FILE...`"
         )
     if with_notices := len(readers) - without_notices:
-        yield f"Overdue notices, which the national hub does not send, are on for {_counted(with_notices, 'client')}"
+        yield (
+            "Overdue notices, which the national hub does not send, "
+            f"are on for {_counted(with_notices, 'client')}"
+        )
     yield "Error reports are in French and English, and do not quote the message"
     yield "Most AMQP headers are removed, and a body may have 1 MiB at most"
     yield "docs/reference/national.md#what-differs has the whole list"

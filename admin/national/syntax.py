@@ -16,7 +16,8 @@ class Unreadable(ValueError):
 
 
 class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
-    """Reads no numbers, because version 1.10 is not 1.1. Refuses a repeated key, where YAML drops the first value."""
+    """Reads no numbers, because version 1.10 is not 1.1. Refuses a repeated key, where YAML drops
+    the first value."""
 
     yaml_implicit_resolvers = {
         first: [(tag, pattern) for tag, pattern in resolvers if tag in _KEPT_TAGS]
@@ -29,7 +30,9 @@ class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
         for key, _ in node.value:
             if isinstance(key, yaml.ScalarNode) and key.tag != _MERGE:
                 if key.value in seen:
-                    raise Unreadable(f"line {key.start_mark.line + 1}: the key {key.value} is there twice")
+                    raise Unreadable(
+                        f"line {key.start_mark.line + 1}: the key {key.value} is there twice"
+                    )
                 seen.add(key.value)
         return node
 
@@ -43,7 +46,8 @@ def parse_yaml(text: str) -> object:
         raise Unreadable(f"{line}is not YAML ({error.problem})") from None
     except Unreadable:
         raise
-    except (yaml.YAMLError, RecursionError, ValueError, KeyError):  # the last two: a value against its `!!tag`
+    except (yaml.YAMLError, RecursionError, ValueError, KeyError):
+        # The last two: a value against its `!!tag`.
         raise Unreadable("is not YAML") from None
 
 

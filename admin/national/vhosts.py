@@ -1,4 +1,5 @@
-"""Finds or makes the vhosts that national files name. Pure. A vhost's generation is never guessed."""
+"""Finds or makes the vhosts that national files name. Pure. A vhost's generation is never
+guessed."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -12,21 +13,35 @@ from router.core.directory.version import Content
 from router.core.directory.vhosts import FIRE, IN_ALL_PERIMETERS, Vhost
 
 _VEHICLES: Final = "RC-RI"
-_LACKS_VEHICLES: Final = "The supported messages lack ResourcesInfoCisuWrapper (RC-RI), which NexSIS sends"
+_LACKS_VEHICLES: Final = (
+    "The supported messages lack ResourcesInfoCisuWrapper (RC-RI), which NexSIS sends"
+)
 
 
 class Vhosts:
-    """The directory's vhosts, and those that the import adds. `pack_generations` has the generation of each pack."""
+    """The directory's vhosts, and those that the import adds. `pack_generations` has the generation
+    of each pack."""
 
-    def __init__(self, before: Content, told: Told, pack_generations: Mapping[str, str], findings: Findings) -> None:
+    def __init__(
+        self, before: Content, told: Told, pack_generations: Mapping[str, str], findings: Findings
+    ) -> None:
         self.by_name = {vhost.name: vhost for vhost in before.vhosts}
-        self._told, self._findings, self._pack_generations = told, findings, pack_generations
-        self._perimeters = {**{each.name.lower(): each.name for each in before.perimeters}, **PERIMETERS}
+        self._told = told
+        self._findings = findings
+        self._pack_generations = pack_generations
+        self._perimeters = {
+            **{each.name.lower(): each.name for each in before.perimeters},
+            **PERIMETERS,
+        }
         for name, generation in told.generations.items():
             vhost = self._known(name)
             if vhost is not None and (has := pack_generations.get(vhost.pack)) != generation:
-                pack = f"its pack {vhost.pack} is " + ("missing" if has is None else has or "of no generation")
-                findings.faults.add(f"vhost {name}: {GENERATIONS_KEY} says {generation}, but {pack}; change `pack`")
+                pack = f"its pack {vhost.pack} is " + (
+                    "missing" if has is None else has or "of no generation"
+                )
+                findings.faults.add(
+                    f"vhost {name}: {GENERATIONS_KEY} says {generation}, but {pack}; change `pack`"
+                )
             self.get(name)
 
     def _known(self, name: str) -> Vhost | None:
@@ -34,57 +49,87 @@ class Vhosts:
         return self.by_name.get(name) or next(alike, None)
 
     def get(self, name: str, *needed_by: str) -> Vhost | None:
-        """Return a vhost, which is made if it is new. Add a fault and return None if it cannot be made."""
+        """Return a vhost, which is made if it is new. Add a fault and return None if it cannot be
+        made."""
         if vhost := self._known(name):
             return vhost
         perimeter = self._perimeters.get(national_perimeter(name))
         generation = self._told.generations.get(name) or VHOST_GENERATIONS.get(name)
         if perimeter is None or generation is None:
-            lacks = "is of no known perimeter" if perimeter is None else f"has no line in {GENERATIONS_KEY}"
+            lacks = (
+                "is of no known perimeter"
+                if perimeter is None
+                else f"has no line in {GENERATIONS_KEY}"
+            )
             advice = "give it a [[vhost]] table in the directory's file"
             self._findings.faults.add(f"unknown vhost {name!r} {lacks}; {advice}", *needed_by)
             return None
         if name not in self._told.generations:
-            rule = f"Without a line in {GENERATIONS_KEY}, a published national vhost has its published generation"
+            rule = (
+                f"Without a line in {GENERATIONS_KEY}, "
+                "a published national vhost has its published generation"
+            )
             self._findings.rules.add(rule, f"{name} is {generation}", in_full=True)
         self.by_name[name] = Vhost(name, generation, perimeter)
         return self.by_name[name]
 
     def give_pack(self, name: str, pack: str) -> None:
-        """Let a vhost use another model pack. Add a fault if that is missing, or of another generation."""
+        """Let a vhost use another model pack. Add a fault if that is missing, or of another
+        generation."""
         vhost = self.by_name[name]
-        generation, wanted = self._pack_generations.get(pack), self._pack_generations.get(vhost.pack)
+        generation = self._pack_generations.get(pack)
+        wanted = self._pack_generations.get(vhost.pack)
         if generation is None:
-            self._findings.faults.add(f"there is no pack {pack!r}; `hubex schemas list` shows those of this machine")
+            self._findings.faults.add(
+                f"there is no pack {pack!r}; `hubex schemas list` shows those of this machine"
+            )
         elif wanted and generation != wanted:
-            self._findings.faults.add(f"vhost {name} needs a pack of the generation {wanted}, and {pack} is not")
+            self._findings.faults.add(
+                f"vhost {name} needs a pack of the generation {wanted}, and {pack} is not"
+            )
         else:
             self.by_name[name] = replace(vhost, pack=pack)
 
     def restrict_use_cases(self, adds_vehicles: bool) -> None:
-        """Give the vhosts the use cases of `supported.messages.csv`. `adds_vehicles` adds RC-RI for NexSIS."""
-        lines, findings = dict(self._told.use_cases), self._findings
+        """Give the vhosts the use cases of `supported.messages.csv`. `adds_vehicles` adds RC-RI for
+        NexSIS."""
+        lines = dict(self._told.use_cases)
+        findings = self._findings
         if not lines:
             return
-        common, restricted = lines.pop(COMMON, ()), set()
+        common = lines.pop(COMMON, ())
+        restricted = set()
         if missing := [case for case in IN_ALL_PERIMETERS if case not in common]:
-            findings.rules.add(f"Every vhost carries these, although the line `{COMMON}` lacks them", *missing)
+            findings.rules.add(
+                f"Every vhost carries these, although the line `{COMMON}` lacks them", *missing
+            )
         for name, listed in lines.items():
             if self._known(name) is None and name not in VHOST_GENERATIONS:
-                findings.unapplied.add("Supported messages of a vhost that the hub lacks; import again with it", name)
+                findings.unapplied.add(
+                    "Supported messages of a vhost that the hub lacks; import again with it", name
+                )
             elif vhost := self.get(name):
-                cases = tuple(case for case in dict.fromkeys((*listed, *common)) if case not in IN_ALL_PERIMETERS)
+                cases = tuple(
+                    case
+                    for case in dict.fromkeys((*listed, *common))
+                    if case not in IN_ALL_PERIMETERS
+                )
                 if vhost.perimeter == FIRE and _VEHICLES not in cases:
                     # A correction that an earlier import has made stays.
                     if adds_vehicles or _VEHICLES in vhost.use_cases:
                         cases += (_VEHICLES,)
-                        findings.rules.add(f"{_LACKS_VEHICLES}. These carry it all the same", vhost.name)
+                        findings.rules.add(
+                            f"{_LACKS_VEHICLES}. These carry it all the same", vhost.name
+                        )
                     else:
                         advice = "Import again with --add-vehicles to correct that for"
                         findings.to_check.add(
-                            f"Vehicles will be refused (501). {_LACKS_VEHICLES}. {advice}", vhost.name
+                            f"Vehicles will be refused (501). {_LACKS_VEHICLES}. {advice}",
+                            vhost.name,
                         )
                 self.by_name[vhost.name] = replace(vhost, use_cases=cases or IN_ALL_PERIMETERS)
                 restricted.add(vhost.name)
         if others := [name for name in self.by_name if name not in restricted]:
-            findings.to_check.add("Without a line of supported messages, a vhost carries what it did", *others)
+            findings.to_check.add(
+                "Without a line of supported messages, a vhost carries what it did", *others
+            )

@@ -10,7 +10,14 @@ HEADING = ("ID", "PARKED (UTC)", "REASON", "CLIENT", "BYTES", "DISTRIBUTION ID")
 
 def row(parked: Parked) -> tuple[str, ...]:
     """Return the cells under `HEADING`."""
-    cells = (parked.id, moment(parked.parked_at_ms), parked.reason, parked.client, parked.body_bytes, parked.reference)
+    cells = (
+        parked.id,
+        moment(parked.parked_at_ms),
+        parked.reason,
+        parked.client,
+        parked.body_bytes,
+        parked.reference,
+    )
     return tuple(printable(str(cell)) for cell in cells)
 
 
@@ -25,7 +32,10 @@ def details(parked: Parked) -> str:
         ("history", history(parked.history)),
         ("first seen", moment(parked.first_seen_ms)),
         ("parked", moment(parked.parked_at_ms)),
-        ("kept until", moment(parked.expires_at_ms) if parked.expires_at_ms else "24 h after it was parked"),
+        (
+            "kept until",
+            moment(parked.expires_at_ms) if parked.expires_at_ms else "24 h after it was parked",
+        ),
         ("origin", parked.origin),
         ("content type", parked.content_type),
         ("body", f"{parked.body_bytes} bytes, SHA-256 {parked.body_sha256}"),

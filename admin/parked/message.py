@@ -1,7 +1,7 @@
 """Describes a parked message and builds its replay. Pure.
 
-A replay keeps the body, the client's ids and headers, the publisher, the first-seen time and the history. It is marked
-as a replay and as a possible duplicate.
+A replay keeps the body, the client's ids and headers, the publisher, the first-seen time and the
+history. It is marked as a replay and as a possible duplicate.
 """
 
 from hashlib import sha256
@@ -41,7 +41,8 @@ class Parked(Struct, frozen=True):
 
 
 def parked_id(body: bytes, parked_at_ms: int, client_id: str) -> str:
-    """Derive a short id from a message's body, its client and the millisecond in which it was parked."""
+    """Derive a short id from a message's body, its client and the millisecond in which it was
+    parked."""
     text = f"|{parked_at_ms}|{client_id}".encode("utf-8", "surrogateescape")
     return sha256(body + text).hexdigest()[:ID_CHARACTERS]
 
@@ -50,7 +51,15 @@ def as_delivery(tag: int, redelivered: bool, raw_properties: bytes, body: bytes)
     """Wrap the answer to `basic.get` in a `Delivery`."""
     # The role has no effect here: it tells a worker how to decide.
     return Delivery(
-        names.PARKED, Role.DEAD_PARKED, tag, redelivered, names.PARKED, names.PARKED, raw_properties, body, 0.0
+        names.PARKED,
+        Role.DEAD_PARKED,
+        tag,
+        redelivered,
+        names.PARKED,
+        names.PARKED,
+        raw_properties,
+        body,
+        0.0,
     )
 
 
@@ -59,10 +68,24 @@ def describe(delivery: Delivery, vhost: str) -> Parked:
     properties = delivery.properties
     body = delivery.body
     if properties is None:
-        # Only the hub publishes here; still, a message with unreadable properties must be listed and can be dropped.
+        # Only the hub publishes here; still, a message with unreadable properties must be listed
+        # and can be dropped.
         empty = parked_id(body, 0, "")
         return Parked(
-            empty, vhost, "", "?", names.NO_REFERENCE, "", "", 0, 0, 0, 0, "?", len(body), sha256(body).hexdigest()
+            empty,
+            vhost,
+            "",
+            "?",
+            names.NO_REFERENCE,
+            "",
+            "",
+            0,
+            0,
+            0,
+            0,
+            "?",
+            len(body),
+            sha256(body).hexdigest(),
         )
     parked_at = properties.number(names.HEADER_PARKED_AT)
     client_id = delivery.publisher

@@ -1,7 +1,8 @@
-"""Replay: publish a parked message to its client's dispatch queue again, so that the hub decides on it anew.
+"""Replay: publish a parked message to its client's dispatch queue again, so that the hub decides on
+it anew.
 
-The parked message is deleted only after its publish was confirmed (docs/delivery.md#parking). After a
-crash in between there are two, and the replayed one is marked as a possible duplicate.
+The parked message is deleted only after its publish was confirmed (docs/delivery.md#parking). After
+a crash in between there are two, and the replayed one is marked as a possible duplicate.
 """
 
 import asyncio
@@ -29,7 +30,8 @@ _NO_ANSWER = (Outcome.SILENT, Outcome.FAILED)
 
 
 class Replayed(Struct, frozen=True):
-    """What became of one message. `queue` is its dispatch queue; `why` says why it was not replayed, "" if it was."""
+    """What became of one message. `queue` is its dispatch queue; `why` says why it was not
+    replayed, "" if it was."""
 
     parked: Parked
     queue: str
@@ -42,7 +44,8 @@ async def replay(
     wanted: Callable[[Parked], bool],
     tell: Tell = nobody,
 ) -> AsyncGenerator[Replayed, None]:
-    """Replay the wanted messages one at a time, oldest first. One that cannot be replayed stays parked.
+    """Replay the wanted messages one at a time, oldest first. One that cannot be replayed stays
+    parked.
 
     Ends early when the broker does not answer. Raises like `opened`.
     """
@@ -73,6 +76,7 @@ async def replay(
 async def _attempt(publisher: ProbeLink, queue: ParkedQueue, held: Held, output: Output) -> Outcome:
     outcome = await publisher.attempt(output)
     if outcome is Outcome.CONFIRMED:
-        # The message is stored now: a cancel before the parked one is deleted would make a duplicate.
+        # The message is stored now: a cancel before the parked one is deleted would make a
+        # duplicate.
         await asyncio.shield(queue.settle(held))
     return outcome

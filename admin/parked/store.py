@@ -1,9 +1,11 @@
 """Reading the queue of parked messages, by `basic.get`, and deleting from it.
 
-Messages that were read and not settled return to their places when the channel closes, also after a crash. A reading
-ends after as many messages as there were at its start, so it does not meet those that are parked again during a replay.
+Messages that were read and not settled return to their places when the channel closes, also after a
+crash. A reading ends after as many messages as there were at its start, so it does not meet those
+that are parked again during a replay.
 
-Each return counts as a delivery, so the queue is neither read nor given back under a limit that `limits` finds.
+Each return counts as a delivery, so the queue is neither read nor given back under a limit that
+`limits` finds.
 """
 
 import asyncio
@@ -37,19 +39,22 @@ ASK_AGAIN_SECONDS: Final = 1.0
 
 
 class Held:
-    """A message that was read and is not settled. Nobody else can read it before the queue is closed."""
+    """A message that was read and is not settled. Nobody else can read it before the queue is
+    closed."""
 
     __slots__ = ("delivery", "parked")
 
     def __init__(self, delivery: Delivery, parked: Parked) -> None:
-        self.delivery, self.parked = delivery, parked
+        self.delivery = delivery
+        self.parked = parked
 
 
 class ParkedQueue:
     """A channel on the queue of parked messages. Get one from `opened`."""
 
     def __init__(self, login: Login, channel: AbstractChannel) -> None:
-        self._login, self._channel = login, channel
+        self._login = login
+        self._channel = channel
         self._unsettled = 0
 
     async def look(self) -> AsyncGenerator[Held, None]:
@@ -65,19 +70,24 @@ class ParkedQueue:
             left = (got.message_count or 0) if first else left - 1
             first = False
             self._unsettled += 1
-            delivery = as_delivery(got.delivery_tag, bool(got.redelivered), raw_properties(message), message.body)
+            delivery = as_delivery(
+                got.delivery_tag, bool(got.redelivered), raw_properties(message), message.body
+            )
             yield Held(delivery, describe(delivery, self._login.vhost))
 
     async def settle(self, held: Held) -> None:
-        """Delete a message and wait until the broker has done so. Raises BrokerRefusal, in which case it may remain."""
+        """Delete a message and wait until the broker has done so. Raises BrokerRefusal, in which
+        case it may remain."""
         async with refusals(self._login):
             await self._channel.basic_ack(held.delivery.tag)
-            # An acknowledgement has no answer. A channel works in order, so the answer to a later call serves.
+            # An acknowledgement has no answer. A channel works in order, so the answer to a later
+            # call serves.
             await self._channel.basic_qos(prefetch_count=0, timeout=RPC_TIMEOUT_SECONDS)
         self._unsettled -= 1
 
     async def hold_while(self, danger: Callable[[], str], tell: Tell) -> None:
-        """Keep the unsettled messages for as long as a limit that came during the reading could lose one."""
+        """Keep the unsettled messages for as long as a limit that came during the reading could
+        lose one."""
         why = ""
         while self._unsettled and not self._channel.is_closed:
             before = why
@@ -92,7 +102,8 @@ class ParkedQueue:
 
 @asynccontextmanager
 async def opened(config: Config, vhost: str, tell: Tell = nobody) -> AsyncIterator[ParkedQueue]:
-    """Open a vhost's parking queue as the router's user, on a new connection. `tell` says why closing has to wait.
+    """Open a vhost's parking queue as the router's user, on a new connection. `tell` says why
+    closing has to wait.
 
     Raises SettingsError, BrokerRefusal, or ClientError if a reading could lose a message.
     """
@@ -104,9 +115,14 @@ async def opened(config: Config, vhost: str, tell: Tell = nobody) -> AsyncIterat
         except ManagementError as error:
             why = f"its delivery limit is unknown, because {error}"
         if why:
-            raise ClientError(f"{names.PARKED} of vhost {vhost!r} was not read, as that could lose a message: {why}")
+            raise ClientError(
+                f"{names.PARKED} of vhost {vhost!r} was not read, as that could lose a message: "
+                f"{why}"
+            )
         async with refusals(login):
-            channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS, publisher_confirms=False)
+            channel = await connection.channel(
+                timeout=RPC_TIMEOUT_SECONDS, publisher_confirms=False
+            )
         queue = ParkedQueue(login, channel)
         try:
             yield queue

@@ -1,8 +1,9 @@
 """Blocks and unblocks clients.
 
-A blocked client loses its rights and connections first, without waiting for a file or the directory: the broker says
-which logins act for it. Then it is marked in the directory, or the next apply would give the rights back. They are
-taken once more at the end, in case another command has given them back meanwhile.
+A blocked client loses its rights and connections first, without waiting for a file or the
+directory: the broker says which logins act for it. Then it is marked in the directory, or the next
+apply would give the rights back. They are taken once more at the end, in case another command has
+given them back meanwhile.
 """
 
 from collections.abc import Callable, Collection
@@ -27,11 +28,12 @@ class NoClient(NotPossible):
 
 
 def block(config: Config, api: Management, client_id: str, say: Callable[[str], None]) -> None:
-    """Take all rights of a client, close its connections and mark it as blocked. Its inboxes and its messages stay. A
-    login that it shares connects again for its other clients. A second time changes nothing. `say` gets a line for each
-    step.
+    """Take all rights of a client, close its connections and mark it as blocked. Its inboxes and
+    its messages stay. A login that it shares connects again for its other clients. A second time
+    changes nothing. `say` gets a line for each step.
 
-    Raises NoClient, NotPossible for a client that is not in the directory, and what `change` does (run it again).
+    Raises NoClient, NotPossible for a client that is not in the directory, and what `change` does
+    (run it again).
     """
     served = clients_by_login(api)
     has_rights = any(client_id in ids for ids in served.values())
@@ -39,13 +41,19 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
         _check_client(config, api, client_id)
     closed = _cut_off(api, client_id, () if has_rights else [client_id])
     if others := sorted(served.get(client_id, set()) - {client_id}):
-        say(f"{client_id}: {len(closed)} connections closed; the login of this name still acts for {', '.join(others)}")
+        say(
+            f"{client_id}: {len(closed)} connections closed; "
+            f"the login of this name still acts for {', '.join(others)}"
+        )
     else:
         say(f"{client_id}: no rights on the broker, {len(closed)} connections closed")
     try:
         done = _mark(config, api, client_id, say, blocked=True)
     except (SettingsError, ManagementError):
-        say(f"{client_id}: the next command that changes the hub lets it in again, unless you run this one once more")
+        say(
+            f"{client_id}: the next command that changes the hub lets it in again, "
+            "unless you run this one once more"
+        )
         raise
     say(f"{client_id}: blocked, until `hubex clients unblock`")
     follow(config, done, [client_id], say)
@@ -66,12 +74,17 @@ def clients_by_login(api: Management) -> dict[str, set[str]]:
     return found
 
 
-def _cut_off(api: Management, client_id: str, logins: Collection[str], closed_before: Collection[str] = ()) -> set[str]:
-    """Take a client from each login that can read its inboxes. Lock out those of `logins` that name no inbox at all.
+def _cut_off(
+    api: Management, client_id: str, logins: Collection[str], closed_before: Collection[str] = ()
+) -> set[str]:
+    """Take a client from each login that can read its inboxes. Lock out those of `logins` that name
+    no inbox at all.
 
     Returns the names of the closed connections and of `closed_before`.
     """
-    own, closed, held = set(names.all_inboxes(client_id)), set(closed_before), _client_permissions(api)
+    own = set(names.all_inboxes(client_id))
+    closed = set(closed_before)
+    held = _client_permissions(api)
     readers = {rights.user for _, rights, topic in held if own & _inboxes(rights, topic)}
     of_others = {rights.user for _, rights, _ in held if set(named_in(rights.read)) - own}
     for login in sorted({*readers, *logins} - of_others):
@@ -87,7 +100,8 @@ def _cut_off(api: Management, client_id: str, logins: Collection[str], closed_be
 
 
 def _client_permissions(api: Management) -> list[tuple[str, Rights, TopicRights]]:
-    """Read the vhost, permission and topic permission of each login. One without the latter gets one without keys."""
+    """Read the vhost, permission and topic permission of each login. One without the latter gets
+    one without keys."""
     topics = {
         (each["vhost"], each["user"]): msgspec.convert(each, TopicRights)
         for each in api.get("topic-permissions")
@@ -95,18 +109,27 @@ def _client_permissions(api: Management) -> list[tuple[str, Rights, TopicRights]
     }
     held = ((str(each["vhost"]), msgspec.convert(each, Rights)) for each in api.get("permissions"))
     return [
-        (vhost, rights, topics.get((vhost, rights.user), TopicRights(rights.user, names.ENTRANCE, NOTHING, NOTHING)))
+        (
+            vhost,
+            rights,
+            topics.get(
+                (vhost, rights.user), TopicRights(rights.user, names.ENTRANCE, NOTHING, NOTHING)
+            ),
+        )
         for vhost, rights in held
         if is_client_permission(rights) or (vhost, rights.user) in topics
     ]
 
 
 def _inboxes(rights: Rights, topic: TopicRights) -> set[str]:
-    """Return the inboxes that a login may read, and those that its open connections may still read (`narrow`)."""
+    """Return the inboxes that a login may read, and those that its open connections may still read
+    (`narrow`)."""
     return {*named_in(rights.read), *named_in(topic.read)}
 
 
-def _mark(config: Config, api: Management, client_id: str, say: Callable[[str], None], *, blocked: bool) -> Applied:
+def _mark(
+    config: Config, api: Management, client_id: str, say: Callable[[str], None], *, blocked: bool
+) -> Applied:
     """Write into the directory whether a client is blocked."""
 
     def edit(before: Version | None) -> Content:
@@ -114,7 +137,9 @@ def _mark(config: Config, api: Management, client_id: str, say: Callable[[str], 
         return replace(content, clients=with_blocked(content.clients, client_id, blocked))
 
     action = "clients block" if blocked else "clients unblock"
-    options = Options(action, {"client": client_id}, urgent=blocked, unblocks="" if blocked else client_id)
+    options = Options(
+        action, {"client": client_id}, urgent=blocked, unblocks="" if blocked else client_id
+    )
     return change(config, api, edit, options, say)
 
 

@@ -7,11 +7,21 @@ import msgspec
 from msgspec import Struct, field
 
 from router.broker.management import Management, NotFound
-from router.broker.objects import Binding, Policy, Queue, Rights, Shovel, TopicRights, UserLimits, policies_in
+from router.broker.objects import (
+    Binding,
+    Policy,
+    Queue,
+    Rights,
+    Shovel,
+    TopicRights,
+    UserLimits,
+    policies_in,
+)
 
 
 class ActualQueue(Struct, frozen=True):
-    """A queue on the broker. `messages` is up to 10 s old, or None if it has not been counted yet."""
+    """A queue on the broker. `messages` is up to 10 s old, or None if it has not been counted
+    yet."""
 
     name: str
     durable: bool = True
@@ -51,9 +61,11 @@ class ActualVhost(Struct, frozen=True):
 
 
 class Actual(Struct, frozen=True):
-    """What the broker has now. `users` maps each user to its tags. `other_rights` are users with rights in vhosts that
-    are not the hub's. `disk_free_bytes` is what the fullest node has above its `disk_free_limit`, None when no node has
-    measured it. `user_limits` is None on a broker that does not know such limits."""
+    """What the broker has now. `users` maps each user to its tags. `other_rights` are users with
+    rights in vhosts that are not the hub's. `disk_free_bytes` is what the fullest node has above
+    its `disk_free_limit`, None when no node has measured it. `user_limits` is None on a broker that
+    does not know such limits.
+    """
 
     vhosts: Mapping[str, ActualVhost]
     users: Mapping[str, tuple[str, ...]]
@@ -69,7 +81,10 @@ def read_actual(api: Management, vhosts: Iterable[str]) -> Actual:
     users = {user["name"]: _tags(user.get("tags", "")) for user in api.get("users")}
     elsewhere = {right["user"] for right in api.get("permissions") if right["vhost"] not in ours}
     return Actual(
-        vhosts={name: read_vhost(api, name) if name in there else ActualVhost(name, False) for name in ours},
+        vhosts={
+            name: read_vhost(api, name) if name in there else ActualVhost(name, False)
+            for name in ours
+        },
         users=users,
         other_rights=frozenset(elsewhere),
         disk_free_bytes=_disk_free_bytes(api),
@@ -83,7 +98,9 @@ def read_vhost(api: Management, name: str) -> ActualVhost:
     return ActualVhost(
         name=name,
         exchanges=msgspec.convert(api.get("exchanges", name), tuple[ActualExchange, ...]),
-        queues=msgspec.convert(api.get_long_list("queues", name, columns=queue_columns), tuple[ActualQueue, ...]),
+        queues=msgspec.convert(
+            api.get_long_list("queues", name, columns=queue_columns), tuple[ActualQueue, ...]
+        ),
         bindings=frozenset(
             Binding(binding["source"], binding["destination"], binding["routing_key"])
             for binding in api.get_long_list("bindings", name)
@@ -91,8 +108,12 @@ def read_vhost(api: Management, name: str) -> ActualVhost:
         ),
         policies=read_policies(api, name),
         operator_policies=read_policies(api, name, "operator-policies"),
-        rights=frozenset(msgspec.convert(api.get("vhosts", name, "permissions"), tuple[Rights, ...])),
-        topic_rights=frozenset(msgspec.convert(api.get("vhosts", name, "topic-permissions"), tuple[TopicRights, ...])),
+        rights=frozenset(
+            msgspec.convert(api.get("vhosts", name, "permissions"), tuple[Rights, ...])
+        ),
+        topic_rights=frozenset(
+            msgspec.convert(api.get("vhosts", name, "topic-permissions"), tuple[TopicRights, ...])
+        ),
         shovels=msgspec.convert(api.get("parameters", "shovel", name), tuple[Shovel, ...]),
     )
 

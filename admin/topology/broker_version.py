@@ -7,7 +7,10 @@ from router.names import LOCAL_CLUSTER_NAME
 from router.settings.strict import SettingsFault
 
 OLDEST: Final = (4, 0)
-WHY: Final = "does not check CC and BCC headers against a client's rights, so one client can fill the queues of all"
+WHY: Final = (
+    "does not check CC and BCC headers against a client's rights, "
+    "so one client can fill the queues of all"
+)
 INSTEAD: Final = "RabbitMQ 4.3 (docs/how-to/move-to-a-new-broker.md)"
 
 

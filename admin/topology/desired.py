@@ -25,19 +25,25 @@ from router.core.directory.version import Version
 from router.settings.config import Config
 
 MONITORING: Final = "monitoring"
-"""The tag of the monitoring user. It sees queues, policies and shovels only in vhosts that it may enter, so it gets
-rights there that allow nothing."""
+"""The tag of the monitoring user. It sees queues, policies and shovels only in vhosts that it may
+enter, so it gets rights there that allow nothing.
+"""
 EVERYTHING: Final = ".*"
 ROUTER_WRITE: Final = r"^hub\.|\.(message|ack|info)$"
-"""Since RabbitMQ 4.2.7, asking an inbox for its depth needs some right on it. This one reads nothing."""
-ROUTER_READ: Final = r"^(dispatch\..+|hub\.(dead\.(inbox|shard|parked)|cases|cases\.copy|overdue|parked|probe))$"
+"""Since RabbitMQ 4.2.7, asking an inbox for its depth needs some right on it. This one reads
+nothing."""
+ROUTER_READ: Final = (
+    r"^(dispatch\..+|hub\.(dead\.(inbox|shard|parked)|cases|cases\.copy|overdue|parked|probe))$"
+)
 OWN_VHOST_READ: Final = (names.DIRECTORY, names.DIRECTORY_COPY, names.SANDBOX)
-"""What the router and the watch may read in the hub's own vhost. The pages log in as either of them."""
+"""What the router and the watch may read in the hub's own vhost. The pages log in as either of
+them."""
 
 
 class DesiredVhost(Struct, frozen=True):
-    """All objects of one vhost. `logins` has the clients that each login acts for, with their former namings. Nobody
-    acts for a blocked client."""
+    """All objects of one vhost. `logins` has the clients that each login acts for, with their
+    former namings. Nobody acts for a blocked client.
+    """
 
     name: str
     clients: Mapping[str, Client]
@@ -53,7 +59,9 @@ class DesiredVhost(Struct, frozen=True):
 
 def desired_vhosts(config: Config, version: Version) -> list[DesiredVhost]:
     """Return the hub's own vhost, then those of the directory."""
-    listed = dict.fromkeys(vhost.name for vhost in version.content.vhosts if vhost.name != config.hub.vhost)
+    listed = dict.fromkeys(
+        vhost.name for vhost in version.content.vhosts if vhost.name != config.hub.vhost
+    )
     return [_own_vhost(config), *(desired_vhost(config, name, version) for name in listed)]
 
 
@@ -61,14 +69,23 @@ def _own_vhost(config: Config) -> DesiredVhost:
     """Return the vhost of the directory and of the events. No client has rights in it."""
     rights = (
         Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
-        Rights(config.broker.user, NOTHING, names.exactly(names.EVENTS, names.SANDBOX), names.exactly(*OWN_VHOST_READ)),
+        Rights(
+            config.broker.user,
+            NOTHING,
+            names.exactly(names.EVENTS, names.SANDBOX),
+            names.exactly(*OWN_VHOST_READ),
+        ),
         Rights(
             config.watch.user,
             names.exactly(names.EVENTS_LOCK),
             names.exactly(names.EVENTS),
             names.exactly(names.EVENTS, *OWN_VHOST_READ),
         ),
-        *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
+        *(
+            [Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)]
+            if config.monitor.configured
+            else []
+        ),
     )
     return DesiredVhost(
         name=config.hub.vhost,
@@ -76,7 +93,10 @@ def _own_vhost(config: Config) -> DesiredVhost:
         logins={},
         exchanges=(Exchange(names.EVENTS, "fanout"), Exchange(names.SANDBOX, "fanout")),
         queues=(DIRECTORY_STREAM, Queue(names.DIRECTORY_COPY), EVENTS_STREAM, Queue(names.SANDBOX)),
-        bindings=(Binding(names.EVENTS, names.EVENTS, ""), Binding(names.SANDBOX, names.SANDBOX, "")),
+        bindings=(
+            Binding(names.EVENTS, names.EVENTS, ""),
+            Binding(names.SANDBOX, names.SANDBOX, ""),
+        ),
         policies=(directory_copy_policy(), sandbox_policy()),
         rights=rights,
         topic_rights=(),
@@ -111,7 +131,9 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
             dict.fromkeys(
                 (
                     *_hub_bindings(dispatch_queues),
-                    *_inbox_bindings((*here, *(client for each in renamed.values() for client in each)), removed),
+                    *_inbox_bindings(
+                        (*here, *(client for each in renamed.values() for client in each)), removed
+                    ),
                     *_key_bindings(here, renamed),
                 )
             )
@@ -121,7 +143,11 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
             Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
             Rights(config.broker.user, NOTHING, ROUTER_WRITE, ROUTER_READ),
             Rights(config.watch.user, NOTHING, names.exactly(names.OVERDUE), NOTHING),
-            *([Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)] if config.monitor.configured else []),
+            *(
+                [Rights(config.monitor.user, NOTHING, NOTHING, NOTHING)]
+                if config.monitor.configured
+                else []
+            ),
             *(login_rights(login, namings) for login, namings in logins.items()),
         ),
         topic_rights=tuple(login_topic_rights(login, namings) for login, namings in logins.items()),
@@ -134,19 +160,23 @@ def _hub_bindings(dispatch_queues: tuple[str, ...]) -> Iterable[Binding]:
     for name in FANOUT_QUEUES:
         yield Binding(name, name, "")
     yield Binding(names.CASES, names.CASES_COPY, "")
-    # Retries and replays reach a queue by its name. A client's retries return through `dispatch.unknown`.
+    # Retries and replays reach a queue by its name. A client's retries return through
+    # `dispatch.unknown`.
     for name in (*dispatch_queues, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE):
         yield Binding(names.SHARD_EXCHANGE, name, name)
 
 
 def _inbox_bindings(clients: Iterable[Client], removed: Iterable[Client]) -> Iterable[Binding]:
-    """Yield the inboxes' bindings. A removed client keeps only that of `info`, for reports about its own messages."""
+    """Yield the inboxes' bindings. A removed client keeps only that of `info`, for reports about
+    its own messages."""
     inboxes = (inbox for client in clients for inbox in client.inboxes)
     for inbox in (*inboxes, *(client.inbox(names.INFO) for client in removed)):
         yield Binding(names.INBOX_EXCHANGE, inbox, inbox)
 
 
-def _key_bindings(clients: Iterable[Client], renamed: Mapping[str, list[Client]]) -> Iterable[Binding]:
+def _key_bindings(
+    clients: Iterable[Client], renamed: Mapping[str, list[Client]]
+) -> Iterable[Binding]:
     for client in clients:
         for naming in (client, *renamed[client.id]):
             for key in naming.publish_keys:

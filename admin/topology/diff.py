@@ -1,9 +1,11 @@
-"""Compares what the broker has with what it should have, and lists the operations between the two in order. Pure.
+"""Compares what the broker has with what it should have, and lists the operations between the two
+in order. Pure.
 
 The order lets a command die after any step without stopping the hub:
 1. Logins lose the clients that are blocked, removed or no longer theirs.
-2. The objects that the next version of the directory needs are made, policies before the queues that they limit.
-   In a hub of release 2.0, the clients then move to their own dispatch queues (`upgrade`).
+2. The objects that the next version of the directory needs are made, policies before the queues
+   that they limit. In a hub of release 2.0, the clients then move to their own dispatch queues
+   (`upgrade`).
 3. (`change` writes the version, and the routers learn its clients.)
 4. Clients are let in: the exchange `hubsante`, its bindings, users, and their rights last.
 5. What is no longer needed is deleted, but only what the hub itself has made.
@@ -28,7 +30,13 @@ from admin.topology.faults import (
     vhost_faults,
 )
 from admin.topology.operations import Operation
-from admin.topology.rights import is_client_permission, login_rights, login_topic_rights, named_in, permitted
+from admin.topology.rights import (
+    is_client_permission,
+    login_rights,
+    login_topic_rights,
+    named_in,
+    permitted,
+)
 from router import names
 from router.broker.foreign_policies import find_overruling_policies
 from router.broker.objects import Binding, Rights, UserLimits
@@ -41,8 +49,10 @@ from router.settings.strict import SettingsFault
 class Plan(Struct, frozen=True):
     """The operations, in their order, or the `faults` because of which nothing is done.
 
-    `overruled` are the faults caused by foreign policies that would lose or refuse messages; a client can be blocked in
-    spite of them. `left_alone` names foreign queues and users, and queues that stay because they are in use."""
+    `overruled` are the faults caused by foreign policies that would lose or refuse messages; a
+    client can be blocked in spite of them. `left_alone` names foreign queues and users, and queues
+    that stay because they are in use.
+    """
 
     lock_out: tuple[Operation, ...] = ()
     make: tuple[Operation, ...] = ()
@@ -58,7 +68,8 @@ class Plan(Struct, frozen=True):
 
 
 def has_directory(own: ActualVhost) -> bool:
-    """Return whether the directory has a version, judging by the read permission that is granted after the first.
+    """Return whether the directory has a version, judging by the read permission that is granted
+    after the first.
 
     Reading the stream itself would take 30 s if it is empty.
     """
@@ -66,16 +77,21 @@ def has_directory(own: ActualVhost) -> bool:
 
 
 def _lets_router_read_directory(rights: Rights) -> bool:
-    """Return whether these are the router's permissions in the hub's own vhost, of this release or an earlier one.
+    """Return whether these are the router's permissions in the hub's own vhost, of this release or
+    an earlier one.
 
-    The watch may read the directory too, but it gets its permissions first. Only the watch may read the events."""
+    The watch may read the directory too, but it gets its permissions first. Only the watch may read
+    the events.
+    """
     readable = named_in(rights.read)
     return names.DIRECTORY in readable and names.EVENTS not in readable
 
 
 def plan(config: Config, version: Version, before: Version | None, actual: Actual) -> Plan:
-    """Plan the operations that take the broker from `actual` to `version`. `before` is the current version, if any."""
-    desired, content = desired_vhosts(config, version), version.content
+    """Plan the operations that take the broker from `actual` to `version`. `before` is the current
+    version, if any."""
+    desired = desired_vhosts(config, version)
+    content = version.content
     faults = [*client_faults(config, content.clients, actual), *monitor_faults(config, actual)]
     for dropped in (each for each in content_of(before).vhosts if content.vhost(each.name) is None):
         faults += dropped_vhost_faults(content_of(before), actual.vhosts[dropped.name])
@@ -106,7 +122,11 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
         faults += budget_faults(config, content, actual)
     known = {*config.own_users, *(served.keys() - _logins_that_gain(version, before))}
     making = list(_unique_users(making))
-    new = {name for name, now in actual.vhosts.items() if all(each.name != names.ENTRANCE for each in now.exchanges)}
+    new = {
+        name
+        for name, now in actual.vhosts.items()
+        if all(each.name != names.ENTRANCE for each in now.exchanges)
+    }
     lets_in = partial(_lets_in, known=known, own_users=config.own_users, new_vhosts=new)
     return Plan(
         lock_out=tuple(lock_out),
@@ -120,28 +140,42 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
 
 
 def _has_old_events(desired: DesiredVhost, actual: ActualVhost) -> bool:
-    """Return whether `hub.events` is of an earlier release. No other queue is replaced: this one holds no messages."""
+    """Return whether `hub.events` is of an earlier release. No other queue is replaced: this one
+    holds no messages."""
     there = (queue for queue in actual.queues if queue.name == names.EVENTS)
-    return EVENTS_STREAM in desired.queues and any(not queue.is_as(EVENTS_STREAM) for queue in there)
+    return EVENTS_STREAM in desired.queues and any(
+        not queue.is_as(EVENTS_STREAM) for queue in there
+    )
 
 
 def _without_queue(actual: ActualVhost, name: str) -> ActualVhost:
     """Return a vhost as it is after a queue was deleted, which takes its bindings with it."""
     queues = tuple(queue for queue in actual.queues if queue.name != name)
-    return replace(actual, queues=queues, bindings=frozenset(each for each in actual.bindings if each.queue != name))
+    return replace(
+        actual,
+        queues=queues,
+        bindings=frozenset(each for each in actual.bindings if each.queue != name),
+    )
 
 
 def _logins_that_gain(version: Version, before: Version | None) -> set[str]:
     """Return the logins that get a client or a key which the routers may not know yet."""
     had, has = (
-        {(login, client.id, client.key_name) for client in content.clients for login in client.users}
+        {
+            (login, client.id, client.key_name)
+            for client in content.clients
+            for login in client.users
+        }
         for content in (content_of(before), version.content)
     )
     return {login for login, _, _ in has - had}
 
 
-def _lets_in(operation: Operation, known: Set[str], own_users: Container[str], new_vhosts: Set[str]) -> bool:
-    """Return whether an operation would admit a client or reader before the directory's version is written."""
+def _lets_in(
+    operation: Operation, known: Set[str], own_users: Container[str], new_vhosts: Set[str]
+) -> bool:
+    """Return whether an operation would admit a client or reader before the directory's version is
+    written."""
     match operation:
         case operations.PutShovel():
             return True
@@ -154,18 +188,24 @@ def _lets_in(operation: Operation, known: Set[str], own_users: Container[str], n
         case operations.SetRights(rights=rights) if _lets_router_read_directory(rights):
             return True  # see `has_directory`
         case operations.SetTopicRights(rights=rights) | operations.SetRights(rights=rights):
-            # RabbitMQ 4.3 refuses topic rights on an exchange that is not there yet, and the rights must follow them.
+            # RabbitMQ 4.3 refuses topic rights on an exchange that is not there yet, and the rights
+            # must follow them.
             return rights.user not in (own_users if operation.vhost in new_vhosts else known)
     return False
 
 
-# ---- making ---------------------------------------------------------------------------------------
+# ---- making --------------------------------------------------------------------------------------
 
 
 def _make(
-    desired: DesiredVhost, actual: ActualVhost, broker: Actual, config: Config, served: Mapping[str, int]
+    desired: DesiredVhost,
+    actual: ActualVhost,
+    broker: Actual,
+    config: Config,
+    served: Mapping[str, int],
 ) -> Iterable[Operation]:
-    """Yield what a vhost lacks. `served` has the number of clients of each login, on the whole hub."""
+    """Yield what a vhost lacks. `served` has the number of clients of each login, on the whole
+    hub."""
     name = desired.name
     if not actual.exists:
         yield operations.CreateVhost(name)
@@ -173,20 +213,33 @@ def _make(
     yield from _set_rights(name, [admin], actual)
     policies = {policy.name: policy for policy in actual.policies}
     for policy in desired.policies:
-        # During an upgrade, this policy leads the clients' messages to their queues until `upgrade.clean_up`.
+        # During an upgrade, this policy leads the clients' messages to their queues until
+        # `upgrade.clean_up`.
         is_upgrading = policies.get(policy.name) == entrance_policy(names.UPGRADE_EXCHANGE)
         if policies.get(policy.name) != policy and not is_upgrading:
             yield operations.PutPolicy(name, policy, policies.get(policy.name))
     have_exchanges = {exchange.name for exchange in actual.exchanges}
     have_queues = {queue.name for queue in actual.queues}
-    yield from (operations.CreateExchange(name, each) for each in desired.exchanges if each.name not in have_exchanges)
-    yield from (operations.CreateQueue(name, each) for each in desired.queues if each.name not in have_queues)
-    yield from (operations.Bind(name, each) for each in desired.bindings if each not in actual.bindings)
+    yield from (
+        operations.CreateExchange(name, each)
+        for each in desired.exchanges
+        if each.name not in have_exchanges
+    )
+    yield from (
+        operations.CreateQueue(name, each)
+        for each in desired.queues
+        if each.name not in have_queues
+    )
+    yield from (
+        operations.Bind(name, each) for each in desired.bindings if each not in actual.bindings
+    )
     for user in (rights.user for rights in others if rights.user not in broker.users):
         yield operations.CreateUser(
             user, _has_password(config, user), MONITORING if user == config.monitor.user else ""
         )
-    yield from _set_limits({login: served[login] for login in desired.logins}, broker.user_limits, config)
+    yield from _set_limits(
+        {login: served[login] for login in desired.logins}, broker.user_limits, config
+    )
     # Before the rights: a user with write rights and without topic rights may use any routing key.
     topics = {(rights.user, rights.exchange): rights for rights in actual.topic_rights}
     for topic in desired.topic_rights:
@@ -206,7 +259,10 @@ def _set_limits(
     if limits is None:
         return
     for user, count in served.items():
-        wanted = UserLimits(count * config.topology.client_max_connections, count * config.topology.client_max_channels)
+        wanted = UserLimits(
+            count * config.topology.client_max_connections,
+            count * config.topology.client_max_channels,
+        )
         if limits.get(user) != wanted:
             yield operations.SetUserLimits(user, wanted, limits.get(user))
 
@@ -244,7 +300,7 @@ def _uses_disk(operation: Operation) -> bool:
     return isinstance(operation, operations.PutPolicy)
 
 
-# ---- taking away ----------------------------------------------------------------------------------
+# ---- taking away ---------------------------------------------------------------------------------
 
 
 def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operations.LockOut]:
@@ -255,30 +311,50 @@ def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operation
     return (operations.LockOut(user, desired.name) for user in sorted(have - let_in))
 
 
-def _narrowings(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operations.LockOut | operations.Narrow]:
-    """Yield what stops each login that stays from reading inboxes that are not its own. It gains no client yet."""
+def _narrowings(
+    desired: DesiredVhost, actual: ActualVhost
+) -> Iterable[operations.LockOut | operations.Narrow]:
+    """Yield what stops each login that stays from reading inboxes that are not its own. It gains no
+    client yet."""
     reads = {rights.user: rights.read for rights in actual.rights}
     # What a command left undone: see `lockout.narrow`.
-    unclosed = {topic.user: named_in(topic.read) for topic in actual.topic_rights if topic.exchange == names.ENTRANCE}
+    unclosed = {
+        topic.user: named_in(topic.read)
+        for topic in actual.topic_rights
+        if topic.exchange == names.ENTRANCE
+    }
     going = {queue.name for queue in _unwanted_queues(desired, actual) if not _in_use(queue)}
     queues = {queue.name for queue in actual.queues} - going
     for login, namings in desired.logins.items():
-        read, own = reads.get(login, ""), {inbox for client in namings for inbox in client.inboxes}
-        readable = queues.intersection(named) if (named := named_in(read)) else permitted(read, queues)
+        read = reads.get(login, "")
+        own = {inbox for client in namings for inbox in client.inboxes}
+        readable = (
+            queues.intersection(named) if (named := named_in(read)) else permitted(read, queues)
+        )
         if lost := tuple(sorted({*readable, *unclosed.get(login, ())} - own)):
             ids = {client.id for client in namings if permitted(read, client.inboxes)}
             if kept := [client for client in namings if client.id in ids]:
-                yield operations.Narrow(desired.name, login_rights(login, kept), login_topic_rights(login, kept), lost)
+                yield operations.Narrow(
+                    desired.name, login_rights(login, kept), login_topic_rights(login, kept), lost
+                )
             else:
                 yield operations.LockOut(login, desired.name)
 
 
-def _after(losses: Sequence[operations.LockOut | operations.Narrow], actual: ActualVhost) -> ActualVhost:
+def _after(
+    losses: Sequence[operations.LockOut | operations.Narrow], actual: ActualVhost
+) -> ActualVhost:
     """Return a vhost as it is after these operations."""
     narrowed = [each for each in losses if isinstance(each, operations.Narrow)]
-    users = {each.user if isinstance(each, operations.LockOut) else each.rights.user for each in losses}
-    rights = {each for each in actual.rights if each.user not in users} | {each.rights for each in narrowed}
-    topics = {each for each in actual.topic_rights if each.user not in users} | {each.topic for each in narrowed}
+    users = {
+        each.user if isinstance(each, operations.LockOut) else each.rights.user for each in losses
+    }
+    rights = {each for each in actual.rights if each.user not in users} | {
+        each.rights for each in narrowed
+    }
+    topics = {each for each in actual.topic_rights if each.user not in users} | {
+        each.topic for each in narrowed
+    }
     return replace(actual, rights=frozenset(rights), topic_rights=frozenset(topics))
 
 
@@ -291,8 +367,11 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
     for policy in actual.policies:
         if policy.name.startswith(POLICY_PREFIX) and policy.name not in wanted:
             yield operations.DeletePolicy(desired.name, policy.name)
-    # Unbind before deleting a queue, so that a publish to it is returned instead of being deleted with it.
-    for binding in sorted(actual.bindings - {*desired.bindings}, key=lambda each: (each.source, each.queue, each.key)):
+    # Unbind before deleting a queue, so that a publish to it is returned instead of being deleted
+    # with it.
+    for binding in sorted(
+        actual.bindings - {*desired.bindings}, key=lambda each: (each.source, each.queue, each.key)
+    ):
         if _is_hub_binding(binding):
             yield operations.Unbind(desired.name, binding)
     for queue in _unwanted_queues(desired, actual):
@@ -301,36 +380,56 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
 
 
 def _is_hub_binding(binding: Binding) -> bool:
-    """Return whether a binding is one that the hub makes. Foreign queues may be bound to `hubsante`."""
+    """Return whether a binding is one that the hub makes. Foreign queues may be bound to
+    `hubsante`."""
     if upgrade.manages_binding(binding):
         return False
-    is_dispatching = binding.source == names.ENTRANCE and binding.queue.startswith(names.DISPATCH_PREFIX)
+    is_dispatching = binding.source == names.ENTRANCE and binding.queue.startswith(
+        names.DISPATCH_PREFIX
+    )
     return is_dispatching or binding.source.startswith("hub.")
 
 
 def _unwanted_queues(desired: DesiredVhost, actual: ActualVhost) -> list[ActualQueue]:
     wanted = {queue.name for queue in desired.queues}
-    return [queue for queue in actual.queues if queue.name not in wanted and _is_replaceable(queue.name)]
+    return [
+        queue for queue in actual.queues if queue.name not in wanted and _is_replaceable(queue.name)
+    ]
 
 
 def _is_replaceable(queue: str) -> bool:
     """Return whether a queue is an inbox or a dispatch queue."""
-    return re.search(INBOX_PATTERN, queue) is not None or names.client_of_dispatch_queue(queue) is not None
+    return (
+        re.search(INBOX_PATTERN, queue) is not None
+        or names.client_of_dispatch_queue(queue) is not None
+    )
 
 
 def _in_use(queue: ActualQueue) -> bool:
     return queue.messages != 0 or queue.consumers != 0
 
 
-def _users_to_delete(config: Config, actual: Actual, version: Version, before: Version | None) -> Iterable[Operation]:
-    """Return deletions for the logins of no client, except those with tags or with permissions in other vhosts."""
+def _users_to_delete(
+    config: Config, actual: Actual, version: Version, before: Version | None
+) -> Iterable[Operation]:
+    """Return deletions for the logins of no client, except those with tags or with permissions in
+    other vhosts."""
     kept = {*actual.other_rights, *config.own_users}
     kept |= {login for client in version.content.clients for login in client.users}
-    had = {rights.user for vhost in actual.vhosts.values() for rights in vhost.rights if is_client_permission(rights)}
+    had = {
+        rights.user
+        for vhost in actual.vhosts.values()
+        for rights in vhost.rights
+        if is_client_permission(rights)
+    }
     # The login of a blocked client has no permissions to know it by.
     former = (each.client for each in (*version.former, *(before.former if before else ())))
     had |= {login for client in (*content_of(before).clients, *former) for login in client.users}
-    return (operations.DeleteUser(user) for user in sorted(had - kept) if not actual.users.get(user, ("?",)))
+    return (
+        operations.DeleteUser(user)
+        for user in sorted(had - kept)
+        if not actual.users.get(user, ("?",))
+    )
 
 
 def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
@@ -338,13 +437,18 @@ def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
     unwanted = _unwanted_queues(desired, actual)
     for queue in unwanted:
         if _in_use(queue):
-            yield f"[{desired.name}] queue {queue.name}: nobody's any more, it goes once it is empty and unread"
+            yield (
+                f"[{desired.name}] queue {queue.name}: nobody's any more, "
+                "it goes once it is empty and unread"
+            )
     known |= {queue.name for queue in unwanted}
     for queue in actual.queues:
         if names.is_shared_dispatch_queue(queue.name):
             continue
         if queue.name not in known:
             yield f"[{desired.name}] queue {queue.name}: not the hub's"
-    ours = {each.user for each in desired.rights} | {each.user for each in _lock_outs(desired, actual)}
+    ours = {each.user for each in desired.rights} | {
+        each.user for each in _lock_outs(desired, actual)
+    }
     for user in sorted({each.user for each in actual.rights} - ours):
         yield f"[{desired.name}] user {user}: not the hub's, but has rights here"

@@ -1,7 +1,7 @@
 """Keeps the file of the directory and the directory in force in step.
 
-An old file must not undo what others changed. So it has the number of the directory version that it last agreed with
-(`version`), and may be copied, kept in git, or be on several machines.
+An old file must not undo what others changed. So it has the number of the directory version that it
+last agreed with (`version`), and may be copied, kept in git, or be on several machines.
 """
 
 from collections.abc import Callable, Collection
@@ -39,7 +39,8 @@ class Others(Enum):
 
 
 class Outdated(SettingsError):
-    """The file would undo changes of others, or cannot be merged with them. `faults` has each, with author and time."""
+    """The file would undo changes of others, or cannot be merged with them. `faults` has each, with
+    author and time."""
 
 
 def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
@@ -54,30 +55,48 @@ def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
 
 
 def _caught_up(config: Config, file: DirectoryFile, now: Version, others: Others) -> Content:
-    """Return an older file's content with what others changed since. Raises Outdated, ManagementError."""
+    """Return an older file's content with what others changed since. Raises Outdated,
+    ManagementError."""
     source = f"{config.directory.file} is older than the hub's directory"
     base = _earlier(config, file.version, now) if file.version else None
     merged = merge(base, file.content, now) if file.version else merge_new(file.content, now)
     if file.version and base is None:
         source += f", which no longer has its version {file.version} to tell who changed what"
-    mine, theirs = completed(file.content, base or now).entries(), merged.content.entries()
-    undone = {each.name: each for each in now.changes if mine.get(each.name) != theirs.get(each.name)}.values()
+    mine = completed(file.content, base or now).entries()
+    theirs = merged.content.entries()
+    undone = {
+        each.name: each for each in now.changes if mine.get(each.name) != theirs.get(each.name)
+    }.values()
     if merged.conflicts:
         advice = (
-            "the file is unchanged: give it the hub's values (or move it away), run `hubex topology apply --take`, and"
+            "the file is unchanged: give it the hub's values (or move it away), "
+            "run `hubex topology apply --take`, and"
             " edit it again; or --replace applies it as it is"
         )
-        raise Outdated(*merged.conflicts, *(undone if others is Others.REFUSE else ()), advice, source=source)
+        raise Outdated(
+            *merged.conflicts, *(undone if others is Others.REFUSE else ()), advice, source=source
+        )
     if mine != theirs and others is Others.REFUSE:
-        raise Outdated(*undone, "--take puts that into the file, --replace applies the file as it is", source=source)
+        raise Outdated(
+            *undone,
+            "--take puts that into the file, --replace applies the file as it is",
+            source=source,
+        )
     if ids := unblocked(now, merged.content):
-        advice = "an older file lets nobody in: run `hubex clients unblock`, or write `blocked = true`"
-        raise Outdated(*(f"{each} is blocked on the hub and not in the file" for each in ids), advice, source=source)
+        advice = (
+            "an older file lets nobody in: run `hubex clients unblock`, or write `blocked = true`"
+        )
+        raise Outdated(
+            *(f"{each} is blocked on the hub and not in the file" for each in ids),
+            advice,
+            source=source,
+        )
     return merged.content
 
 
 def _earlier(config: Config, number: int, now: Version) -> Version | None:
-    """Read the version that a file was made from; None if the stream no longer has it, or never had."""
+    """Read the version that a file was made from; None if the stream no longer has it, or never
+    had."""
     with Writer(config, print, alone=False) as broker:
         broker.lock()
         return broker.read_earlier(number, now)
@@ -92,7 +111,8 @@ def read_file(config: Config, others: Others) -> DirectoryFile:
         raise DirectoryFileError(
             SettingsFault(str(path), "does not exist", "--take writes it from the hub's directory")
         )
-    file = read_directory_file(path, None)  # the plan names its faults, together with those that only it can see
+    # The plan names its faults, together with those that only it can see.
+    file = read_directory_file(path, None)
     if twice := listed_twice(file.content):
         faults = (SettingsFault(name, "is listed more than once", "one table") for name in twice)
         raise DirectoryFileError(*faults, source=str(path))
@@ -108,17 +128,22 @@ def apply(
     say: Callable[[str], None] = print,
     progress: Callable[[str, float], None] | None = None,
 ) -> Applied:
-    """Make the file's content the next version, change the broker to fit, and write the version's number
-    into the file. Raises DirectoryFileError, Outdated, and what `change` does."""
+    """Make the file's content the next version, change the broker to fit, and write the version's
+    number into the file. Raises DirectoryFileError, Outdated, and what `change` does.
+    """
     path = config.directory.file
     with locked(path.parent):
         file = read_file(config, others)
         options = Options(force=force, read_packs=True, members=True, file=file, progress=progress)
         done = change(config, api, edit_of(config, file, others), options, say)
-        # Read again, because somebody may have edited it meanwhile. Clients that were kept stay out of the file, so
-        # that the next apply tries again to remove them.
-        read, edited = (completed(each.content, done.before) for each in (file, read_file(config, others)))
-        merged = merge(replace(done.version, content=read), edited, replace(done.version, content=done.wanted))
+        # Read again, because somebody may have edited it meanwhile. Clients that were kept stay out
+        # of the file, so that the next apply tries again to remove them.
+        read, edited = (
+            completed(each.content, done.before) for each in (file, read_file(config, others))
+        )
+        merged = merge(
+            replace(done.version, content=read), edited, replace(done.version, content=done.wanted)
+        )
         _write(config, done.version, merged)
     return done
 
@@ -128,16 +153,23 @@ def first_content(config: Config, before: Version | None) -> Content:
     return listed_content(config) if before is None else before.content
 
 
-def follow(config: Config, done: Applied, ids: Collection[str], tell: Callable[[str], None]) -> None:
-    """Bring the file to the version that a command wrote about the entries `ids`. Edits that are not applied yet stay.
+def follow(
+    config: Config, done: Applied, ids: Collection[str], tell: Callable[[str], None]
+) -> None:
+    """Bring the file to the version that a command wrote about the entries `ids`. Edits that are
+    not applied yet stay.
 
-    `tell` gets the reason when the file cannot be merged or written; the change is in force all the same.
+    `tell` gets the reason when the file cannot be merged or written; the change is in force all the
+    same.
     """
-    path, version = config.directory.file, done.version
+    path = config.directory.file
+    version = done.version
     try:
         with locked(path.parent):
             if done.before is None or not path.exists():
-                write_directory_file(path, DirectoryFile(version.number, version.content), config.ids)
+                write_directory_file(
+                    path, DirectoryFile(version.number, version.content), config.ids
+                )
                 return
             file = read_file(config, Others.TAKE)
             if file.version == done.before.number:
@@ -148,21 +180,32 @@ def follow(config: Config, done: Applied, ids: Collection[str], tell: Callable[[
                 merged = Merged(_caught_up(config, file, version, Others.TAKE), ())
             _write(config, version, merged)
     except (SettingsError, ManagementError, OSError) as error:
-        tell(f"{path} does not say so yet ({error}): once that is mended, `hubex topology apply --take` writes it")
+        tell(
+            f"{path} does not say so yet ({error}): once that is mended, "
+            "`hubex topology apply --take` writes it"
+        )
         return
-    mine, theirs = merged.content.entries(), version.content.entries()
+    mine = merged.content.entries()
+    theirs = version.content.entries()
     for name in (each for each in ids if mine.get(each) != theirs.get(each)):
         tell(f"{path} has an edit of {name} that is not applied yet: see `hubex topology plan`")
 
 
 def _is_overtaken(config: Config, file: DirectoryFile) -> bool:
-    """Return whether a file with a higher number is this hub's: a later command has brought it up to date already."""
+    """Return whether a file with a higher number is this hub's: a later command has brought it up
+    to date already."""
     now = version_in_force(config, management_of(config))
     return now is not None and file.version <= now.number
 
 
 def _write(config: Config, version: Version, merged: Merged) -> None:
-    """Write the file as one of this version. Raises Outdated for conflicts, and as `write_directory_file`."""
+    """Write the file as one of this version. Raises Outdated for conflicts, and as
+    `write_directory_file`."""
     if merged.conflicts:
-        raise Outdated(*merged.conflicts, source=f"version {version.number} is in force, and the file has other edits")
-    write_directory_file(config.directory.file, DirectoryFile(version.number, merged.content), config.ids)
+        raise Outdated(
+            *merged.conflicts,
+            source=f"version {version.number} is in force, and the file has other edits",
+        )
+    write_directory_file(
+        config.directory.file, DirectoryFile(version.number, merged.content), config.ids
+    )

@@ -1,8 +1,8 @@
 """RabbitMQ's shovels that link this hub with a partner hub (docs/how-to/link-hubs.md). Pure.
 
-What lies in the partner's inboxes here goes to its entrance, and what lies in our queues there comes to this one. Each
-side sees a client with a client's rights. Here that needs no secret: the broker lets its own shovels log in as any
-user, and a blocked one is refused.
+What lies in the partner's inboxes here goes to its entrance, and what lies in our queues there
+comes to this one. Each side sees a client with a client's rights. Here that needs no secret: the
+broker lets its own shovels log in as any user, and a blocked one is refused.
 """
 
 from collections.abc import Iterable
@@ -19,13 +19,18 @@ from router.core.directory.vhosts import PartnerLink
 from router.settings.sections import host_and_port
 
 PREFETCH: Final = 100
-"""Messages in flight. One that the remote side refuses is requeued and overtaken, unless the prefetch is 1."""
+"""Messages in flight. One that the remote side refuses is requeued and overtaken, unless the
+prefetch is 1."""
 RECONNECT_SECONDS: Final = 1
 
 
 def link_shovels(hub_id: str, content: Content, vhost: str) -> Iterable[Shovel]:
     """Yield the shovels of a vhost's links, except for blocked clients, which could not log in."""
-    clients = {client.id: client for client in content.clients if client.is_on(vhost) and not client.blocked}
+    clients = {
+        client.id: client
+        for client in content.clients
+        if client.is_on(vhost) and not client.blocked
+    }
     for each in content.shovels:
         if each.link.vhost == vhost and each.link.client in clients:
             yield from _shovels(each, clients[each.link.client], Client(hub_id))
@@ -34,27 +39,37 @@ def link_shovels(hub_id: str, content: Content, vhost: str) -> Iterable[Shovel]:
 def _shovels(named: LinkShovels, client: Client, there: Client) -> Iterable[Shovel]:
     """Yield the shovels of a link. `there` is this hub as a client of its partner."""
     link = named.link
-    here_uri, far_uri = f"amqp://{quote(client.users[0], safe='')}@/{quote(link.vhost, safe='')}", _far_uri(link)
+    here_uri = f"amqp://{quote(client.users[0], safe='')}@/{quote(link.vhost, safe='')}"
+    far_uri = _far_uri(link)
     prefetch = 1 if client.ordering is Ordering.STRICT else PREFETCH
     far_keys = dict(zip(names.KINDS, there.publish_keys, strict=True))
     for name, kind in named.sending.items():
-        yield Shovel(name, _value(here_uri, client.inbox(kind), far_uri, link.far_key or far_keys[kind], prefetch))
+        yield Shovel(
+            name,
+            _value(here_uri, client.inbox(kind), far_uri, link.far_key or far_keys[kind], prefetch),
+        )
     more = _for_foreign_queue(client) if link.far_queues else {}
-    for name, queue, key in zip(named.fetching, link.far_queues or there.inboxes, cycle(client.publish_keys)):
+    for name, queue, key in zip(
+        named.fetching, link.far_queues or there.inboxes, cycle(client.publish_keys)
+    ):
         yield Shovel(name, _value(far_uri, queue, here_uri, key, prefetch) | more)
 
 
 def _for_foreign_queue(client: Client) -> dict[str, object]:
-    """Return what a shovel needs to fetch from a queue that is no hub's inbox. RabbitMQ 3.10 does not know it all."""
+    """Return what a shovel needs to fetch from a queue that is no hub's inbox. RabbitMQ 3.10 does
+    not know it all."""
     return {
         # Else it declares a missing queue if it may, and runs on a misspelt name.
         "src-predeclared": True,
-        # The broker refuses another login's `user_id`, so one message that has it would stop the link for ever.
+        # The broker refuses another login's `user_id`, so one message that has it would stop the
+        # link for ever.
         "dest-publish-properties": {"user_id": client.users[0]},
     }
 
 
-def _value(source_uri: str, queue: str, destination_uri: str, key: str, prefetch: int) -> dict[str, object]:
+def _value(
+    source_uri: str, queue: str, destination_uri: str, key: str, prefetch: int
+) -> dict[str, object]:
     return {
         "src-protocol": "amqp091",
         "src-uri": source_uri,
@@ -62,7 +77,8 @@ def _value(source_uri: str, queue: str, destination_uri: str, key: str, prefetch
         "src-prefetch-count": prefetch,
         "dest-protocol": "amqp091",
         "dest-uri": destination_uri,
-        # A shovel ignores returns, but this exchange's alternate exchange keeps whatever has no binding.
+        # A shovel ignores returns, but this exchange's alternate exchange keeps whatever has no
+        # binding.
         "dest-exchange": names.ENTRANCE,
         "dest-exchange-key": key,
         "ack-mode": "on-confirm",

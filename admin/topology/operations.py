@@ -6,7 +6,16 @@ from msgspec import Struct
 
 from admin.topology.lockout import lock_out, narrow, put_rights, put_topic_rights
 from router.broker.management import Management, NotFound
-from router.broker.objects import Binding, Exchange, Policy, Queue, Rights, Shovel, TopicRights, UserLimits
+from router.broker.objects import (
+    Binding,
+    Exchange,
+    Policy,
+    Queue,
+    Rights,
+    Shovel,
+    TopicRights,
+    UserLimits,
+)
 from router.names import UNKNOWN_EXCHANGE, UPGRADE_EXCHANGE
 from router.settings.config import Config
 
@@ -18,8 +27,9 @@ class Operation(Struct, frozen=True):
     """The word for many of these in a long plan; "" if each always has its own line."""
 
     def perform(self, api: Management, config: Config) -> None:
-        """Make the change; a second time changes nothing. Raises ManagementError, and ConfigError when a secret cannot
-        be read."""
+        """Make the change; a second time changes nothing. Raises ManagementError, and ConfigError
+        when a secret cannot be read.
+        """
         raise NotImplementedError
 
 
@@ -42,7 +52,10 @@ class PutPolicy(Operation, frozen=True):
     def __str__(self) -> str:
         if self.before is None:
             return f"+ [{self.vhost}] policy {self.policy.name} on {self.policy.pattern}"
-        return f"~ [{self.vhost}] policy {self.policy.name}: {', '.join(_changes(self.before, self.policy))}"
+        return (
+            f"~ [{self.vhost}] policy {self.policy.name}: "
+            f"{', '.join(_changes(self.before, self.policy))}"
+        )
 
     def perform(self, api: Management, config: Config) -> None:
         policy = self.policy
@@ -57,7 +70,8 @@ def _changes(before: Policy, after: Policy) -> list[str]:
         if getattr(before, name) != getattr(after, name)
     ]
     for key in sorted(before.definition.keys() | after.definition.keys()):
-        old, new = before.definition.get(key), after.definition.get(key)
+        old = before.definition.get(key)
+        new = after.definition.get(key)
         if old != new:
             changes.append(f"{key} {'-' if old is None else old} -> {'-' if new is None else new}")
     return changes
@@ -72,7 +86,12 @@ class CreateExchange(Operation, frozen=True):
         return f"+ [{self.vhost}] exchange {self.exchange.name} ({self.exchange.type})"
 
     def perform(self, api: Management, config: Config) -> None:
-        api.put("exchanges", self.vhost, self.exchange.name, body={"type": self.exchange.type, "durable": True})
+        api.put(
+            "exchanges",
+            self.vhost,
+            self.exchange.name,
+            body={"type": self.exchange.type, "durable": True},
+        )
 
 
 class CreateUpgradeExchange(Operation, frozen=True):
@@ -81,10 +100,17 @@ class CreateUpgradeExchange(Operation, frozen=True):
     vhost: str
 
     def __str__(self) -> str:
-        return f"+ [{self.vhost}] exchange {UPGRADE_EXCHANGE} (direct), until the clients have their own queues"
+        return (
+            f"+ [{self.vhost}] exchange {UPGRADE_EXCHANGE} (direct), "
+            "until the clients have their own queues"
+        )
 
     def perform(self, api: Management, config: Config) -> None:
-        body = {"type": "direct", "durable": True, "arguments": {"alternate-exchange": UNKNOWN_EXCHANGE}}
+        body = {
+            "type": "direct",
+            "durable": True,
+            "arguments": {"alternate-exchange": UNKNOWN_EXCHANGE},
+        }
         api.put("exchanges", self.vhost, UPGRADE_EXCHANGE, body=body)
 
 
@@ -97,7 +123,10 @@ class CreateQueue(Operation, frozen=True):
 
     def __str__(self) -> str:
         single = ", single active consumer" if self.queue.single_active else ""
-        return f"+ [{self.vhost}] queue {self.queue.name} ({self.queue.arguments['x-queue-type']}{single})"
+        return (
+            f"+ [{self.vhost}] queue {self.queue.name} "
+            f"({self.queue.arguments['x-queue-type']}{single})"
+        )
 
 
 class _Delete(Operation, frozen=True):
@@ -115,30 +144,37 @@ class _Delete(Operation, frozen=True):
 
 
 class DeletePolicy(_Delete, frozen=True):
-    kind, paths = "policy", ("policies",)
+    kind = "policy"
+    paths = ("policies",)
 
 
 class DeleteQueue(_Delete, frozen=True):
     """Deletes a queue. Use it only for one that is empty and has no consumer."""
 
-    kind, paths = "queue", ("queues",)
+    kind = "queue"
+    paths = ("queues",)
 
 
 class DeleteExchange(_Delete, frozen=True):
-    kind, paths = "exchange", ("exchanges",)
+    kind = "exchange"
+    paths = ("exchanges",)
 
 
 class DeleteSharedQueue(_Delete, frozen=True):
-    """Deletes a drained dispatch queue of release 2.0, although routers of that release may still be subscribed."""
+    """Deletes a drained dispatch queue of release 2.0, although routers of that release may still
+    be subscribed."""
 
-    kind, paths = "queue", ("queues",)
+    kind = "queue"
+    paths = ("queues",)
     plural = "shared dispatch queues"
 
 
 class DeleteOldEvents(_Delete, frozen=True):
-    """Deletes a `hub.events` that is not this release's stream, whatever it holds and whoever reads it."""
+    """Deletes a `hub.events` that is not this release's stream, whatever it holds and whoever reads
+    it."""
 
-    kind, paths = "queue", ("queues",)
+    kind = "queue"
+    paths = ("queues",)
 
     def __str__(self) -> str:
         return f"{super().__str__()} (events, no messages): a stream replaces it"
@@ -177,7 +213,8 @@ class Unbind(Operation, frozen=True):
 
 
 class CreateUser(Operation, frozen=True):
-    """Creates a user. It gets a `password` only if it is the hub's own, or a client of a local broker."""
+    """Creates a user. It gets a `password` only if it is the hub's own, or a client of a local
+    broker."""
 
     plural = "users"
     user: str
@@ -185,7 +222,9 @@ class CreateUser(Operation, frozen=True):
     tags: str = ""
 
     def __str__(self) -> str:
-        shown = ", ".join(("with a password" if self.password else "certificate only", *filter(None, [self.tags])))
+        shown = ", ".join(
+            ("with a password" if self.password else "certificate only", *filter(None, [self.tags]))
+        )
         return f"+ user {self.user} ({shown})"
 
     def perform(self, api: Management, config: Config) -> None:
@@ -204,10 +243,15 @@ class SetUserLimits(Operation, frozen=True):
 
     def __str__(self) -> str:
         sign = "+" if self.before is None else "~"
-        return f"{sign} limits of {self.user}: {self.limits.connections} connections, {self.limits.channels} channels"
+        return (
+            f"{sign} limits of {self.user}: {self.limits.connections} connections, "
+            f"{self.limits.channels} channels"
+        )
 
     def perform(self, api: Management, config: Config) -> None:
-        api.put("user-limits", self.user, "max-connections", body={"value": self.limits.connections})
+        api.put(
+            "user-limits", self.user, "max-connections", body={"value": self.limits.connections}
+        )
         api.put("user-limits", self.user, "max-channels", body={"value": self.limits.channels})
 
 
@@ -232,7 +276,8 @@ class SetRights(Operation, frozen=True):
     before: Rights | None = None
 
     def __str__(self) -> str:
-        rights, sign = self.rights, "+" if self.before is None else "~"
+        rights = self.rights
+        sign = "+" if self.before is None else "~"
         patterns = f"configure {rights.configure} write {rights.write} read {rights.read}"
         return f"{sign} [{self.vhost}] rights of {rights.user}: {patterns}"
 
@@ -241,7 +286,8 @@ class SetRights(Operation, frozen=True):
 
 
 class PutShovel(Operation, frozen=True):
-    """Creates or updates a shovel. The remote end's files and permissions are checked only when it connects."""
+    """Creates or updates a shovel. The remote end's files and permissions are checked only when it
+    connects."""
 
     plural = "shovels"
     vhost: str
@@ -252,7 +298,9 @@ class PutShovel(Operation, frozen=True):
         return f"{'+' if self.is_new else '~'} [{self.vhost}] shovel {self.shovel.name}"
 
     def perform(self, api: Management, config: Config) -> None:
-        api.put("parameters", "shovel", self.vhost, self.shovel.name, body={"value": self.shovel.value})
+        api.put(
+            "parameters", "shovel", self.vhost, self.shovel.name, body={"value": self.shovel.value}
+        )
 
 
 class DeleteShovel(Operation, frozen=True):
@@ -267,7 +315,8 @@ class DeleteShovel(Operation, frozen=True):
 
 
 class LockOut(Operation, frozen=True):
-    """A login that has no client left loses its rights and connections, in one vhost or (`vhost` "") in all."""
+    """A login that has no client left loses its rights and connections, in one vhost or (`vhost`
+    "") in all."""
 
     user: str
     vhost: str = ""
@@ -280,7 +329,8 @@ class LockOut(Operation, frozen=True):
 
 
 class Narrow(Operation, frozen=True):
-    """A login loses the inboxes `lost` and its connections, and keeps the rights of its other clients."""
+    """A login loses the inboxes `lost` and its connections, and keeps the rights of its other
+    clients."""
 
     vhost: str
     rights: Rights

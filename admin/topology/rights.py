@@ -1,6 +1,8 @@
-"""The permissions of a login: the sum of those of the clients that it acts for (docs/protocol.md#connecting). Pure.
+"""The permissions of a login: the sum of those of the clients that it acts for
+(docs/protocol.md#connecting). Pure.
 
-The patterns name each inbox and key in full. So one client can be taken out of them without the directory.
+The patterns name each inbox and key in full. So one client can be taken out of them without the
+directory.
 """
 
 import re
@@ -18,11 +20,13 @@ NOTHING: Final = "^$"
 CLIENT_WRITE: Final = names.exactly(names.ENTRANCE)
 _ALTERNATIVE: Final = re.compile(r"(?:\\.|[^|\\])+")
 _OWNER: Final = "(?#"
-"""Begins a comment in a pattern. In a shared login it says whose a key is, where the key does not."""
+"""Begins a comment in a pattern. In a shared login it says whose a key is, where the key does
+not."""
 
 
 def login_rights(login: str, namings: Iterable[Client]) -> Rights:
-    """Return a login's permissions: declare nothing, publish only to `hubsante`, read only its clients' inboxes.
+    """Return a login's permissions: declare nothing, publish only to `hubsante`, read only its
+    clients' inboxes.
 
     `namings` are its clients, and their former namings whose queues still exist.
     """
@@ -34,7 +38,8 @@ def login_topic_rights(login: str, namings: Sequence[Client]) -> TopicRights:
     """Return the topic permissions that limit a login to its clients' routing keys."""
     is_shared = len({client.id for client in namings}) > 1
     keys = dict.fromkeys(
-        names.escape(key) + (_owner_comment(client.id) if is_shared and client.key_name != client.id else "")
+        names.escape(key)
+        + (_owner_comment(client.id) if is_shared and client.key_name != client.id else "")
         for client in namings
         for key in client.publish_keys
     )
@@ -46,21 +51,29 @@ def is_client_permission(rights: Rights) -> bool:
     return rights.configure == NOTHING and rights.write == CLIENT_WRITE
 
 
-def without_client(rights: Rights, topic: TopicRights, client_id: str) -> tuple[Rights, TopicRights]:
+def without_client(
+    rights: Rights, topic: TopicRights, client_id: str
+) -> tuple[Rights, TopicRights]:
     """Return the permissions of a shared login without one client's inboxes and keys."""
-    inboxes = (inbox for inbox in named_in(rights.read) if inbox not in names.all_inboxes(client_id))
+    inboxes = (
+        inbox for inbox in named_in(rights.read) if inbox not in names.all_inboxes(client_id)
+    )
     keys = [key for key in _alternatives(topic.write) if not _is_key_of(key, client_id)]
-    return replace(rights, read=names.exactly(*inboxes)), replace(topic, write=_any_of(keys), read=NOTHING)
+    return replace(rights, read=names.exactly(*inboxes)), replace(
+        topic, write=_any_of(keys), read=NOTHING
+    )
 
 
 def named_in(pattern: str) -> tuple[str, ...]:
-    """Return the names of which `names.exactly` made a pattern; none if it was made in another way."""
+    """Return the names of which `names.exactly` made a pattern; none if it was made in another
+    way."""
     found = tuple(map(_unescaped, _alternatives(pattern)))
     return found if names.exactly(*found) == pattern else ()
 
 
 def permitted(pattern: str, candidates: Iterable[str]) -> set[str]:
-    """Return the names that a pattern of the broker permits. One that Python cannot read may permit them all."""
+    """Return the names that a pattern of the broker permits. One that Python cannot read may permit
+    them all."""
     try:
         return set(filter(re.compile(pattern or NOTHING).search, candidates))
     except re.error:
@@ -78,7 +91,9 @@ def _owner_comment(client_id: str) -> str:
 
 
 def _any_of(alternatives: Sequence[str]) -> str:
-    return f"^({'|'.join(alternatives)})$" if len(alternatives) > 1 else f"^{''.join(alternatives)}$"
+    return (
+        f"^({'|'.join(alternatives)})$" if len(alternatives) > 1 else f"^{''.join(alternatives)}$"
+    )
 
 
 def _alternatives(pattern: str) -> list[str]:

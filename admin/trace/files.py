@@ -1,7 +1,7 @@
 """Searches the log and its rotated files, plain or gzip.
 
-The bytes are searched for the ids, and only lines with one of them are decoded, so that the disk sets the speed. No
-line is missed or read twice when files are rotated or compressed meanwhile.
+The bytes are searched for the ids, and only lines with one of them are decoded, so that the disk
+sets the speed. No line is missed or read twice when files are rotated or compressed meanwhile.
 """
 
 import gzip
@@ -25,10 +25,16 @@ def files_of(log: Path) -> list[Path]:
     """Return the log and its rotated files (`log.1`, `log-20260102`, `log.2.gz`), oldest first.
 
     While a file is compressed it exists twice; then the plain one counts."""
-    found = [path for path in log.parent.glob(f"{log.name}*") if path == log or path.name[len(log.name)] in ".-"]
+    found = [
+        path
+        for path in log.parent.glob(f"{log.name}*")
+        if path == log or path.name[len(log.name)] in ".-"
+    ]
     plain = {path for path in found if path != log}
     once = [path for path in found if path.suffix != PACKED or path.with_suffix("") not in plain]
-    return sorted((path for path in once if path.is_file()), key=lambda path: path.stat().st_mtime_ns)
+    return sorted(
+        (path for path in once if path.is_file()), key=lambda path: path.stat().st_mtime_ns
+    )
 
 
 class LocalLogs:
@@ -41,24 +47,32 @@ class LocalLogs:
         self._damaged: set[Path] = set()
 
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
-        """Return every event that has or references one of `ids`. Raises EventsError when there is no log."""
+        """Return every event that has or references one of `ids`. Raises EventsError when there is
+        no log."""
         wanted = needles(ids)
         try:
             with ExitStack() as stack:
                 files = self._open_all(stack)
                 if not files:
                     raise EventsError(f"no log at {self._log}")
-                texts = [text for path, file in files for text in self._matching(path, file, wanted)]
+                texts = [
+                    text for path, file in files for text in self._matching(path, file, wanted)
+                ]
         except OSError as error:
             raise EventsError(f"{self._log}: {error.strerror or error}") from None
-        events = map(read_line, dict.fromkeys(texts))  # a copy of the log beside it has the same lines
+        # A copy of the log beside it has the same lines.
+        events = map(read_line, dict.fromkeys(texts))
         return [event for event in events if event is not None and not event.ids.isdisjoint(ids)]
 
     def _open_all(self, stack: ExitStack) -> list[tuple[Path, IO[bytes]]]:
-        """Open all files at once, so that one which is then compressed and removed can still be read."""
+        """Open all files at once, so that one which is then compressed and removed can still be
+        read."""
         while True:
             try:
-                return [(path, stack.enter_context(path.open("rb", buffering=0))) for path in files_of(self._log)]
+                return [
+                    (path, stack.enter_context(path.open("rb", buffering=0)))
+                    for path in files_of(self._log)
+                ]
             except FileNotFoundError:  # removed since it was listed
                 stack.close()
 

@@ -1,4 +1,5 @@
-"""`hubex trace --follow`: show what is known of a message, then each new event that `hubex watch` has of it."""
+"""`hubex trace --follow`: show what is known of a message, then each new event that `hubex watch`
+has of it."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -26,8 +27,11 @@ class Following:
         return True
 
 
-def events_after(watch: WatchClient, number: int, tell: Callable[[str], None]) -> Iterator[MessageEvent]:
-    """Yield the events after a number, without end. `tell` gets a line when the watch goes away or comes back."""
+def events_after(
+    watch: WatchClient, number: int, tell: Callable[[str], None]
+) -> Iterator[MessageEvent]:
+    """Yield the events after a number, without end. `tell` gets a line when the watch goes away or
+    comes back."""
     is_away = False
     while True:
         try:
@@ -42,5 +46,6 @@ def events_after(watch: WatchClient, number: int, tell: Callable[[str], None]) -
             tell("`hubex watch` answers again")
         if found.events and found.oldest > number + 1:
             tell("`hubex watch` has lost some events: they are in the log only")
-        is_away, number = False, found.last
+        is_away = False
+        number = found.last
         yield from (each.event for each in found.events)

@@ -1,4 +1,5 @@
-"""Finds messages for `hubex trace` and for the operators' page: by any id, or by parties, state and time."""
+"""Finds messages for `hubex trace` and for the operators' page: by any id, or by parties, state and
+time."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -36,16 +37,25 @@ def by_id(
 
 
 def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[TracedMessage], str]:
-    """Return the messages that match the query's filters, oldest first, and a warning if there are more.
+    """Return the messages that match the query's filters, oldest first, and a warning if there are
+    more.
 
     `state` is a `State`, `OVERDUE`, "unreported" for those with a recorded report, or "" for any.
-    Raises EventsError."""
+    Raises EventsError.
+    """
     watch = WatchClient(settings.watch)
-    events = [each.event for each in watch.events(replace(query, **_BY_STATE.get(state, {}))).events]
+    events = [
+        each.event for each in watch.events(replace(query, **_BY_STATE.get(state, {}))).events
+    ]
     ids = {event.distribution_id for event in events} - {""}
-    # Ask again by id, because answers go the other way. A message that the hub could not read may have none.
+    # Ask again by id, because answers go the other way. A message that the hub could not read may
+    # have none.
     found = describe_messages(watch.find({*ids, *map(own_id, ids)}))
-    nameless = [describe_messages([event])[0] for event in events if not event.distribution_id and event.outcome]
+    nameless = [
+        describe_messages([event])[0]
+        for event in events
+        if not event.distribution_id and event.outcome
+    ]
     wanted = {OVERDUE: State.DELIVERED, Action.UNREPORTED: ""}.get(state, state)
     messages = [message for message in found if message.distribution_id in ids] + nameless
     messages = [message for message in messages if wanted in ("", message.outcome)]
@@ -61,24 +71,30 @@ def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[Tr
 def find_events(
     settings: Config, identifier: str, tell: Callable[[str], None], log: Path | None = None
 ) -> list[MessageEvent]:
-    """Return the events related to an id: from `log` if given, else from the watch, else from this machine's log.
+    """Return the events related to an id: from `log` if given, else from the watch, else from this
+    machine's log.
 
-    `tell` gets a line for whatever limits the answer. Raises EventsError if no source can be read."""
+    `tell` gets a line for whatever limits the answer. Raises EventsError if no source can be read.
+    """
     if log is not None:
         return find_related_events(LocalLogs(log.absolute(), tell).find, identifier)
-    target, watch = settings.log.target, WatchClient(settings.watch)
+    target = settings.log.target
+    watch = WatchClient(settings.watch)
     try:
         if not watch.summary().hears:
             tell(f"{NOT_HEARING}: the last events may be missing")
         events = find_related_events(watch.find, identifier)
     except EventsError as error:
         if target == STDOUT_TARGET:
-            raise EventsError(f"{error}, and the log goes to standard output: use --log FILE") from None
+            raise EventsError(
+                f"{error}, and the log goes to standard output: use --log FILE"
+            ) from None
         tell(f"this machine only: {error}")
     else:
         has_log = target != STDOUT_TARGET and Path(target).exists()
         if has_log and any(status.state is State.SENT for status in statuses(events)):
-            # A killed worker may have logged a record, but not sent it to the watch (docs/reference/logs.md#events).
+            # A killed worker may have logged a record, but not sent it to the watch
+            # (docs/reference/logs.md#events).
             return events + find_related_events(LocalLogs(Path(target), tell).find, identifier)
         if events:
             return events

@@ -1,4 +1,5 @@
-"""Describes messages for people: their state in words, and what happened to them, where and when. Pure."""
+"""Describes messages for people: their state in words, and what happened to them, where and when.
+Pure."""
 
 import textwrap
 from collections.abc import Callable, Collection, Iterable
@@ -39,7 +40,8 @@ WHY_UNTOLD: Final[dict[str, str]] = {
 
 
 class Stage(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One thing that happened. `replica` is host/worker; `duration_ms` runs from the delivery to the last confirm."""
+    """One thing that happened. `replica` is host/worker; `duration_ms` runs from the delivery to
+    the last confirm."""
 
     at: datetime
     what: str
@@ -50,8 +52,9 @@ class Stage(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One message. `state` is in words, `outcome` for programs; `about` is the id that an acknowledgement or an error
-    refers to."""
+    """One message. `state` is in words, `outcome` for programs; `about` is the id that an
+    acknowledgement or an error refers to.
+    """
 
     distribution_id: str
     state: str
@@ -76,21 +79,27 @@ class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 def logged_forms(identifier: str) -> set[str]:
-    """Return the forms that an id may have in an event: as it is, or redacted if it does not look like an id."""
+    """Return the forms that an id may have in an event: as it is, or redacted if it does not look
+    like an id."""
     return {identifier, redact(identifier)}
 
 
-def find_related_events(find: Callable[[Collection[str]], list[MessageEvent]], identifier: str) -> list[MessageEvent]:
-    """Return the events of the messages with this id, of their answers, and of the messages that they answer."""
+def find_related_events(
+    find: Callable[[Collection[str]], list[MessageEvent]], identifier: str
+) -> list[MessageEvent]:
+    """Return the events of the messages with this id, of their answers, and of the messages that
+    they answer."""
     asked = logged_forms(identifier)
     events = find(asked)
     ids = {event.distribution_id for event in events} - {""}
-    if asked & ids:  # a distributionID: its answers name it, so only a message that it answers is missing
+    # A distributionID: its answers name it, so only a message that it answers is missing.
+    if asked & ids:
         own = (event for event in events if event.distribution_id in asked)
         missing = {each.references for event in own for each in event.per_reference()} - {""}
     else:  # a messageId or caseId: answers and undecoded copies do not have it
         missing = {*ids}
-    missing |= {*map(own_id, ids)} - ids  # an answer to a part of a converted message names the whole
+    # An answer to a part of a converted message names the whole.
+    missing |= {*map(own_id, ids)} - ids
     if not missing:
         return events
     return [*events, *(event for event in find(ids | missing) if event.ids.isdisjoint(asked))]
@@ -102,11 +111,15 @@ def describe_messages(events: Iterable[MessageEvent]) -> list[TracedMessage]:
 
 
 def describe(status: Status) -> TracedMessage:
-    subject, last = status.subject, status.last
+    subject = status.subject
+    last = status.last
     since_last = (*status.events[status.events.index(last) :], status.answer or last)
     recorded = next((event for event in reversed(since_last) if event.unreported), None)
-    is_refused = last.action == Action.REFUSED and not last.dead_in  # another copy may be acknowledged
-    has_cause = recorded or is_refused or last.action == Action.FORWARDED or status.state in _WITH_CAUSE
+    # Another copy may be acknowledged.
+    is_refused = last.action == Action.REFUSED and not last.dead_in
+    has_cause = (
+        recorded or is_refused or last.action == Action.FORWARDED or status.state in _WITH_CAUSE
+    )
     return TracedMessage(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
@@ -130,7 +143,11 @@ def describe(status: Status) -> TracedMessage:
 def _state_text(status: Status) -> str:
     last = status.last
     if status.answer is not None:
-        other = ", but another copy was refused" if last.action == Action.REFUSED and not last.dead_in else ""
+        other = (
+            ", but another copy was refused"
+            if last.action == Action.REFUSED and not last.dead_in
+            else ""
+        )
         return f"{_answered(status.answer)} ({status.answer.distribution_id}){other}"
     if status.state is State.LOST:
         told = "was not told" if last.unreported else "was told to send it again (500)"
@@ -140,27 +157,41 @@ def _state_text(status: Status) -> str:
         return f"not delivered: {last.reason} in {last.dead_in}, its sender {told}"
     return {
         State.SENT: "in the router's hands",
-        State.DELIVERED: "put into its inbox" if status.subject.references else IN_INBOX,  # nobody answers an answer
+        # Nobody answers an answer.
+        State.DELIVERED: "put into its inbox" if status.subject.references else IN_INBOX,
         State.REFUSED: f"refused {last.status_code} {last.reason}",
         State.RETRIED: f"waits for another try ({last.reason})",
         State.PARKED: f"parked ({last.reason})",
-        State.DISCARDED: "only recorded, put into no inbox" if last.unreported else f"discarded ({last.reason})",
+        State.DISCARDED: "only recorded, put into no inbox"
+        if last.unreported
+        else f"discarded ({last.reason})",
         State.EXPIRED: "expired while it was parked",
-    }.get(status.state, "overdue, and nothing else is known" if last.action in _NOTICES else last.action)
+    }.get(
+        status.state,
+        "overdue, and nothing else is known" if last.action in _NOTICES else last.action,
+    )
 
 
 def _untold(event: MessageEvent) -> str:
-    what = {Action.UNREPORTED: " that it is overdue", Action.FORWARDED: " what was left out"}.get(event.action, "")
+    what = {Action.UNREPORTED: " that it is overdue", Action.FORWARDED: " what was left out"}.get(
+        event.action, ""
+    )
     code = f" ({event.status_code})" if event.status_code else ""
-    return f"{event.unreported_to} was not told{what}{code}: {WHY_UNTOLD.get(event.unreported, event.unreported)}"
+    return (
+        f"{event.unreported_to} was not told{what}{code}: "
+        f"{WHY_UNTOLD.get(event.unreported, event.unreported)}"
+    )
 
 
 def _answered(answer: MessageEvent) -> str:
     if answer.kind != "Ack":
-        return "answered with an error"  # which proves no reception: a partner hub may have written it
+        # Which proves no reception: a partner hub may have written it.
+        return "answered with an error"
     if answer.ack_refused:
         return "delivered and refused by its recipient"
-    return "delivered and " + ("failed at its recipient" if answer.ack_step == ERROR_STEP else "acknowledged")
+    return "delivered and " + (
+        "failed at its recipient" if answer.ack_step == ERROR_STEP else "acknowledged"
+    )
 
 
 _FROM: Final = {
@@ -188,13 +219,21 @@ def stage_of(event: MessageEvent) -> Stage:
     replica = f"{event.host}/worker-{event.worker}" if event.worker is not None else event.host
     if event.action == Action.RECEIVED:
         return Stage(
-            at=event.at, what=_received(event), queue=event.queue, replica=replica, detail=_received_how(event)
+            at=event.at,
+            what=_received(event),
+            queue=event.queue,
+            replica=replica,
+            detail=_received_how(event),
         )
     at = event.at + timedelta(microseconds=event.duration_ns // 1000)
-    what = (_UNTOLD.get(event.action) if event.unreported else None) or _BECAME.get(event.action, event.action)
+    what = (_UNTOLD.get(event.action) if event.unreported else None) or _BECAME.get(
+        event.action, event.action
+    )
     return Stage(
         at=at,
-        what="refused, sender not told" if event.action == Action.REFUSED and not event.queue else what,
+        what="refused, sender not told"
+        if event.action == Action.REFUSED and not event.queue
+        else what,
         queue=event.queue,
         replica=replica,
         duration_ms=event.duration_ns / 1e6 if event.duration_ns else None,
@@ -214,26 +253,41 @@ def _received(event: MessageEvent) -> str:
 def _received_how(event: MessageEvent) -> str:
     return ", ".join(
         word
-        for word, holds in ((f"attempt {event.attempt + 1}", event.attempt), ("redelivered", event.redelivered))
+        for word, holds in (
+            (f"attempt {event.attempt + 1}", event.attempt),
+            ("redelivered", event.redelivered),
+        )
         if holds
     )
 
 
 def _how(event: MessageEvent) -> str:
     code = str(event.status_code or "")
-    is_said = event.action in (*_NOTICES, Action.LOST) or event.reason == names.REASON_READS_NO_REPORTS
+    is_said = (
+        event.action in (*_NOTICES, Action.LOST) or event.reason == names.REASON_READS_NO_REPORTS
+    )
     said = (code, "" if is_said else event.reason, f"in {event.dead_in}" if event.dead_in else "")
-    has_verdict = event.action in _NOTICES and event.reason in VERDICTS.keys() - {Reason.UNKNOWN, Reason.SERVED}
+    has_verdict = event.action in _NOTICES and event.reason in VERDICTS.keys() - {
+        Reason.UNKNOWN,
+        Reason.SERVED,
+    }
     verdict = f"its recipient {VERDICTS[event.reason]}" if has_verdict else ""
     if event.action in _NOTICES and event.reason == Reason.ACK_REFUSED:
         verdict = "the hub refused its recipient's acknowledgement"
     changes = (("converted to", event.converted), ("lost:", event.lost), ("filled:", event.filled))
     marks = [f"{label} {text}" for label, text in changes if text]
-    says = ("says refused" if event.ack_refused else "", f"says {event.ack_step}" if event.ack_step else "")
+    says = (
+        "says refused" if event.ack_refused else "",
+        f"says {event.ack_step}" if event.ack_step else "",
+    )
     marked = ("marked possible duplicate" if event.possible_duplicate else "",)
     recorded = f"report only recorded ({event.unreported})" if event.unreported else ""
     quota = "over quota: its recipient does not read" if event.over_quota else ""
-    return ", ".join(filter(None, (" ".join(filter(None, said)), verdict, quota, *marks, *says, *marked, recorded)))
+    return ", ".join(
+        filter(
+            None, (" ".join(filter(None, said)), verdict, quota, *marks, *says, *marked, recorded)
+        )
+    )
 
 
 # ---- as text for people --------------------------------------------------------------------------
@@ -242,10 +296,16 @@ LIST_COLUMNS: Final = 80
 
 
 def message_text(message: TracedMessage) -> str:
-    """Format a message: its state, the cause of a report, its parties, then its stages. Only a long id exceeds 80
-    columns."""
-    heading = [printable(message.distribution_id) or "(no distributionID)", *_filled(message.state.split(), " ", "  ")]
-    parties = f"{message.sender} → {message.recipient}" if message.sender or message.recipient else ""
+    """Format a message: its state, the cause of a report, its parties, then its stages. Only a long
+    id exceeds 80 columns.
+    """
+    heading = [
+        printable(message.distribution_id) or "(no distributionID)",
+        *_filled(message.state.split(), " ", "  "),
+    ]
+    parties = (
+        f"{message.sender} → {message.recipient}" if message.sender or message.recipient else ""
+    )
     facts = (
         ("", f"{message.kind} {message.use_case}".strip()),
         ("", parties),
@@ -260,10 +320,12 @@ def message_text(message: TracedMessage) -> str:
 
 
 def list_text(message: TracedMessage) -> str:
-    """Format a message for a list: its time and id, then its parties and state. Only a long id exceeds 80 columns."""
+    """Format a message for a list: its time and id, then its parties and state. Only a long id
+    exceeds 80 columns."""
     state = message.state.partition(" (")[0]
     about = f"{message.sender} → {message.recipient}  {message.use_case or message.kind}: {state}"
-    if not (message.sender or message.recipient):  # it was refused undecoded, so only its cause says something
+    # It was refused undecoded, so only its cause says something.
+    if not (message.sender or message.recipient):
         about = f"{state}: {message.cause.partition(' / ')[2]}".removesuffix(": ")
     heading = f"{message.stages[0].at:%d %H:%M:%S}  {printable(message.distribution_id)}"
     return "\n".join([heading, *_indented(about), *_indented(message.unreported)])
@@ -271,12 +333,17 @@ def list_text(message: TracedMessage) -> str:
 
 def _indented(text: str) -> list[str]:
     return textwrap.wrap(
-        printable(text), LIST_COLUMNS, initial_indent="  ", subsequent_indent="  ", break_on_hyphens=False
+        printable(text),
+        LIST_COLUMNS,
+        initial_indent="  ",
+        subsequent_indent="  ",
+        break_on_hyphens=False,
     )
 
 
 def _filled(pieces: Iterable[str], gap: str, indent: str) -> list[str]:
-    """Fill indented lines with pieces, none of which is broken: an id must stay whole, to be copied."""
+    """Fill indented lines with pieces, none of which is broken: an id must stay whole, to be
+    copied."""
     lines: list[str] = []
     for piece in map(printable, filter(None, pieces)):
         if lines and len(lines[-1] + gap + piece) <= LIST_COLUMNS:
@@ -290,14 +357,18 @@ def stage_text(stage: Stage) -> str:
     """Format a stage: when (UTC) and what, then where, then how."""
     at = f"{stage.at:%Y-%m-%d %H:%M:%S}.{stage.at.microsecond // 1000:03d}Z"
     took = f"{stage.duration_ms:.1f} ms" if stage.duration_ms is not None else ""
-    where, how = _filled((stage.queue, stage.replica), "  ", " " * 6), _filled(stage.detail.split(), " ", " " * 6)
+    where = _filled((stage.queue, stage.replica), "  ", " " * 6)
+    how = _filled(stage.detail.split(), " ", " " * 6)
     return "\n".join([*_filled((at, stage.what, took), "  ", "  "), *where, *how])
 
 
 def verdict_text(verdict: ClientStatus) -> str:
     """Format a verdict: who and why, where and since when, what waits, and whom to call."""
     who = (f"{verdict.client}{' (test client)' * verdict.is_test}:", VERDICTS[verdict.reason])
-    since = verdict.since and f"at least since {datetime.fromtimestamp(verdict.since, UTC):%Y-%m-%d %H:%M:%S}Z"
+    since = (
+        verdict.since
+        and f"at least since {datetime.fromtimestamp(verdict.since, UTC):%Y-%m-%d %H:%M:%S}Z"
+    )
     where = (*(f"vhost {vhost}" for vhost in verdict.vhosts), since or "")
     counts = (
         (verdict.overdue, "{} message{} overdue"),
@@ -305,5 +376,9 @@ def verdict_text(verdict: ClientStatus) -> str:
         (verdict.messages, "{} message{} in its inbox"),
     )
     waits = ", ".join(words.format(count, "s" * (count > 1)) for count, words in counts if count)
-    phone = f"telephone {verdict.phone}" if verdict.phone else "no telephone number in the directory"
-    return "\n".join([*_filled(who, " ", ""), *_filled(where, "  ", "  "), *_indented(waits), *_indented(phone)])
+    phone = (
+        f"telephone {verdict.phone}" if verdict.phone else "no telephone number in the directory"
+    )
+    return "\n".join(
+        [*_filled(who, " ", ""), *_filled(where, "  ", "  "), *_indented(waits), *_indented(phone)]
+    )

@@ -1,4 +1,5 @@
-"""Saves the evidence of a failed run: all logs, the load's journals, and a table of unmarked duplicates.
+"""Saves the evidence of a failed run: all logs, the load's journals, and a table of unmarked
+duplicates.
 
 None of it contains payload.
 """
@@ -16,14 +17,25 @@ from router.core.directory.clients import Client
 
 JOURNALS: Final = ("*.sent", "*.read")
 COPIES_HEADING: Final = (
-    "message", "at_s", "what", "inbox", "marked", "redelivered", "delivery_count", "connection", "publish",
+    "message",
+    "at_s",
+    "what",
+    "inbox",
+    "marked",
+    "redelivered",
+    "delivery_count",
+    "connection",
+    "publish",
     "first_seen_ms",
-)  # fmt: skip
+)
 _READ: Final = (RecordKind.RECEIVED, RecordKind.REREAD)
 
 
-def keep(cluster: LocalCluster, folder: Path, results: Path, pairs: Sequence[tuple[Client, Client]]) -> Path:
-    """Copy the logs and journals of the run in `folder` into a new folder of `results`; return it. Raises OSError."""
+def keep(
+    cluster: LocalCluster, folder: Path, results: Path, pairs: Sequence[tuple[Client, Client]]
+) -> Path:
+    """Copy the logs and journals of the run in `folder` into a new folder of `results`; return it.
+    Raises OSError."""
     kept = results / f"{time.strftime('%Y%m%dT%H%M%S')}-chaos-logs"
     sources = {node.short_name: node.folder / "log" for node in cluster.nodes} | {"router": folder}
     if cluster.balancer:
@@ -36,7 +48,9 @@ def keep(cluster: LocalCluster, folder: Path, results: Path, pairs: Sequence[tup
     inboxes = inboxes_of(pairs)
     for journal in (path for pattern in JOURNALS for path in (folder / "load").glob(pattern)):
         shutil.copyfile(journal, kept / journal.name)
-        if rows := ["\t".join(row) for row in unmarked_copies(list(records(journal)), senders, inboxes)]:
+        if rows := [
+            "\t".join(row) for row in unmarked_copies(list(records(journal)), senders, inboxes)
+        ]:
             table = kept / f"{journal.name}.copies.tsv"
             table.write_text("\n".join(("\t".join(COPIES_HEADING), *rows, "")), encoding="utf-8")
     return kept
@@ -45,7 +59,8 @@ def keep(cluster: LocalCluster, folder: Path, results: Path, pairs: Sequence[tup
 def unmarked_copies(
     found: Iterable[Record], senders: Sequence[str], inboxes: Sequence[str]
 ) -> Iterator[tuple[str, ...]]:
-    """Yield a row under `COPIES_HEADING` for every reading of each message that arrived unmarked more than once."""
+    """Yield a row under `COPIES_HEADING` for every reading of each message that arrived unmarked
+    more than once."""
     readings: dict[tuple[int, int], list[Record]] = {}
     for each in found:
         if each.kind in _READ and each.client != NOWHERE:
@@ -58,6 +73,9 @@ def unmarked_copies(
                     f"{each.nanoseconds / 1e9:.6f}",
                     RecordKind(each.kind).name.lower(),
                     inboxes[each.place],
-                    *(str(int(fact)) for fact in (each.marked, each.redelivered, each.delivery_count)),
+                    *(
+                        str(int(fact))
+                        for fact in (each.marked, each.redelivered, each.delivery_count)
+                    ),
                     *(str(fact) for fact in (each.connection, each.publish, each.first_seen)),
                 )

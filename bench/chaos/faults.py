@@ -1,6 +1,7 @@
 """The faults of a chaos run, and their order. Pure.
 
-A seed always gives the same faults, victims and order. Each round has every kind of fault once, shuffled.
+A seed always gives the same faults, victims and order. Each round has every kind of fault once,
+shuffled.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -56,7 +57,8 @@ class FaultKind(Struct, frozen=True):
 
     @property
     def outlasts_limit(self) -> bool:
-        """Whether the hub must go on while the fault lasts: waiting for its end would pass the limit."""
+        """Whether the hub must go on while the fault lasts: waiting for its end would pass the
+        limit."""
         return 0 < self.gap_limit_seconds < self.seconds
 
 
@@ -69,7 +71,8 @@ NODE_LIMIT_SECONDS: Final = 30.0
 LINK_LIMIT_SECONDS: Final = 45.0
 """The limits for the loss of one node, and of the link between two (docs/delivery.md#delays)."""
 BEYOND_SECONDS: Final = 10.0
-"""These faults outlast their limit by this much, which distinguishes a stall from a slow failover."""
+"""These faults outlast their limit by this much, which distinguishes a stall from a slow
+failover."""
 
 KINDS: Final = (
     FaultKind(Act.KILL, Victim.WORKER, 0.0, 2.0),  # its supervisor starts it again
@@ -103,15 +106,21 @@ class Fault(Struct, frozen=True):
 def kinds_of(
     victims: Collection[Victim], freeze_seconds: float = 0.0, cut_seconds: float = 0.0
 ) -> tuple[FaultKind, ...]:
-    """Return the kinds of fault that strike these victims. A duration other than 0 replaces the kinds' own.
+    """Return the kinds of fault that strike these victims. A duration other than 0 replaces the
+    kinds' own.
 
     A frozen node has no limit when it is the only one.
     """
     seconds = {Act.FREEZE: freeze_seconds, Act.CUT: cut_seconds}
     alone = FaultKind(Act.FREEZE, Victim.LEADER, FREEZE_SECONDS)
-    kinds = (alone if kind.name == alone.name and Victim.FOLLOWER not in victims else kind for kind in KINDS)
+    kinds = (
+        alone if kind.name == alone.name and Victim.FOLLOWER not in victims else kind
+        for kind in KINDS
+    )
     return tuple(
-        replace(kind, seconds=seconds.get(kind.act) or kind.seconds) for kind in kinds if kind.victim in victims
+        replace(kind, seconds=seconds.get(kind.act) or kind.seconds)
+        for kind in kinds
+        if kind.victim in victims
     )
 
 

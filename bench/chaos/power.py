@@ -1,6 +1,8 @@
-"""A power cut of the whole site, and the check that the hub says nothing false after it (docs/delivery.md#power-cuts).
+"""A power cut of the whole site, and the check that the hub says nothing false after it
+(docs/delivery.md#power-cuts).
 
-Just before each cut, a command changes the directory. The streams then lose that change and all that came after it.
+Just before each cut, a command changes the directory. The streams then lose that change and all
+that came after it.
 """
 
 import contextlib
@@ -26,10 +28,16 @@ LOOK_SECONDS: Final = 0.5
 
 
 class PowerCuts:
-    """A context manager that runs the hub's watch. `untrue` collects what the hub got wrong after the cuts."""
+    """A context manager that runs the hub's watch. `untrue` collects what the hub got wrong after
+    the cuts."""
 
-    def __init__(self, cluster: LocalCluster, hub: BenchHub, router: RouterUnderTest, folder: Path) -> None:
-        self._cluster, self._hub, self._router, self._folder = cluster, hub, router, folder
+    def __init__(
+        self, cluster: LocalCluster, hub: BenchHub, router: RouterUnderTest, folder: Path
+    ) -> None:
+        self._cluster = cluster
+        self._hub = hub
+        self._router = router
+        self._folder = folder
         self._stream_sizes: dict[Path, int] = {}
         self._confirmed_number = 0
         self.untrue: list[str] = []
@@ -43,13 +51,24 @@ class PowerCuts:
 
     def _start_watch(self) -> HubexProcess:
         port = self._hub.config.watch.port
-        return HubexProcess(self._hub.config_file, self._folder, port, WATCH, name="watch", ready_page="/livez")
+        return HubexProcess(
+            self._hub.config_file, self._folder, port, WATCH, name="watch", ready_page="/livez"
+        )
 
     def prepare(self) -> None:
-        """Note what the kernel has written so far, and then change the directory. Raises ManagementError."""
+        """Note what the kernel has written so far, and then change the directory. Raises
+        ManagementError."""
         self.check_reports()
-        self._stream_sizes = {file: size for node in self._cluster.nodes for file, size in node.stream_sizes().items()}
-        applied = change(self._hub.config, self._hub.api, _with_new_rule, Options("bench chaos"), say=lambda _: None)
+        self._stream_sizes = {
+            file: size for node in self._cluster.nodes for file, size in node.stream_sizes().items()
+        }
+        applied = change(
+            self._hub.config,
+            self._hub.api,
+            _with_new_rule,
+            Options("bench chaos"),
+            say=lambda _: None,
+        )
         self._confirmed_number = applied.version.number
 
     def cut(self) -> None:
@@ -72,15 +91,22 @@ class PowerCuts:
         self._watch = self._start_watch()
 
     def check_directory(self) -> None:
-        """Check that the router, which must be ready, routes by the last version that was confirmed."""
+        """Check that the router, which must be ready, routes by the last version that was
+        confirmed."""
         if not wait_until(lambda: self._router.directory_number() > 0, CHECK_SECONDS, LOOK_SECONDS):
             self.untrue.append("after a power cut, health names no version of the directory")
         elif (number := self._router.directory_number()) != self._confirmed_number:
-            self.untrue.append(f"after a power cut, the directory has version {number}, not {self._confirmed_number}")
+            self.untrue.append(
+                f"after a power cut, the directory has version {number}, "
+                f"not {self._confirmed_number}"
+            )
 
     def check_reports(self) -> None:
-        """Check that the watch has told no sender anything: no message has a deadline here, and no data are lost."""
-        if not wait_until(lambda: self._watch.gauge("hubex_watch_active")[0] > 0, CHECK_SECONDS, LOOK_SECONDS):
+        """Check that the watch has told no sender anything: no message has a deadline here, and no
+        data are lost."""
+        if not wait_until(
+            lambda: self._watch.gauge("hubex_watch_active")[0] > 0, CHECK_SECONDS, LOOK_SECONDS
+        ):
             self.untrue.append("the watch does not work")
         elif count := int(self._watch.gauge("hubex_watch_notices_total")[0]):
             self.untrue.append(f"the watch has reported {count} messages as lost")
@@ -89,4 +115,6 @@ class PowerCuts:
 def _with_new_rule(before: Version | None) -> Content:
     """Return the directory with a rule of a new name, which forbids nothing that the load sends."""
     name = f"before-the-cut-{before.number if before else 0}"
-    return replace(content_of(before), sharing=Policy(rule=(SharingRule(name, False, use_cases=("RS-URL",)),)))
+    return replace(
+        content_of(before), sharing=Policy(rule=(SharingRule(name, False, use_cases=("RS-URL",)),))
+    )

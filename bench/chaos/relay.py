@@ -1,7 +1,7 @@
 """The router's connections to the broker lead through this process: `python -m bench.chaos.relay`.
 
-While it is stopped (SIGSTOP), connections stay open, the kernel accepts new ones, and no byte passes: a partition, as
-both ends see it.
+While it is stopped (SIGSTOP), connections stay open, the kernel accepts new ones, and no byte
+passes: a partition, as both ends see it.
 """
 
 import asyncio

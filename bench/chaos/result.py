@@ -1,8 +1,8 @@
 """What a chaos run found: a row for each fault, and the ledger's verdict. Pure.
 
-Nothing was broken when every confirmed message is accounted for and the hub recovered from each fault, and went on
-without a frozen or cut-off node. The run is complete when each kind of fault has struck while the router had enough
-messages in hand.
+Nothing was broken when every confirmed message is accounted for and the hub recovered from each
+fault, and went on without a frozen or cut-off node. The run is complete when each kind of fault has
+struck while the router had enough messages in hand.
 """
 
 from collections.abc import Iterable
@@ -30,7 +30,8 @@ class Strike(Struct, frozen=True, kw_only=True):
     unconfirmed: int
     """Unconfirmed outputs, by the same metrics."""
     owed: int
-    """Messages that were confirmed but neither delivered nor reported when the fault struck, by the journals."""
+    """Messages that were confirmed but neither delivered nor reported when the fault struck, by the
+    journals."""
     gap_seconds: float
     """The longest time without any arrival, from the fault to the recovery."""
     client_gap_seconds: float
@@ -69,13 +70,18 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """The broken promises. A client's long wait is one only if the fault itself lasted longer than the limit."""
+        """The broken promises. A client's long wait is one only if the fault itself lasted longer
+        than the limit."""
         stalled = (each for each in self.strikes if each.late and each.kind.outlasts_limit)
         return (
             *self.verdict.faults,
             *self.untrue,
             *(f"{each.kind.name}: the hub did not go on" for each in stalled),
-            *(f"{each.kind.name}: no recovery" for each in self.strikes if each.recovery_seconds is None),
+            *(
+                f"{each.kind.name}: no recovery"
+                for each in self.strikes
+                if each.recovery_seconds is None
+            ),
         )
 
     @property
@@ -86,13 +92,18 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
     @property
     def helped(self) -> tuple[str, ...]:
         """Nodes that the bench had to start again, as an operator would, and after which fault."""
-        return tuple(f"{each.who} after {each.kind.name}" for each in self.strikes if not each.whole_by_itself)
+        return tuple(
+            f"{each.who} after {each.kind.name}"
+            for each in self.strikes
+            if not each.whole_by_itself
+        )
 
     @property
     def late(self) -> tuple[str, ...]:
         """Gaps above their limit, each for the recipient that waited longest."""
         return tuple(
-            f"{each.kind.name}: {each.client_gap_seconds:.1f} s of at most {each.kind.gap_limit_seconds:g} s"
+            f"{each.kind.name}: "
+            f"{each.client_gap_seconds:.1f} s of at most {each.kind.gap_limit_seconds:g} s"
             for each in self.strikes
             if each.late
         )
@@ -113,9 +124,17 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
 
 
 TIMELINE_HEADING: Final = (
-    "at s", "fault", "victim", "unsettled", "unconfirmed", "owed", "gap s", "client's gap s", "limit s",
+    "at s",
+    "fault",
+    "victim",
+    "unsettled",
+    "unconfirmed",
+    "owed",
+    "gap s",
+    "client's gap s",
+    "limit s",
     "recovered in s",
-)  # fmt: skip
+)
 
 
 def timeline_row(each: Strike) -> tuple[str, ...]:
@@ -138,12 +157,14 @@ def summary(found: Chaos) -> Iterable[str]:
     """Yield the lines that follow the timeline."""
     verdict = found.verdict
     yield (
-        f"seed {found.seed}, {found.nodes} nodes, {found.workers} workers, {found.clients} clients: "
+        f"seed {found.seed}, {found.nodes} nodes, {found.workers} workers, "
+        f"{found.clients} clients: "
         f"{found.offered_rate:.0f} messages/s offered for {found.seconds:.0f} s"
     )
     yield (
         f"{verdict.confirmed} confirmed ({verdict.resent} sent again): lost {verdict.lost}, "
-        f"unmarked duplicates {verdict.unmarked_duplicates}, marked duplicates {verdict.marked_duplicates}, "
+        f"unmarked duplicates {verdict.unmarked_duplicates}, "
+        f"marked duplicates {verdict.marked_duplicates}, "
         f"disorder {verdict.disorder}, marked disorder {verdict.marked_disorder}, "
         f"given again by the broker {verdict.reread}"
     )
@@ -153,4 +174,8 @@ def summary(found: Chaos) -> Iterable[str]:
         yield f"the broker was not whole again by itself: {'; '.join(found.helped)}"
     if found.unshown:
         yield f"INCOMPLETE: {'; '.join(found.unshown)}"
-    yield f"BROKEN: {'; '.join(found.faults)}" if found.faults else "kept: every confirmed message is accounted for"
+    yield (
+        f"BROKEN: {'; '.join(found.faults)}"
+        if found.faults
+        else "kept: every confirmed message is accounted for"
+    )

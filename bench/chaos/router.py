@@ -14,12 +14,17 @@ RELAY_SECONDS: Final = 10.0
 
 
 class RouterUnderTest:
-    """A context manager that runs a router behind a relay. `broker` overrides keys of that section of its settings."""
+    """A context manager that runs a router behind a relay. `broker` overrides keys of that section
+    of its settings."""
 
     def __init__(self, hub: BenchHub, folder: Path, **broker: int) -> None:
-        self._hub, self._folder, self._broker = hub, folder, broker
+        self._hub = hub
+        self._folder = folder
+        self._broker = broker
         there = hub.config.broker
-        self._relay = ChildProcess("bench.chaos.relay", RelayJob(there.host, there.port), folder / "relay.stderr")
+        self._relay = ChildProcess(
+            "bench.chaos.relay", RelayJob(there.host, there.port), folder / "relay.stderr"
+        )
         self._process: HubexProcess | None = None
 
     def __enter__(self) -> Self:
@@ -51,15 +56,22 @@ class RouterUnderTest:
         return [process.pid for process in tree(self.running.pid)[1:]]
 
     def in_hand(self) -> tuple[int, int]:
-        """Return the numbers of unacknowledged inputs and unconfirmed outputs, from the router's metrics."""
-        unsettled, unconfirmed = self.running.gauge("hubex_unsettled_inputs", "hubex_unconfirmed_outputs")
+        """Return the numbers of unacknowledged inputs and unconfirmed outputs, from the router's
+        metrics."""
+        unsettled, unconfirmed = self.running.gauge(
+            "hubex_unsettled_inputs", "hubex_unconfirmed_outputs"
+        )
         return int(unsettled), int(unconfirmed)
 
     def directory_number(self) -> int:
-        """Return the version of the directory that the router's health names; 0 if it names none."""
+        """Return the version of the directory that the router's health names; 0 if it names
+        none."""
         report = self.running.health()
         parts = (part for part in report.parts if part.kind is PartKind.DIRECTORY) if report else ()
-        return next((int(part.why.removeprefix("version ")) for part in parts if part.health is Health.UP), 0)
+        return next(
+            (int(part.why.removeprefix("version ")) for part in parts if part.health is Health.UP),
+            0,
+        )
 
     @property
     def relay_pid(self) -> int:

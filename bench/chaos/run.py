@@ -1,6 +1,8 @@
-"""`hubex bench chaos`: a load on the whole hub, one fault after the other, and the ledger's verdict at the end.
+"""`hubex bench chaos`: a load on the whole hub, one fault after the other, and the ledger's verdict
+at the end.
 
-A fault strikes while the router has messages in hand. The next one comes only after the hub has recovered.
+A fault strikes while the router has messages in hand. The next one comes only after the hub has
+recovered.
 """
 
 import time
@@ -28,8 +30,9 @@ from deploy.local import LocalCluster
 
 # The load.
 RATE: Final = 100.0
-"""Messages a second: three times a nation's peak, and what three nodes hold on two shared cores with room for a
-backlog. Overload would be no verdict on the hub."""
+"""Messages a second: three times a nation's peak, and what three nodes hold on two shared cores
+with room for a backlog. Overload would be no verdict on the hub.
+"""
 CLIENTS: Final = 30
 RUN_UP_MESSAGES: Final = 5
 """The messages for each client before the first fault."""
@@ -53,13 +56,16 @@ TRIES_MAX: Final = 4
 # After it.
 LOOK_SECONDS: Final = 0.2
 RECOVERY_SECONDS: Final = 180.0
-"""The longest back-off (30 s), a missing confirm (30 s) and all retry delays (71 s), one after the other."""
+"""The longest back-off (30 s), a missing confirm (30 s) and all retry delays (71 s), one after the
+other."""
 WHOLE_SECONDS: Final = 30.0
-"""The time for the cluster to be complete again: a node boots in ten seconds, and HAProxy uses it after two more."""
+"""The time for the cluster to be complete again: a node boots in ten seconds, and HAProxy uses it
+after two more."""
 
 
 class ChaosOptions(Struct, frozen=True, kw_only=True):
-    """The options of a run. It lasts `seconds`, and longer if some of `kinds` have not struck yet."""
+    """The options of a run. It lasts `seconds`, and longer if some of `kinds` have not struck
+    yet."""
 
     seed: int
     seconds: float
@@ -74,17 +80,27 @@ class ChaosRun:
     """A run on a running cluster. `folder` gets the hub's files, its log and the journals."""
 
     def __init__(
-        self, cluster: LocalCluster, folder: Path, options: ChaosOptions, say: Say, vhost: str = "chaos"
+        self,
+        cluster: LocalCluster,
+        folder: Path,
+        options: ChaosOptions,
+        say: Say,
+        vhost: str = "chaos",
     ) -> None:
-        self._cluster, self._folder, self._options, self._say = cluster, folder, options, say
+        self._cluster = cluster
+        self._folder = folder
+        self._options = options
+        self._say = say
         clients = make_clients(options.clients)
         self._pairs = list(zip(clients[::2], clients[1::2], strict=False))
         self._hub = BenchHub(cluster, folder, clients, vhost=vhost, workers=options.workers)
 
     def run(self, struck: Callable[[Strike], None]) -> Chaos:
         """Run the load under faults and return the result. `struck` is called after each fault."""
-        load_before, started = load_average(), time.strftime("%Y-%m-%dT%H:%M:%S%z")
-        hub, options = self._hub, self._options
+        load_before = load_average()
+        started = time.strftime("%Y-%m-%dT%H:%M:%S%z")
+        hub = self._hub
+        options = self._options
         hub.remove()
         try:
             hub.apply()
@@ -101,24 +117,40 @@ class ChaosRun:
         finally:
             hub.remove()
         return Chaos(
-            command="chaos", started=started, seed=options.seed, nodes=len(self._cluster.nodes),
-            clients=options.clients, workers=options.workers, offered_rate=offered_rate, seconds=seconds,
-            machine=machine, load_before=load_before, kinds=options.kinds, strikes=strikes, verdict=verdict,
+            command="chaos",
+            started=started,
+            seed=options.seed,
+            nodes=len(self._cluster.nodes),
+            clients=options.clients,
+            workers=options.workers,
+            offered_rate=offered_rate,
+            seconds=seconds,
+            machine=machine,
+            load_before=load_before,
+            kinds=options.kinds,
+            strikes=strikes,
+            verdict=verdict,
             untrue=tuple(power.untrue),
-        )  # fmt: skip
+        )
 
     def keep_evidence(self, results: Path) -> Path:
-        """Save a failed run's logs and journals before its cluster is removed; return their folder. Raises OSError."""
+        """Save a failed run's logs and journals before its cluster is removed; return their folder.
+        Raises OSError."""
         return keep(self._cluster, self._folder, results, self._pairs)
 
     def _break_all(
         self, router: RouterUnderTest, power: PowerCuts, struck: Callable[[Strike], None]
     ) -> tuple[tuple[Strike, ...], LedgerResult, float, float]:
-        """Run the load under faults. Return the strikes, the verdict, the rate actually offered, and the duration."""
-        rate, victims = self._options.rate, Victims(self._cluster, self._hub, router, power)
+        """Run the load under faults. Return the strikes, the verdict, the rate actually offered,
+        and the duration."""
+        rate = self._options.rate
+        victims = Victims(self._cluster, self._hub, router, power)
         burst = max(BURST_MIN, int(rate * BURST_OF_SECONDS))
-        folder, seed = self._folder / "load", self._options.seed
-        with LoadRun(self._hub.target, self._pairs, folder, rate=rate, burst=burst, seed=seed) as load:
+        folder = self._folder / "load"
+        seed = self._options.seed
+        with LoadRun(
+            self._hub.target, self._pairs, folder, rate=rate, burst=burst, seed=seed
+        ) as load:
             load.start()
             begun = time.monotonic()
             load.wait_received(self._options.clients * RUN_UP_MESSAGES)
@@ -133,8 +165,11 @@ class ChaosRun:
         return tuple(strikes), verdict, (offered.published + offered.waiting) / seconds, seconds
 
     def _strikes(self, striker: "Striker") -> Iterator[Strike]:
-        """Yield strikes until the time is up and every kind has struck, or until the hub fails to recover."""
-        options, begun, tried = self._options, time.monotonic(), set[str]()
+        """Yield strikes until the time is up and every kind has struck, or until the hub fails to
+        recover."""
+        options = self._options
+        begun = time.monotonic()
+        tried = set[str]()
         for fault in schedule(options.seed, options.kinds):
             share = (time.monotonic() - begun) / options.seconds
             if share >= 1 and len(tried) == len(options.kinds):
@@ -153,8 +188,13 @@ class ChaosRun:
 class Striker:
     """Injects faults under one load, one at a time."""
 
-    def __init__(self, load: LoadRun, router: RouterUnderTest, victims: Victims, rate: float) -> None:
-        self._load, self._router, self._victims, self._rate = load, router, victims, rate
+    def __init__(
+        self, load: LoadRun, router: RouterUnderTest, victims: Victims, rate: float
+    ) -> None:
+        self._load = load
+        self._router = router
+        self._victims = victims
+        self._rate = rate
         self._tail = Tail(load.journals)
         self._begun = time.monotonic_ns()
 
@@ -198,8 +238,9 @@ class Striker:
         )
 
     def _fill(self) -> tuple[int, int]:
-        """Publish bursts until the router has enough messages in flight; return its last counts, which may be too
-        low."""
+        """Publish bursts until the router has enough messages in flight; return its last counts,
+        which may be too low.
+        """
         in_hand = (0, 0)
         for _ in range(BURSTS_MAX):
             self._load.publish_burst()
@@ -218,8 +259,8 @@ class Striker:
         return self._tail.owed < self._rate
 
     def _has_recovered(self, mended: int) -> bool:
-        """Return whether all is connected and ready, no sender is behind, and all confirmed before `mended` has
-        arrived.
+        """Return whether all is connected and ready, no sender is behind, and all confirmed before
+        `mended` has arrived.
 
         Raises LoadError or LocalClusterError if the load or the router has exited.
         """

@@ -1,4 +1,5 @@
-"""Follows the journals of a running load, to tell which messages are outstanding and how long nothing arrived.
+"""Follows the journals of a running load, to tell which messages are outstanding and how long
+nothing arrived.
 
 A moment is judged only after both journals have been written up to it.
 """
@@ -22,7 +23,8 @@ LOOK_BACK_NANOSECONDS: Final = 5 * NANOSECONDS
 
 
 class Tail:
-    """Follows the senders' and the recipients' journals. Each inbox must have exactly one sender."""
+    """Follows the senders' and the recipients' journals. Each inbox must have exactly one
+    sender."""
 
     def __init__(self, journals: Sequence[Path]) -> None:
         self._read = dict.fromkeys(journals, 0)
@@ -37,7 +39,8 @@ class Tail:
         """Begin and end of each time in which an inbox awaited a message and got none."""
 
     def advance(self, nanoseconds: int) -> None:
-        """Process the records up to a moment, which must not go backwards. Later records wait for the next call."""
+        """Process the records up to a moment, which must not go backwards. Later records wait for
+        the next call."""
         found = [self._ahead, *(self._fresh(journal) for journal in self._read)]
         self._ahead = []
         for record in merge(*found, key=attrgetter("nanoseconds")):
@@ -52,7 +55,8 @@ class Tail:
 
     @property
     def owed(self) -> int:
-        """Publishes that were confirmed to their sender, and that had neither arrived nor been reported."""
+        """Publishes that were confirmed to their sender, and that had neither arrived nor been
+        reported."""
         return len(self._owed)
 
     def owes_nothing_before(self, nanoseconds: int) -> bool:
@@ -66,13 +70,19 @@ class Tail:
         self._waits = [wait for wait in self._waits if wait[1] >= start]
 
     def gaps(self, begin: int, end: int) -> tuple[float, float]:
-        """Return the seconds without any arrival, and the longest in which one inbox got nothing although a message
-        for it was due. The second depends neither on the rate nor on the length of a backlog.
+        """Return the seconds without any arrival, and the longest in which one inbox got nothing
+        although a message for it was due. The second depends neither on the rate nor on the length
+        of a backlog.
 
-        A gap that began before `begin` counts from its own beginning. One that lasts beyond `end` counts up to there.
+        A gap that began before `begin` counts from its own beginning. One that lasts beyond `end`
+        counts up to there.
         """
-        unfinished = [(self._waits_since(place), end) for place, awaited in self._awaited.items() if awaited]
-        waits = (min(until, end) - since for since, until in (*self._waits, *unfinished) if until > begin)
+        unfinished = [
+            (self._waits_since(place), end) for place, awaited in self._awaited.items() if awaited
+        ]
+        waits = (
+            min(until, end) - since for since, until in (*self._waits, *unfinished) if until > begin
+        )
         return longest_gap(self._arrivals, begin, end), max(0, max(waits, default=0)) / NANOSECONDS
 
     def _waits_since(self, place: int) -> int:
@@ -112,7 +122,8 @@ class Tail:
             return
         self._waits.append((self._waits_since(arrival.place), arrival.nanoseconds))
         self._progress_at[arrival.place] = arrival.nanoseconds
-        # Earlier publishes were never stored and are sent again under a later number, or they are being retried.
+        # Earlier publishes were never stored and are sent again under a later number, or they are
+        # being retried.
         while awaited and awaited[0][0] <= arrival.number:
             awaited.popleft()
 
@@ -121,13 +132,16 @@ _TAKEN: Final = (RecordKind.CONFIRMED, RecordKind.RECEIVED, RecordKind.REPORTED)
 
 
 def longest_gap(times: Iterable[int], begin: int, end: int) -> float:
-    """Return the longest gap in seconds between sorted `times` (ns), from `begin` to `end`; see `Tail.gaps`."""
-    longest, last = 0, begin
+    """Return the longest gap in seconds between sorted `times` (ns), from `begin` to `end`; see
+    `Tail.gaps`."""
+    longest = 0
+    last = begin
     for at in times:
         if at > end:
             break
         if at <= begin:
             last = at
             continue
-        longest, last = max(longest, at - last), at
+        longest = max(longest, at - last)
+        last = at
     return max(longest, end - last) / NANOSECONDS

@@ -1,7 +1,7 @@
 """Finds the victim of a fault, and the actions that inject and undo it.
 
-The victim is found first and then struck by one system call, so that the time of the fault is exact. Signals go through
-a pidfd, so they never reach another process that got the same pid.
+The victim is found first and then struck by one system call, so that the time of the fault is
+exact. Signals go through a pidfd, so they never reach another process that got the same pid.
 """
 
 import contextlib
@@ -22,7 +22,8 @@ from router.names import HUB_PREFIXES
 
 
 class Aim(NamedTuple):
-    """A fault that is ready: `strike` injects it and `mend` undoes it. `check` follows when the hub has recovered."""
+    """A fault that is ready: `strike` injects it and `mend` undoes it. `check` follows when the hub
+    has recovered."""
 
     who: str
     strike: Callable[[], None]
@@ -32,22 +33,36 @@ class Aim(NamedTuple):
 
 def victims_of(cluster: LocalCluster) -> frozenset[Victim]:
     """Return the possible victims in a hub on this cluster."""
-    missing = {Victim.BALANCER: cluster.balancer, Victim.NODES: cluster.network, Victim.NODE_LINK: cluster.network}
-    return victims_among(len(cluster.nodes)) - {victim for victim, part in missing.items() if part is None}
+    missing = {
+        Victim.BALANCER: cluster.balancer,
+        Victim.NODES: cluster.network,
+        Victim.NODE_LINK: cluster.network,
+    }
+    return victims_among(len(cluster.nodes)) - {
+        victim for victim, part in missing.items() if part is None
+    }
 
 
 class Victims:
     """Finds victims among the processes of a router and its broker."""
 
-    def __init__(self, cluster: LocalCluster, hub: BenchHub, router: RouterUnderTest, power: PowerCuts) -> None:
-        self._cluster, self._hub, self._router, self._power = cluster, hub, router, power
+    def __init__(
+        self, cluster: LocalCluster, hub: BenchHub, router: RouterUnderTest, power: PowerCuts
+    ) -> None:
+        self._cluster = cluster
+        self._hub = hub
+        self._router = router
+        self._power = power
 
     def whole(self) -> bool:
         """Return whether every node runs and sees the others, and the balancer uses all of them."""
-        return self._cluster.status().serving and len(self._seen_least()[1]) == len(self._cluster.nodes)
+        return self._cluster.status().serving and len(self._seen_least()[1]) == len(
+            self._cluster.nodes
+        )
 
     def make_whole(self) -> None:
-        """Kill and start again, one by one, the nodes that do not see the others. Raises LocalClusterError."""
+        """Kill and start again, one by one, the nodes that do not see the others. Raises
+        LocalClusterError."""
         for _ in self._cluster.nodes:
             if self.whole():
                 return
@@ -55,26 +70,32 @@ class Victims:
             self._cluster.up()
 
     def _seen_least(self) -> tuple[Node, set[str]]:
-        """Return the node that sees the fewest running nodes, and their names. A silent node sees none."""
+        """Return the node that sees the fewest running nodes, and their names. A silent node sees
+        none."""
         found = [(node, node.running_peers()) for node in self._cluster.nodes]
         return min(found, key=lambda each: len(each[1]))
 
     def aim(self, fault: Fault) -> Aim:
-        """Find the victim. Raises LocalClusterError, and ProcessLookupError when it is not there."""
-        act, router = fault.kind.act, self._router
+        """Find the victim. Raises LocalClusterError, and ProcessLookupError when it is not
+        there."""
+        act = fault.kind.act
+        router = self._router
         match fault.kind.victim:
             case Victim.WORKER:
                 workers = router.workers()
                 if not workers:
                     raise ProcessLookupError("the router has no worker")
-                return _signalled(act, workers[fault.choose(len(workers))])  # its supervisor starts it again
+                # Its supervisor starts it again.
+                return _signalled(act, workers[fault.choose(len(workers))])
             case Victim.SUPERVISOR:
                 return _signalled(act, router.running.pid, router.start)
             case Victim.LINK:
                 return _signalled(Act.FREEZE, router.relay_pid)
             case Victim.EVERYTHING:
                 self._power.prepare()
-                return Aim("the site", self._power.cut, self._power.restore, self._power.check_directory)
+                return Aim(
+                    "the site", self._power.cut, self._power.restore, self._power.check_directory
+                )
             case Victim.NODES | Victim.NODE_LINK:
                 return self._cut(fault)
             case Victim.BALANCER:
@@ -84,17 +105,23 @@ class Victims:
                 return _struck(act, self._ranked()[-1 if which is Victim.LEADER else 0])
 
     def _cut(self, fault: Fault) -> Aim:
-        nodes, network = self._cluster.nodes, self._cluster.network
+        nodes = self._cluster.nodes
+        network = self._cluster.network
         assert network is not None  # victims_of
         index = fault.choose(len(nodes))
-        one, others = nodes[index], [*nodes[index + 1 :], *nodes[:index]]
+        one = nodes[index]
+        others = [*nodes[index + 1 :], *nodes[:index]]
         single = fault.kind.victim is Victim.NODE_LINK
 
         def cut() -> None:
             for other in others[:1] if single else others:
                 network.partition(one.address, other.address)
 
-        return Aim(f"{one.short_name} from {others[0].short_name}" if single else one.name, cut, network.heal)
+        return Aim(
+            f"{one.short_name} from {others[0].short_name}" if single else one.name,
+            cut,
+            network.heal,
+        )
 
     def _ranked(self) -> list[Node]:
         """Return the nodes in ascending order of how many of the hub's queues they lead."""
@@ -103,7 +130,9 @@ class Victims:
         return sorted(self._cluster.nodes, key=lambda node: leads[node.name])
 
 
-def _signalled(act: Act, pid: int, start_again: Callable[[], None] = lambda: None, who: str = "") -> Aim:
+def _signalled(
+    act: Act, pid: int, start_again: Callable[[], None] = lambda: None, who: str = ""
+) -> Aim:
     """Prepare to kill or freeze a process. Raises ProcessLookupError if it does not exist."""
     descriptor = os.pidfd_open(pid)
 

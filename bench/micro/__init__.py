@@ -1,1 +1,2 @@
-"""Micro-benchmarks, run by pytest-benchmark (`hubex bench micro`). They enforce no limit on time."""
+"""Micro-benchmarks, run by pytest-benchmark (`hubex bench micro`). They enforce no limit on
+time."""

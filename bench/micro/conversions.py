@@ -14,12 +14,18 @@ V3 = Side("v3")
 
 def conversion(source: Side, target: Side, count: int) -> Callable[[], object]:
     """Return a function that converts `count` different RS-EDA and validates the results."""
-    rules, pack = load_rules(shipped_packs()), load_pack(shipped_packs() / target.generation)
+    rules = load_rules(shipped_packs())
+    pack = load_pack(shipped_packs() / target.generation)
     bodies = Bodies(seed=1, started=1.8e9, mix={"rs-eda": 1.0}, count=count)
-    texts = [bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body for n in range(count)]
+    texts = [
+        bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body
+        for n in range(count)
+    ]
     source_pack = load_pack(shipped_packs() / source.generation)
     if source != V3:
-        older = Conversion(rules, V3, source, source_pack, load_pack(shipped_packs() / V3.generation))
+        older = Conversion(
+            rules, V3, source, source_pack, load_pack(shipped_packs() / V3.generation)
+        )
         texts = [older.convert(text).messages[0] for text in texts]
     convert = Conversion(rules, source, target, pack, source_pack).convert
 

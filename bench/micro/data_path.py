@@ -106,7 +106,9 @@ def _build_rules(home: str) -> Rules:
     """Return the rules of the vhost `home`, with the conversions to the other vhosts."""
     vhosts = [Vhost(name, pack, perimeter.name) for name, (pack, perimeter) in _VHOSTS.items()]
     routes = Routes(_CLIENTS, vhosts, "fr.health.")
-    directories, packs, sides = {}, {}, {}
+    directories = {}
+    packs = {}
+    sides = {}
     for name, (pack, perimeter) in _VHOSTS.items():
         directories[name] = Directory(_CLIENTS, name, perimeter=perimeter, routes=routes, pack=pack)
         packs[name] = _load_pack(pack)

@@ -28,7 +28,8 @@ from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
 from validators import load_pack
 
-SENDER, RECIPIENT = "fr.health.samu050", "fr.fire.nexsis.sdis-50"
+SENDER = "fr.health.samu050"
+RECIPIENT = "fr.fire.nexsis.sdis-50"
 KEY: Final = f"{SENDER}.out.message"
 CLIENTS: Final = (Client(SENDER), Client(RECIPIENT, format=Format.JSON))
 QUEUE: Final = CLIENTS[0].dispatch_queue
@@ -55,7 +56,9 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
     made = []
     for number in range(count):
         body = bodies.message(0, SENDER, RECIPIENT, number).body
-        delivery = Delivery(QUEUE, Role.DISPATCH, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0)
+        delivery = Delivery(
+            QUEUE, Role.DISPATCH, number + 1, False, "hubsante", KEY, PROPERTIES, body, 0.0
+        )
         delivery.decision = decide(delivery, in_use, started)
         assert delivery.decision.facts.use_case
         made.append(delivery)
@@ -73,7 +76,8 @@ def observe(recorder: Recorder, messages: list[Delivery], wall: float) -> None:
 
 def frames(delivery: Delivery) -> bytes:
     """Encode a delivery as the broker does: method, header and body frames."""
-    tag, names = b"\x01t", (delivery.exchange.encode(), KEY.encode())
+    tag = b"\x01t"
+    names = (delivery.exchange.encode(), KEY.encode())
     method = b"\x00\x3c\x00\x3c" + tag + delivery.tag.to_bytes(8, "big") + b"\x00"
     method += b"".join(bytes((len(name),)) + name for name in names)
     header = b"\x00\x3c\x00\x00" + len(delivery.body).to_bytes(8, "big") + PROPERTIES
@@ -105,14 +109,19 @@ def frames_in(messages: list[Delivery], _: Rules) -> Callable[[], object]:
 
 
 def frames_out(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
-    made = [outputs.forward(delivery, cast(Forward, delivery.decision), in_use, time.time()) for delivery in messages]
+    made = [
+        outputs.forward(delivery, cast(Forward, delivery.decision), in_use, time.time())
+        for delivery in messages
+    ]
     method = writer.publish_method(CHANNEL, made[0].exchange, made[0].queue)
 
     def write() -> bytes:
         pieces: list[bytes] = []
         for number, output in enumerate(made, 1):
             pieces.append(method)
-            writer.content(CHANNEL, output.properties(number), output.body, OFFERED_FRAME_BYTES, pieces)
+            writer.content(
+                CHANNEL, output.properties(number), output.body, OFFERED_FRAME_BYTES, pieces
+            )
         return b"".join(pieces)
 
     return write
@@ -130,7 +139,9 @@ def validator(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
     class Content(msgspec.Struct):
         content: msgspec.Raw
 
-    contents = [bytes(msgspec.json.decode(delivery.body, type=Content).content) for delivery in messages]
+    contents = [
+        bytes(msgspec.json.decode(delivery.body, type=Content).content) for delivery in messages
+    ]
     return lambda: [in_use.pack.judge(content) for content in contents]
 
 
@@ -141,7 +152,10 @@ def decision(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
 
 def output(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
     now = time.time()
-    return lambda: [outputs.forward(delivery, cast(Forward, delivery.decision), in_use, now) for delivery in messages]
+    return lambda: [
+        outputs.forward(delivery, cast(Forward, delivery.decision), in_use, now)
+        for delivery in messages
+    ]
 
 
 def digest(messages: list[Delivery], _: Rules) -> Callable[[], object]:
@@ -167,8 +181,10 @@ def metrics(messages: list[Delivery], _: Rules) -> Callable[[], object]:
 
 def observed(messages: list[Delivery], _: Rules) -> Callable[[], object]:
     """Return a function that logs and counts the messages, including their share of the flushes."""
-    log, counts = EventLog("/dev/null", worker=0, backlog_bytes=BACKLOG_BYTES), Counts()
-    recorder, encode = Recorder(log, counts, 0, "v", CLIENTS), msgspec.json.Encoder().encode
+    log = EventLog("/dev/null", worker=0, backlog_bytes=BACKLOG_BYTES)
+    counts = Counts()
+    recorder = Recorder(log, counts, 0, "v", CLIENTS)
+    encode = msgspec.json.Encoder().encode
     due = 0.0
 
     def write() -> None:

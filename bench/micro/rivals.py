@@ -1,7 +1,7 @@
 """General JSON Schema validators, to compare the fast path with.
 
-They check what the accept path checks, as one schema, and are spared what costs them most: they know the use case, so
-that no `oneOf` over all use cases is tried.
+They check what the accept path checks, as one schema, and are spared what costs them most: they
+know the use case, so that no `oneOf` over all use cases is tried.
 """
 
 import json
@@ -33,7 +33,9 @@ def rivals(pack: Path, manifest: Manifest, case: UseCase) -> dict[str, Check]:
 
 def content_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
     """Build a single schema for the content of an envelope with this use case."""
-    envelope, header, model = (_read(pack, entry.file) for entry in (manifest.envelope, manifest.header, case))
+    envelope, header, model = (
+        _read(pack, entry.file) for entry in (manifest.envelope, manifest.header, case)
+    )
     envelope["definitions"]["Message"] = {
         "type": "object",
         "required": [case.root],
@@ -42,7 +44,11 @@ def content_schema(pack: Path, manifest: Manifest, case: UseCase) -> Schema:
     }
     return {
         "$schema": "http://json-schema.org/draft-07/schema#",
-        "definitions": {manifest.envelope.file: envelope, manifest.header.file: header, case.file: model},
+        "definitions": {
+            manifest.envelope.file: envelope,
+            manifest.header.file: header,
+            case.file: model,
+        },
         **envelope["properties"]["content"],
     }
 
@@ -74,5 +80,7 @@ def _within(value: Any, file: str, pack: Path) -> Any:
         return {name: _within(inner, file, pack) for name, inner in value.items()}
     if reference.startswith("#/"):
         return {"$ref": f"#/definitions/{file}/{reference.removeprefix('#/')}"}
-    codes: Schema = {} if reference.endswith(SUFFIX) else json.loads((pack / reference).read_bytes())
+    codes: Schema = (
+        {} if reference.endswith(SUFFIX) else json.loads((pack / reference).read_bytes())
+    )
     return {name: codes[name] for name in ("type", "enum") if name in codes}

@@ -24,7 +24,8 @@ SAMPLES = {
 BODIES = 200
 """Different bodies of each model, so that no branch predictor learns one."""
 CHECKERS = ("hubex check", "hubex judge", "orjson + fastjsonschema", "orjson + jsonschema-rs")
-"""`check` is the verdict; `judge`, what the router calls, also finds the codes outside their nomenclature."""
+"""`check` is the verdict; `judge`, what the router calls, also finds the codes outside their
+nomenclature."""
 
 REFUSALS = (ContentFaults, JsonSchemaValueException, ValidationError)
 
@@ -36,7 +37,10 @@ class _Envelope(msgspec.Struct):
 def contents(model: str) -> list[bytes]:
     """Return the raw contents of different valid messages."""
     bodies = Bodies(seed=1, started=1.8e9, mix=dict.fromkeys(SAMPLES[model], 1.0), count=BODIES)
-    whole = [bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body for n in range(BODIES)]
+    whole = [
+        bodies.message(0, "fr.health.samu050", "fr.fire.nexsis.sdis-50", n).body
+        for n in range(BODIES)
+    ]
     return [bytes(msgspec.json.decode(body, type=_Envelope).content) for body in whole]
 
 
@@ -60,7 +64,8 @@ def spoiled(content: bytes) -> bytes:
 def test_benchmark_times_each_validator_on_the_same_valid_messages(
     benchmark: BenchmarkFixture, model: str, checker: str
 ) -> None:
-    check, messages = checkers(model)[checker], contents(model)
+    check = checkers(model)[checker]
+    messages = contents(model)
     for message in messages:  # all are valid, and everybody is warm
         check(message)
     with pytest.raises(REFUSALS):

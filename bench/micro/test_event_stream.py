@@ -1,4 +1,5 @@
-"""What the stream of events costs a message. One round is a busy worker's flush, from log lines to batches."""
+"""What the stream of events costs a message. One round is a busy worker's flush, from log lines to
+batches."""
 
 import time
 from pathlib import Path
@@ -14,7 +15,9 @@ from router.observe.stream import EventStream
 BATCH = 500
 
 
-def test_benchmark_times_batching_log_lines_for_the_event_stream(benchmark: BenchmarkFixture, tmp_path: Path) -> None:
+def test_benchmark_times_batching_log_lines_for_the_event_stream(
+    benchmark: BenchmarkFixture, tmp_path: Path
+) -> None:
     lines: list[bytes] = []
     log = EventLog(str(tmp_path / "log"), worker=0, tee=lines.extend)
     observe(Recorder(log, Counts(), 0, "v"), deliveries(BATCH, rules()), time.time())

@@ -9,7 +9,9 @@ BATCH = 200
 
 
 @pytest.mark.parametrize("part", PARTS)
-def test_benchmark_times_each_stage_of_routing_a_batch_of_messages(benchmark: BenchmarkFixture, part: str) -> None:
+def test_benchmark_times_each_stage_of_routing_a_batch_of_messages(
+    benchmark: BenchmarkFixture, part: str
+) -> None:
     in_use = rules()
     benchmark.group = f"data path, {BATCH} messages"
     benchmark.name = part

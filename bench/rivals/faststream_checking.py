@@ -1,6 +1,8 @@
-"""A forwarder made with FastStream and fastjsonschema: it validates each message and publishes it on.
+"""A forwarder made with FastStream and fastjsonschema: it validates each message and publishes it
+on.
 
-The schema is the envelope's with the one use case inside that the message names: no `oneOf` over all of them is tried.
+The schema is the envelope's with the one use case inside that the message names: no `oneOf` over
+all of them is tried.
 """
 
 from collections.abc import AsyncIterator, Callable
@@ -21,7 +23,8 @@ from validators import load_pack
 
 
 class Checks:
-    """The checks of a pack by use case, each compiled when its first message comes: in the run-up."""
+    """The checks of a pack by use case, each compiled when its first message comes: in the
+    run-up."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -30,21 +33,26 @@ class Checks:
         self._checks: dict[str, Any] = {}
 
     def check(self, body: bytes) -> None:
-        """Validate a message. Raises the libraries' own errors if it is invalid or has no known use case."""
+        """Validate a message. Raises the libraries' own errors if it is invalid or has no known use
+        case."""
         document = orjson.loads(body)
         message = document["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
         root = next(name for name in message if name in self._cases)
         check = self._checks.get(root)
         if check is None:
             schema = message_schema(self._folder, self._manifest, self._cases[root])
-            check = self._checks[root] = fastjsonschema.compile(schema, use_default=False, detailed_exceptions=False)
+            check = self._checks[root] = fastjsonschema.compile(
+                schema, use_default=False, detailed_exceptions=False
+            )
         check(document)
 
 
 @asynccontextmanager
 async def forwarding(job: ForwardJob) -> AsyncIterator[Callable[[], str]]:
     checks = Checks(Path(job.pack))
-    broker = RabbitBroker(url_of(job), logger=None, default_channel=Channel(prefetch_count=job.prefetch))
+    broker = RabbitBroker(
+        url_of(job), logger=None, default_channel=Channel(prefetch_count=job.prefetch)
+    )
     inboxes = RabbitExchange(INBOX_EXCHANGE, declare=False)
 
     async def forward(body: bytes, message: RabbitMessage) -> None:
@@ -61,7 +69,9 @@ async def forwarding(job: ForwardJob) -> AsyncIterator[Callable[[], str]]:
 
     for name in job.queues:
         queue = RabbitQueue(name, declare=False)
-        broker.subscriber(queue, ack_policy=AckPolicy.NACK_ON_ERROR, decoder=_body, no_reply=True)(forward)
+        broker.subscriber(queue, ack_policy=AckPolicy.NACK_ON_ERROR, decoder=_body, no_reply=True)(
+            forward
+        )
     await broker.start()
     try:
         yield lambda: ""
@@ -70,7 +80,8 @@ async def forwarding(job: ForwardJob) -> AsyncIterator[Callable[[], str]]:
 
 
 async def _body(message: RabbitMessage) -> bytes:
-    """Return the raw body. By default FastStream decodes it, and it would have to be encoded again."""
+    """Return the raw body. By default FastStream decodes it, and it would have to be encoded
+    again."""
     return bytes(message.body)
 
 

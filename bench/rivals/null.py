@@ -1,8 +1,8 @@
-"""The null forwarder: the hub's own AMQP reader and writer, without the hub. The router's difference to it is the hub's
-work.
+"""The null forwarder: the hub's own AMQP reader and writer, without the hub. The router's
+difference to it is the hub's work.
 
-Properties and bodies are forwarded as they came. Each acknowledgement is `multiple`, up to the last delivery before
-which everything is confirmed.
+Properties and bodies are forwarded as they came. Each acknowledgement is `multiple`, up to the last
+delivery before which everything is confirmed.
 """
 
 import asyncio
@@ -25,7 +25,9 @@ Delivery = tuple[int, int]
 class UnacknowledgingReader(Reader):
     """Takes deliveries whole and leaves it to its caller to acknowledge them."""
 
-    def __init__(self, url: URL, on_contents: Callable[[list[Content]], None], on_lost: Callable[[str], None]) -> None:
+    def __init__(
+        self, url: URL, on_contents: Callable[[list[Content]], None], on_lost: Callable[[str], None]
+    ) -> None:
         super().__init__(url, lambda *_: None, on_lost)
         self._on_contents = on_contents
 
@@ -38,7 +40,8 @@ class UnacknowledgingReader(Reader):
 
 
 class Settled:
-    """The deliveries of one channel: `through` is the last tag up to which all are settled, in whatever order."""
+    """The deliveries of one channel: `through` is the last tag up to which all are settled, in
+    whatever order."""
 
     def __init__(self) -> None:
         self.through = 0
@@ -79,7 +82,9 @@ class NullForwarder:
     def _take(self, contents: list[Content]) -> None:
         for each in contents:
             inbox = self._job.inboxes[each.routing_key]
-            self._publisher.publish(INBOX_EXCHANGE, inbox, each.raw_properties, each.body, (each.channel, each.tag))
+            self._publisher.publish(
+                INBOX_EXCHANGE, inbox, each.raw_properties, each.body, (each.channel, each.tag)
+            )
         self._publisher.flush()
 
     def _confirmed(self, delivery: Delivery, stored: bool) -> None:

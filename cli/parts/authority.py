@@ -11,11 +11,13 @@ from router.settings.tls import PkiError
 PKI: Final = Path("pki")
 """The default folder of an authority that the configuration does not name."""
 MACHINE_FILE: Final = "authority-machine"
-"""The playbook writes this file beside `broker.ca_file`. It names the machine that keeps a pilot's authority."""
+"""The playbook writes this file beside `broker.ca_file`. It names the machine that keeps a pilot's
+authority."""
 
 
 def authority_of(option: Path | None, config: Config) -> Authority:
-    """Return the authority in `option`, else the broker's trusted one if it is kept here, else the one in `PKI`.
+    """Return the authority in `option`, else the broker's trusted one if it is kept here, else the
+    one in `PKI`.
 
     It writes each change to the audit log before making it. It may not exist.
     """
@@ -32,13 +34,15 @@ def authority_of(option: Path | None, config: Config) -> Authority:
 def local_authority(option: Path | None, config: Config) -> Authority:
     """Return the authority as `authority_of` does, for a command that cannot work without it.
 
-    Raises PkiError if the hub trusts an authority that this machine does not keep. A second one would be useless.
+    Raises PkiError if the hub trusts an authority that this machine does not keep. A second one
+    would be useless.
     """
     authority = authority_of(option, config)
     if option is None and config.broker.ca_file and not authority.exists():
         require_authority_machine(config)
         raise PkiError(
-            f"this machine does not keep the authority of {config.broker.ca_file}: run the command on the machine that"
+            f"this machine does not keep the authority of {config.broker.ca_file}: "
+            "run the command on the machine that"
             " does, or ask your PKI. `--folder` names the folder of another authority"
         )
     return authority
@@ -48,11 +52,15 @@ def require_authority_machine(config: Config) -> None:
     """Raise PkiError if this hub has a private authority, and another machine keeps it."""
     file = Path(config.broker.ca_file).with_name(MACHINE_FILE) if config.broker.ca_file else None
     if file is not None and file.exists() and not Authority(file.parent).exists():
-        raise PkiError(f"the machine {file.read_text().strip()} keeps this hub's authority: run the command there")
+        raise PkiError(
+            f"the machine {file.read_text().strip()} keeps this hub's authority: "
+            "run the command there"
+        )
 
 
 def _has_default_folder() -> bool:
     try:
         return Authority(PKI).exists()
-    except PermissionError:  # sudo keeps the caller's working directory, which the hub's account may not read
+    except PermissionError:
+        # Sudo keeps the caller's working directory, which the hub's account may not read.
         return False

@@ -20,16 +20,21 @@ from validators.manifest import UseCase
 STANDARD_INPUT: Final = "-"
 
 Files = Annotated[
-    list[str], typer.Argument(metavar="FILE...|-", help="JSON or XML, told by content; - is standard input.")
+    list[str],
+    typer.Argument(metavar="FILE...|-", help="JSON or XML, told by content; - is standard input."),
 ]
 PackName = Annotated[str, typer.Option("--pack", help="The model pack, by name.")]
 ModelName = Annotated[
-    str | None, typer.Option("--model", metavar="NAME", help="JSON files are bodies of this model, without their root.")
+    str | None,
+    typer.Option(
+        "--model", metavar="NAME", help="JSON files are bodies of this model, without their root."
+    ),
 ]
 
 
 def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, UseCase | None]:
-    """Load a pack and find the use case of `model`, if given. End the command if either does not exist."""
+    """Load a pack and find the use case of `model`, if given. End the command if either does not
+    exist."""
     folder = shipped_packs() / name
     try:
         if not folder.is_dir():  # only imported packs need the configuration
@@ -46,7 +51,8 @@ def chosen(name: str, config: Path | None, model: str | None) -> tuple[Pack, Use
 
 
 def contents(files: list[str]) -> Iterator[tuple[str, bytes | None]]:
-    """Yield each file's name and bytes. For an unreadable file, print an error and yield None as its bytes."""
+    """Yield each file's name and bytes. For an unreadable file, print an error and yield None as
+    its bytes."""
     if files.count(STANDARD_INPUT) > 1:
         fail("standard input (-) can be read once only")
     with progress_bar() as show:
@@ -75,7 +81,8 @@ def printed(file: str) -> str:
 
 
 def put(text: bytes) -> None:
-    """Write raw bytes to standard output, ending the command if that fails. Lets BrokenPipeError pass."""
+    """Write raw bytes to standard output, ending the command if that fails. Lets BrokenPipeError
+    pass."""
     if sys.stdout is None:
         fail("standard output is closed")
     try:
@@ -84,6 +91,7 @@ def put(text: bytes) -> None:
     except BrokenPipeError:
         raise
     except OSError as error:
-        # Python would try the buffered bytes again at exit, complain, and change the exit code to 120.
+        # Python would try the buffered bytes again at exit, complain, and change the exit code to
+        # 120.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         fail(f"standard output: {error.strerror}")

@@ -24,28 +24,44 @@ _PUBLIC: Final = 0o644
 def write_kit(config: Config, version: Version, client_id: str, target: Path) -> None:
     """Write a client's kit into `target`, in one folder per vhost if it has several.
 
-    From then on software plays the client, and not the pages. Raises PkiError, OSError or SettingsError.
+    From then on software plays the client, and not the pages. Raises PkiError, OSError or
+    SettingsError.
     """
-    clients, packs = version.content.clients, Packs(config.packs.folder)
-    all_rules = rules_of(config, version, {each.name: packs.load(each.pack)[1] for each in version.content.vhosts})
-    directories = [rules.directory for rules in all_rules.values() if client_id in rules.directory.by_id]
+    clients = version.content.clients
+    packs = Packs(config.packs.folder)
+    all_rules = rules_of(
+        config, version, {each.name: packs.load(each.pack)[1] for each in version.content.vhosts}
+    )
+    directories = [
+        rules.directory for rules in all_rules.values() if client_id in rules.directory.by_id
+    ]
     # The login that gives its holder the least beside this client.
-    served = {login: clients_of_login(login, clients) for login in directories[0].by_id[client_id].users}
+    served = {
+        login: clients_of_login(login, clients) for login in directories[0].by_id[client_id].users
+    }
     login = min(served, key=lambda each: len(served[each]))
     others = [each for each in clients if each.id in served[login] and each.id != client_id]
     named = ", ".join(each.id for each in others)
     if directories[0].by_id[client_id].test and not all(each.test for each in others):
         identity = b""
-        say(f"The kit of a test client has no key of {login}, which also reads and sends for {named}.")
+        say(
+            f"The kit of a test client has no key of {login}, "
+            f"which also reads and sends for {named}."
+        )
     elif (identity := _identity(config, login)) and others:
         say(f"The kit has the key of {login}, which also reads and sends for {named}.")
     elif not identity:
-        say(f"The kit has no certificate, as this machine keeps no authority: order one for {login} from your PKI.")
+        say(
+            "The kit has no certificate, as this machine keeps no authority: "
+            f"order one for {login} from your PKI."
+        )
     if any(each.by_id[client_id].test and each.vhost in config.ihm.vhosts for each in directories):
         _let_software_play(config, client_id)
     for directory in directories:
         folder = target if len(directories) == 1 else target / directory.vhost.replace("/", "_")
-        for name, content in kit(config, all_rules, directory.vhost, directory.by_id[client_id], identity).items():
+        for name, content in kit(
+            config, all_rules, directory.vhost, directory.by_id[client_id], identity
+        ).items():
             file = folder / name
             file.parent.mkdir(parents=True, exist_ok=True)
             file.touch(_PRIVATE if name in SECRET else _PUBLIC)
@@ -57,12 +73,17 @@ def _let_software_play(config: Config, client_id: str) -> None:
     try:
         with closing(Players(config.ihm.file)) as players:
             players.set(client_id, Player.SOFTWARE)
-    except (SettingsError, sqlite3.Error):  # the sandbox has another account, and may run on another machine
-        say(f"The test interface still reads the inboxes of {client_id}: its guest must hand them to the software.")
+    except (SettingsError, sqlite3.Error):
+        # The sandbox has another account, and may run on another machine.
+        say(
+            f"The test interface still reads the inboxes of {client_id}: "
+            "its guest must hand them to the software."
+        )
 
 
 def _identity(config: Config, login: str) -> bytes:
-    """Return a login's certificate and key, issuing them if needed; b"" without a private authority."""
+    """Return a login's certificate and key, issuing them if needed; b"" without a private
+    authority."""
     authority = authority_of(None, config)
     if not authority.exists():
         return b""

@@ -17,12 +17,16 @@ def named_folder(given: str, imported: Path) -> Path:
     folder = pack_folder(given, imported)
     if not folder.is_dir():
         known = ", ".join(pack_folders(imported))
-        fail(f"{given}: is neither a folder nor a pack in {shipped_packs()} or {imported}; there are: {known}")
+        fail(
+            f"{given}: is neither a folder nor a pack in {shipped_packs()} or {imported}; "
+            f"there are: {known}"
+        )
     return folder
 
 
 def models_of(given: str, config: Path | None) -> Models:
-    """Return the models of a pack, given by name or folder. End the command if the pack is broken."""
+    """Return the models of a pack, given by name or folder. End the command if the pack is
+    broken."""
     with failing():
         folder = named_folder(given, settings_of(config).packs.folder)
     try:

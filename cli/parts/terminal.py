@@ -1,4 +1,5 @@
-"""Prints text, tables and progress so that they fit the terminal. Output to a pipe or a file is never wrapped.
+"""Prints text, tables and progress so that they fit the terminal. Output to a pipe or a file is
+never wrapped.
 
 rich is imported where it is needed, so that a command in a pipe does not wait for it.
 """
@@ -17,7 +18,8 @@ if TYPE_CHECKING:
 INDENT: Final = 4
 _UNWRAPPED_WIDTH: Final = 100_000
 _COPIED: Final = re.compile(r"\s*[{<]\S|\s+(\S*/|'.*/)?hubex'? ")
-"""Lines that people copy: message bodies and commands. The terminal wraps these without a line end."""
+"""Lines that people copy: message bodies and commands. The terminal wraps these without a line
+end."""
 
 
 def is_terminal(err: bool = False) -> bool:
@@ -31,7 +33,8 @@ def say(text: object = "", *, err: bool = False) -> None:
 
 
 def fit(text: str, *, err: bool = False) -> str:
-    """Return the text wrapped for the terminal, if the stream is one. The rest of a long line is indented."""
+    """Return the text wrapped for the terminal, if the stream is one. The rest of a long line is
+    indented."""
     if not is_terminal(err):
         return text
     console = _console(err=err)
@@ -46,15 +49,20 @@ def _wrap(line: str, console: "Console") -> list[str]:
     words = line.lstrip()
     indent = " " * (len(line) - len(words))
     first, *rest = (
-        part.plain.rstrip() for part in Text(words).wrap(console, max(20, console.width - len(indent) - INDENT))
+        part.plain.rstrip()
+        for part in Text(words).wrap(console, max(20, console.width - len(indent) - INDENT))
     )
     return [indent + first, *(indent + " " * INDENT + part for part in rest)]
 
 
-def print_table(rows: Sequence[Sequence[str]], heading: Sequence[str] = (), *, wrap_last: bool = False) -> None:
-    """Print rows in columns. `wrap_last`: the last column holds sentences, which may take several lines.
+def print_table(
+    rows: Sequence[Sequence[str]], heading: Sequence[str] = (), *, wrap_last: bool = False
+) -> None:
+    """Print rows in columns. `wrap_last`: the last column holds sentences, which may take several
+    lines.
 
-    If the terminal is too narrow for the others, each row becomes a short list, so that no id is broken.
+    If the terminal is too narrow for the others, each row becomes a short list, so that no id is
+    broken.
     """
     from rich.table import Table
     from rich.text import Text
@@ -68,12 +76,22 @@ def print_table(rows: Sequence[Sequence[str]], heading: Sequence[str] = (), *, w
     if sum(widths) + 2 * (len(widths) - 1) > console.width:
         for first, *others in rows:
             say(first)
-            labels = [f"{label.lower():<{max(map(len, heading[1:]))}}  " for label in heading[1:]] or [""] * len(others)
-            say("\n".join(f"  {label}{cell}" for label, cell in zip(labels, others, strict=True) if cell))
+            labels = [
+                f"{label.lower():<{max(map(len, heading[1:]))}}  " for label in heading[1:]
+            ] or [""] * len(others)
+            say(
+                "\n".join(
+                    f"  {label}{cell}" for label, cell in zip(labels, others, strict=True) if cell
+                )
+            )
         return
     table = Table(box=None, show_header=bool(heading), pad_edge=False, header_style="")
     for at in range(len(widths)):
-        table.add_column(heading[at] if heading else "", no_wrap=not wrap_last or at < len(widths) - 1, overflow="fold")
+        table.add_column(
+            heading[at] if heading else "",
+            no_wrap=not wrap_last or at < len(widths) - 1,
+            overflow="fold",
+        )
     for row in rows:
         table.add_row(*map(Text, row))
     for line in console.render_lines(table, pad=False):
@@ -82,9 +100,11 @@ def print_table(rows: Sequence[Sequence[str]], heading: Sequence[str] = (), *, w
 
 @contextmanager
 def progress_bar() -> Iterator[Callable[[str, float], None] | None]:
-    """Yield `show(text, share)`, which draws a bar on standard error, or None if that is no terminal.
+    """Yield `show(text, share)`, which draws a bar on standard error, or None if that is no
+    terminal.
 
-    `share` is what is done, from 0 to 1. The bar appears with the first call, and goes at 1 and at the end.
+    `share` is what is done, from 0 to 1. The bar appears with the first call, and goes at 1 and at
+    the end.
     """
     if not is_terminal(err=True):
         yield None
@@ -92,7 +112,9 @@ def progress_bar() -> Iterator[Callable[[str, float], None] | None]:
     from rich.progress import BarColumn, Progress, TaskProgressColumn, TextColumn
 
     columns = BarColumn(24), TaskProgressColumn(), TextColumn("{task.description}", markup=False)
-    bar = Progress(*columns, console=_console(err=True), transient=True, redirect_stdout=is_terminal())
+    bar = Progress(
+        *columns, console=_console(err=True), transient=True, redirect_stdout=is_terminal()
+    )
     task = bar.add_task("", total=1.0)
 
     def show(text: str, share: float) -> None:

@@ -1,11 +1,21 @@
-"""How a local cluster is reached: addresses, ports, users, and a hub's configuration that fits it."""
+"""How a local cluster is reached: addresses, ports, users, and a hub's configuration that fits
+it."""
 
 import json
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Final
 
-from deploy.local.credentials import ADMIN, CLIENTS, MONITOR, ROUTER, WATCH, WATCH_TOKEN, Certificates, Passwords
+from deploy.local.credentials import (
+    ADMIN,
+    CLIENTS,
+    MONITOR,
+    ROUTER,
+    WATCH,
+    WATCH_TOKEN,
+    Certificates,
+    Passwords,
+)
 from deploy.local.layout import Layout
 from deploy.local.ports import Ports
 
@@ -13,14 +23,16 @@ from deploy.local.ports import Ports
 class Access:
     """The addresses and credentials of a cluster.
 
-    Clients connect to the balancer if there is one, else to the first node. Passwords and certificates exist after
-    `up`. `certificates` is None without TLS.
+    Clients connect to the balancer if there is one, else to the first node. Passwords and
+    certificates exist after `up`. `certificates` is None without TLS.
     """
 
     admin_user: Final = ADMIN
     router_user: Final = ROUTER
 
-    def __init__(self, layout: Layout, ports: Ports, secrets: Passwords, certificates: Certificates | None) -> None:
+    def __init__(
+        self, layout: Layout, ports: Ports, secrets: Passwords, certificates: Certificates | None
+    ) -> None:
         self.layout = layout
         self.ports = ports
         self._secrets = secrets
@@ -60,12 +72,19 @@ class Access:
     def write_config(self, path: Path, **overrides: Any) -> Path:
         """Write a hubex.toml for this cluster and return its path.
 
-        Each override is merged into the section of its name (`workers={"count": 2}`). Secrets stay in their files.
+        Each override is merged into the section of its name (`workers={"count": 2}`). Secrets stay
+        in their files.
         """
-        # The bridge of a cluster in namespaces exists on this machine only, so its traffic needs no TLS.
+        # The bridge of a cluster in namespaces exists on this machine only, so its traffic needs no
+        # TLS.
         plain_bridge = bool(self.layout.host) and not self.certificates
         fitting: dict[str, Any] = {
-            "broker": {"host": self.address, "port": self.amqp_port, "user": ROUTER, "plain_amqp": plain_bridge},
+            "broker": {
+                "host": self.address,
+                "port": self.amqp_port,
+                "user": ROUTER,
+                "plain_amqp": plain_bridge,
+            },
             "management": {
                 "url": self.management_url,
                 "user": ADMIN,

@@ -1,4 +1,5 @@
-"""HAProxy in front of the nodes, with the configuration of deploy/haproxy. Local values are in its environment.
+"""HAProxy in front of the nodes, with the configuration of deploy/haproxy. Local values are in its
+environment.
 
 It runs as one process, so that a signal reaches all of it.
 """
@@ -28,19 +29,26 @@ SERVING_SECONDS: Final = 30.0
 def haproxy() -> str:
     """Return the path of HAProxy. Raises LocalClusterError."""
     # Debian installs it in a folder that only root's PATH has.
-    found = shutil.which(HAPROXY, path=f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/usr/local/sbin")
+    found = shutil.which(
+        HAPROXY, path=f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/usr/local/sbin"
+    )
     if not found:
-        raise LocalClusterError("HAProxy is not installed (apt-get install --no-install-recommends haproxy)")
+        raise LocalClusterError(
+            "HAProxy is not installed (apt-get install --no-install-recommends haproxy)"
+        )
     return found
 
 
 class Balancer(Service):
-    """The balancer of a cluster, all its state under `folder`. Methods block and raise LocalClusterError."""
+    """The balancer of a cluster, all its state under `folder`. Methods block and raise
+    LocalClusterError."""
 
     name = HAPROXY
     stop_seconds = 10.0
 
-    def __init__(self, layout: Layout, ports: Ports, folder: Path, tag: str, enter: Sequence[str]) -> None:
+    def __init__(
+        self, layout: Layout, ports: Ports, folder: Path, tag: str, enter: Sequence[str]
+    ) -> None:
         super().__init__(tag)
         self.address = layout.balancer
         self.admin_address = layout.admin
@@ -62,14 +70,17 @@ class Balancer(Service):
         return [found for found in processes.find(self._tag) if found.role == self.name]
 
     def start(self) -> None:
-        """Start HAProxy if it is down, or resume it if it is frozen, without waiting for its checks."""
+        """Start HAProxy if it is down, or resume it if it is frozen, without waiting for its
+        checks."""
         if not self.processes():
             self._start()
         self.sigcont()
 
     def ensure_up(self) -> None:
-        """Start HAProxy and wait until it uses every node for AMQP and management. Restart it once if it does not."""
-        # A node's check listens a moment after the node serves. HAProxy would take that node out, and cut its clients.
+        """Start HAProxy and wait until it uses every node for AMQP and management. Restart it once
+        if it does not."""
+        # A node's check listens a moment after the node serves. HAProxy would take that node out,
+        # and cut its clients.
         deadline = time.monotonic() + SERVING_SECONDS
         while time.monotonic() < deadline and not all(
             is_port_taken(node, self._ports.check) for node in self._layout.nodes
@@ -89,10 +100,13 @@ class Balancer(Service):
     def serves(self) -> bool:
         """Return whether HAProxy uses every node."""
         found = self.servers()
-        return len(found) == 2 * len(self._layout.nodes) and all(state.startswith("UP") for state in found.values())
+        return len(found) == 2 * len(self._layout.nodes) and all(
+            state.startswith("UP") for state in found.values()
+        )
 
     def servers(self) -> dict[str, str]:
-        """Return the state of each server, like `{"amqp/node1": "UP"}`, or {} if HAProxy does not answer.
+        """Return the state of each server, like `{"amqp/node1": "UP"}`, or {} if HAProxy does not
+        answer.
 
         A server that is failing its checks is "UP 1/2". Servers of last resort are left out.
         """
@@ -100,8 +114,16 @@ class Balancer(Service):
             table = self._ask("show stat")
         except OSError:
             return {}
-        rows = (row for row in csv.DictReader(table.removeprefix("# ").splitlines()) if row["pxname"] in BACKENDS)
-        return {f"{row['pxname']}/{row['svname']}": row["status"] for row in rows if row["svname"].startswith("node")}
+        rows = (
+            row
+            for row in csv.DictReader(table.removeprefix("# ").splitlines())
+            if row["pxname"] in BACKENDS
+        )
+        return {
+            f"{row['pxname']}/{row['svname']}": row["status"]
+            for row in rows
+            if row["svname"].startswith("node")
+        }
 
     # ---- inside ----------------------------------------------------------------------------------
 
@@ -119,7 +141,9 @@ class Balancer(Service):
         processes.spawn(command, self._environment(), folder=self.folder, log=self._log)
 
     def _environment(self) -> dict[str, str]:
-        nodes = {f"HUBEX_NODE_{number}": address for number, address in enumerate(self._layout.nodes, 1)}
+        nodes = {
+            f"HUBEX_NODE_{number}": address for number, address in enumerate(self._layout.nodes, 1)
+        }
         return {
             **nodes,
             "HUBEX_LB": self.address,

@@ -1,8 +1,8 @@
 """Which RabbitMQ a local broker runs, and how its tools are called.
 
-The first of these is taken: what HUBEX_RABBITMQ names, the pinned version in the user's cache, the machine's own, and
-apt's in the user's cache. `broker_install` fills the cache. Debian's wrappers in /usr/sbin are never used: they change
-to the user and the folders of the system's own broker.
+The first of these is taken: what HUBEX_RABBITMQ names, the pinned version in the user's cache, the
+machine's own, and apt's in the user's cache. `broker_install` fills the cache. Debian's wrappers in
+/usr/sbin are never used: they change to the user and the folders of the system's own broker.
 """
 
 import hashlib
@@ -15,8 +15,10 @@ from pathlib import Path, PurePosixPath
 from typing import Final, NamedTuple
 
 VARIABLE: Final = "HUBEX_RABBITMQ"
-"""A command prefix, the folder of the tools, or both in this order: `env TZ=UTC`, `/opt/rabbitmq/sbin`,
-`chroot /srv/rabbitmq-4.1 /opt/rabbitmq/sbin`. In a chroot the default folder is Debian's."""
+"""A command prefix, the folder of the tools, or both in this order: `env TZ=UTC`,
+`/opt/rabbitmq/sbin`, `chroot /srv/rabbitmq-4.1 /opt/rabbitmq/sbin`. In a chroot the default folder
+is Debian's.
+"""
 
 DEBIAN: Final = Path("/usr/lib/rabbitmq/bin")
 MACHINE_FOLDERS: Final = (DEBIAN, Path("/opt/rabbitmq/sbin"), Path("/usr/local/opt/rabbitmq/sbin"))
@@ -40,23 +42,31 @@ class Package(NamedTuple):
 
 
 def pinned_packages() -> list[Package]:
-    return [Package(*line.split()) for line in LOCK.read_text().splitlines() if not line.startswith("#")]
+    return [
+        Package(*line.split()) for line in LOCK.read_text().splitlines() if not line.startswith("#")
+    ]
 
 
 def pinned_version() -> str:
     """Return the version of RabbitMQ that the demo and CI run."""
-    return next(package.version for package in pinned_packages() if package.name == "rabbitmq-server")
+    return next(
+        package.version for package in pinned_packages() if package.name == "rabbitmq-server"
+    )
 
 
 def cache() -> Path:
-    """Return hubex's folder in the user's cache. As XDG asks, a relative XDG_CACHE_HOME is ignored."""
+    """Return hubex's folder in the user's cache. As XDG asks, a relative XDG_CACHE_HOME is
+    ignored."""
     named = Path(os.environ.get("XDG_CACHE_HOME", ""))
     return (named if named.is_absolute() else Path.home() / ".cache") / "hubex"
 
 
 def pinned_folder() -> Path:
-    """Return where the pinned packages are installed. Checkouts with other lock files get other folders."""
-    digest = hashlib.sha256("".join(package.sha256 for package in pinned_packages()).encode()).hexdigest()
+    """Return where the pinned packages are installed. Checkouts with other lock files get other
+    folders."""
+    digest = hashlib.sha256(
+        "".join(package.sha256 for package in pinned_packages()).encode()
+    ).hexdigest()
     return cache() / f"rabbitmq-{pinned_version()}-{digest[:8]}"
 
 
@@ -67,17 +77,25 @@ def apt_folder() -> Path:
 
 @dataclass(frozen=True)
 class Broker:
-    """An installed RabbitMQ: the folder of its tools, which may be inside a chroot, and the words before a command."""
+    """An installed RabbitMQ: the folder of its tools, which may be inside a chroot, and the words
+    before a command."""
 
     tools: Path
     prefix: tuple[str, ...] = ()
 
     def command(self, program: str) -> list[str]:
-        """Return the command line of a program of RabbitMQ (rabbitmqctl, ...) or of its Erlang (erl, epmd)."""
-        # Conda, Debian and the official image all keep Erlang there. Any other is found on the PATH.
+        """Return the command line of a program of RabbitMQ (rabbitmqctl, ...) or of its Erlang
+        (erl, epmd)."""
+        # Conda, Debian and the official image all keep Erlang there. Any other is found on the
+        # PATH.
         erlang = self.tools.parent.parent / "erlang" / "bin"
         path = f"PATH={erlang}:{os.environ.get('PATH', os.defpath)}"
-        return ["env", path, *self.prefix, str(self.tools / program) if program.startswith("rabbitmq") else program]
+        return [
+            "env",
+            path,
+            *self.prefix,
+            str(self.tools / program) if program.startswith("rabbitmq") else program,
+        ]
 
     def version(self) -> str:
         """Return its version, like "4.2.5", without starting Erlang. Raises BrokerNotFound."""
@@ -85,7 +103,9 @@ class Broker:
         plugins = _output([*self.prefix, "sh", "-c", script, str(self.tools / "rabbitmq-server")])
         if found := re.search(r"^rabbit_common-(\d+\.\d+\.\d+)", plugins, re.MULTILINE):
             return found[1]
-        raise BrokerNotFound(f"there is no RabbitMQ in {shlex.join([*self.prefix, str(self.tools)])}: see {VARIABLE}")
+        raise BrokerNotFound(
+            f"there is no RabbitMQ in {shlex.join([*self.prefix, str(self.tools)])}: see {VARIABLE}"
+        )
 
 
 def find_broker() -> Broker:
@@ -107,7 +127,8 @@ def find_broker() -> Broker:
 
 
 def named_broker() -> Broker | None:
-    """Return the RabbitMQ that HUBEX_RABBITMQ names. A prefix that stays in this file system names none."""
+    """Return the RabbitMQ that HUBEX_RABBITMQ names. A prefix that stays in this file system names
+    none."""
     words = _words()
     if not words:
         return None
@@ -129,6 +150,8 @@ def _if_complete(installation: Path, tools: str) -> list[Path]:
 def _output(command: list[str]) -> str:
     """Return what a command prints; nothing if it cannot be started."""
     try:
-        return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True).stdout
+        return subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, text=True
+        ).stdout
     except OSError:
         return ""

@@ -1,7 +1,8 @@
 """The files and the environment of a node: configuration, plugins and users.
 
-What every node of the hub has comes from deploy/rabbitmq; here are the local additions. The fallback, Debian's
-RabbitMQ 3.10, must understand all of it too: a key that it does not know stops it.
+What every node of the hub has comes from deploy/rabbitmq; here are the local additions. The
+fallback, Debian's RabbitMQ 3.10, must understand all of it too: a key that it does not know stops
+it.
 """
 
 import json
@@ -18,14 +19,21 @@ MIB: Final = 1024 * 1024
 DEPLOYED: Final = Path(__file__).parents[1] / "rabbitmq"
 COMMON: Final = ("rabbitmq.conf", "rabbitmq-env.conf", "advanced.config", "hubex/*")
 
-PLUGINS: Final = ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_shovel", "rabbitmq_shovel_management")
+PLUGINS: Final = (
+    "rabbitmq_management",
+    "rabbitmq_prometheus",
+    "rabbitmq_shovel",
+    "rabbitmq_shovel_management",
+)
 LOGIN_BY_CERTIFICATE: Final = "rabbitmq_auth_mechanism_ssl"
 PASSED_ON: Final = ("PATH", "TMPDIR", "TZ")
-"""Only these variables of our environment reach the broker: others could be RABBITMQ_* and ERL_* of another broker."""
+"""Only these variables of our environment reach the broker: others could be RABBITMQ_* and ERL_* of
+another broker."""
 
 
 def install(path: Path, text: str) -> bool:
-    """Write a file readable only by its owner, if its text differs. Return whether it was written."""
+    """Write a file readable only by its owner, if its text differs. Return whether it was
+    written."""
     if path.is_file() and path.read_text(encoding="utf-8") == text:
         return False
     write_atomically(path, text.encode(), 0o600)
@@ -33,8 +41,9 @@ def install(path: Path, text: str) -> bool:
 
 
 class Tls(NamedTuple):
-    """Paths relative to the node's folder: Erlang reads its configuration file as Latin-1, and a folder above may have
-    any name."""
+    """Paths relative to the node's folder: Erlang reads its configuration file as Latin-1, and a
+    folder above may have any name.
+    """
 
     bundle: str
     certificate: str
@@ -43,7 +52,8 @@ class Tls(NamedTuple):
 
 
 def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: bool) -> str:
-    """Return a node's own configuration, which is read after the common one. `nodes` is the cluster's size."""
+    """Return a node's own configuration, which is read after the common one. `nodes` is the
+    cluster's size."""
     lines = {
         **_listener(f"{address}:{ports.amqp}", tls),
         "cluster_name": LOCAL_CLUSTER_NAME,
@@ -59,7 +69,8 @@ def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: b
         "raft.wal_max_size_bytes": 128 * MIB,
         # Local only: depths in the management API are at most a second old.
         "collect_statistics_interval": 1000,
-        # So is its list of consumers, from which the workers' assignment follows; by default it is 5 s old.
+        # So is its list of consumers, from which the workers' assignment follows; by default it is
+        # 5 s old.
         "management.sample_retention_policies.global.minute": 5,
         "management.sample_retention_policies.basic.minute": 1,
         "management.sample_retention_policies.detailed.minute": 5,
@@ -74,9 +85,12 @@ def local_conf(address: str, ports: Ports, definitions: Path, nodes: int, tls: b
 def peers_conf(names: Sequence[str]) -> str:
     """Return the peer discovery settings for a node without data.
 
-    List only one serving node and the node itself: RabbitMQ 4.0 waits ten seconds for each one that is silent.
+    List only one serving node and the node itself: RabbitMQ 4.0 waits ten seconds for each one that
+    is silent.
     """
-    lines = {f"cluster_formation.classic_config.nodes.{at}": name for at, name in enumerate(names, 1)}
+    lines = {
+        f"cluster_formation.classic_config.nodes.{at}": name for at, name in enumerate(names, 1)
+    }
     return _text({"cluster_formation.peer_discovery_backend": "classic_config", **lines})
 
 
@@ -99,7 +113,8 @@ cd "$(dirname "$RABBITMQ_CONF_ENV_FILE")"
 
 
 def common_files(tls: Tls | None) -> dict[str, str]:
-    """Return the files of deploy/rabbitmq by their path in it, with the paths of the local certificates filled in."""
+    """Return the files of deploy/rabbitmq by their path in it, with the paths of the local
+    certificates filled in."""
     paths = (path for pattern in COMMON for path in DEPLOYED.glob(pattern))
     texts = {str(path.relative_to(DEPLOYED)): path.read_text(encoding="utf-8") for path in paths}
     texts["rabbitmq-env.conf"] = HERE + texts["rabbitmq-env.conf"]
@@ -107,15 +122,22 @@ def common_files(tls: Tls | None) -> dict[str, str]:
     unused = ("default_user", "default_pass", *(() if tls else ("management.ssl.",)))
     lines = texts["rabbitmq.conf"].splitlines(keepends=True)
     texts["rabbitmq.conf"] = "".join(line for line in lines if not line.startswith(unused))
-    places = zip(("tls/ca.pem", "tls/server.pem", "tls/crl", "tls/cluster.pem"), tls or (), strict=False)
+    places = zip(
+        ("tls/ca.pem", "tls/server.pem", "tls/crl", "tls/cluster.pem"), tls or (), strict=False
+    )
     for deployed, local in (*places, ("", "")):
-        texts = {name: text.replace(f"/etc/rabbitmq/{deployed}", local) for name, text in texts.items()}
+        texts = {
+            name: text.replace(f"/etc/rabbitmq/{deployed}", local) for name, text in texts.items()
+        }
     return texts
 
 
 def _memory_bytes(nodes: int) -> int:
-    """Return a node's memory watermark: 40 % of the machine divided among the nodes, at most 3 GiB."""
-    return min(3 * 1024 * MIB, os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") * 2 // 5 // nodes)
+    """Return a node's memory watermark: 40 % of the machine divided among the nodes, at most
+    3 GiB."""
+    return min(
+        3 * 1024 * MIB, os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") * 2 // 5 // nodes
+    )
 
 
 def enabled_plugins(tls: bool) -> str:
@@ -125,7 +147,8 @@ def enabled_plugins(tls: bool) -> str:
 def definitions(users: dict[str, tuple[str, str]]) -> str:
     """Return a definitions file for users given as name -> (password hash, tags).
 
-    A user without a hash logs in by certificate. `hubex topology apply` creates vhosts, permissions and queues.
+    A user without a hash logs in by certificate. `hubex topology apply` creates vhosts, permissions
+    and queues.
     """
     algorithm = "rabbit_password_hashing_sha256"
     listed = [
@@ -148,7 +171,8 @@ def erlang_environment(home: Path, addresses: Sequence[str], ports: Ports) -> di
 
 
 def node_environment(name: str, address: str, ports: Ports, folder: Path) -> dict[str, str]:
-    """Return the additional environment of a node and its tools, so that nothing is read from /etc."""
+    """Return the additional environment of a node and its tools, so that nothing is read from
+    /etc."""
     return {
         # Also binds the short-lived Erlang processes of the start script to this address.
         "ERL_AFLAGS": f"-kernel inet_dist_use_interface {{{address.replace('.', ',')}}}",

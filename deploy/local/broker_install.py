@@ -1,7 +1,8 @@
 """Installs RabbitMQ into the user's cache, without root. The launcher `./hubex` runs this module.
 
-It installs the pinned packages of conda-forge. Where that fails, the machine's RabbitMQ serves, or else apt's. One
-installer works at a time, and a folder counts only once it is marked complete: the next run redoes an interrupted one.
+It installs the pinned packages of conda-forge. Where that fails, the machine's RabbitMQ serves, or
+else apt's. One installer works at a time, and a folder counts only once it is marked complete: the
+next run redoes an interrupted one.
 """
 
 import asyncio
@@ -34,7 +35,8 @@ from router.settings.files import locked
 RATTLER_LOCK: Final = Path(__file__).parents[2] / "requirements/broker.lock"
 UNPACK_APT: Final = Path(__file__).with_name("apt_unpack.sh")
 ANSWER_SECONDS: Final = 15
-"""The timeout for a registry's first answer. A firewall that drops packets costs this much, once."""
+"""The timeout for a registry's first answer. A firewall that drops packets costs this much,
+once."""
 DOWNLOAD_SECONDS: Final = 900
 SLOW_SECONDS: Final = 3.0
 RETRY_SECONDS: Final = 3600.0
@@ -46,7 +48,8 @@ class InstallError(Exception):
 
 
 def main() -> int:
-    """Make sure that there is a RabbitMQ, and say so if it is not the pinned one. Return the exit code."""
+    """Make sure that there is a RabbitMQ, and say so if it is not the pinned one. Return the exit
+    code."""
     try:
         if not named_broker() and not os.path.exists(pinned_folder() / COMPLETE):
             _install()
@@ -73,14 +76,17 @@ def _install() -> None:
         except InstallError as error:
             with suppress(OSError):
                 _failure_note().unlink()  # Without any broker, the next command must try again.
-            raise BrokerNotFound(f"from conda-forge: {why.__cause__ or why}\nfrom apt: {error}\n{missing}") from None
+            raise BrokerNotFound(
+                f"from conda-forge: {why.__cause__ or why}\nfrom apt: {error}\n{missing}"
+            ) from None
     _say(f"using RabbitMQ {find_broker().version()}, not {pinned_version()}: {why}")
 
 
 def _fill(folder: Path, install: Callable[[Path, Path], None]) -> None:
     """Call `install(folder, scratch)` unless the folder is complete. Raises InstallError."""
     if any(character.isspace() for character in str(folder)):
-        raise InstallError("XDG_CACHE_HOME must have no space")  # RabbitMQ's scripts split their own path.
+        # RabbitMQ's scripts split their own path.
+        raise InstallError("XDG_CACHE_HOME must have no space")
     scratch = cache() / "scratch"
     try:
         cache().mkdir(parents=True, exist_ok=True)
@@ -91,7 +97,8 @@ def _fill(folder: Path, install: Callable[[Path, Path], None]) -> None:
                 shutil.rmtree(leftover, ignore_errors=True)
             scratch.mkdir()
             try:
-                # In place, not by a rename: the packages' files get the folder's path written into them.
+                # In place, not by a rename: the packages' files get the folder's path written into
+                # them.
                 install(folder, scratch)
             except InstallError:
                 shutil.rmtree(folder, ignore_errors=True)
@@ -125,34 +132,47 @@ def _install_pinned(folder: Path, scratch: Path) -> None:
 
 
 def _failure_note() -> Path:
-    """Return the file that says why the last download failed. Its time is that of the next attempt."""
+    """Return the file that says why the last download failed. Its time is that of the next
+    attempt."""
     return cache() / "download-failed"
 
 
 def _install_rattler() -> None:
     if find_spec("rattler"):
         return
-    options = f"--no-deps --no-compile --quiet --no-input --retries 1 --timeout {ANSWER_SECONDS} --require-hashes"
+    options = (
+        f"--no-deps --no-compile --quiet --no-input --retries 1 --timeout {ANSWER_SECONDS} "
+        "--require-hashes"
+    )
     _run([sys.executable, "-P", "-m", "pip", "install", *options.split(), "-r", str(RATTLER_LOCK)])
     importlib.invalidate_caches()
 
 
 async def _download(folder: Path, scratch: Path) -> None:
-    """Download the pinned packages, check their hashes and install them. None of their scripts is run."""
+    """Download the pinned packages, check their hashes and install them. None of their scripts is
+    run."""
     rattler = importlib.import_module("rattler")  # Only a machine that lacks the broker has it.
     channel = rattler.Channel("conda-forge").base_url
     records = []
     for package in pinned_packages():
         file = f"{package.name}-{package.version}-{package.build}.conda"
-        build, sha256 = rattler.BuildString(package.build), bytes.fromhex(package.sha256)
-        record = rattler.PackageRecord(package.name, package.version, build, 0, package.platform, sha256=sha256)
-        records.append(rattler.RepoDataRecord(record, file, f"{channel}{package.platform}/{file}", channel))
-    # The installer retries for long. The first package is tiny, and shows at once whether the channel answers.
+        build = rattler.BuildString(package.build)
+        sha256 = bytes.fromhex(package.sha256)
+        record = rattler.PackageRecord(
+            package.name, package.version, build, 0, package.platform, sha256=sha256
+        )
+        records.append(
+            rattler.RepoDataRecord(record, file, f"{channel}{package.platform}/{file}", channel)
+        )
+    # The installer retries for long. The first package is tiny, and shows at once whether the
+    # channel answers.
     streaming = importlib.import_module("rattler.package_streaming")
     await streaming.download_bytes(rattler.Client(timeout=ANSWER_SECONDS), records[0].url)
     _say(f"installing RabbitMQ {pinned_version()} into {cache()} (once)")
     client = rattler.Client(timeout=DOWNLOAD_SECONDS)
-    await rattler.install(records, folder, cache_dir=scratch, client=client, execute_link_scripts=False)
+    await rattler.install(
+        records, folder, cache_dir=scratch, client=client, execute_link_scripts=False
+    )
 
 
 def _unpack_apt(folder: Path, scratch: Path) -> None:

@@ -1,7 +1,8 @@
-"""The local cluster: a private RabbitMQ with its own names, ports, cookie, epmd and data, on loopback or a bridge.
+"""The local cluster: a private RabbitMQ with its own names, ports, cookie, epmd and data, on
+loopback or a bridge.
 
-What runs is read from /proc (see `processes`), and `up` makes it what the files want. So `up` may be called at any
-time, also after something was killed, and by two commands at once.
+What runs is read from /proc (see `processes`), and `up` makes it what the files want. So `up` may
+be called at any time, also after something was killed, and by two commands at once.
 """
 
 import json
@@ -42,14 +43,16 @@ class DataOfAnotherVersion(LocalClusterError):
     def __init__(self, name: str, made_by: str, installed: str) -> None:
         maker = f"RabbitMQ {made_by}" if made_by else "an unknown RabbitMQ"
         super().__init__(
-            f"{name} has data of {maker}, and this is {installed}: hubex local down --wipe --name {name} removes them "
+            f"{name} has data of {maker}, and this is {installed}: "
+            f"hubex local down --wipe --name {name} removes them "
             f"with their messages; or name the tools of that RabbitMQ in {VARIABLE}"
         )
 
 
 @dataclass(frozen=True)
 class Status:
-    """The state of a cluster. `pids` has the pid of each node, "epmd" and "haproxy"; `behind` the balancer's view."""
+    """The state of a cluster. `pids` has the pid of each node, "epmd" and "haproxy"; `behind` the
+    balancer's view."""
 
     name: str
     serving: bool
@@ -80,9 +83,11 @@ class Parts:
         secrets: Passwords,
         certificates: Certificates | None,
     ) -> Self:
-        """Create the parts without touching the disk. Their state goes under `folder`; `tag` marks their processes."""
+        """Create the parts without touching the disk. Their state goes under `folder`; `tag` marks
+        their processes."""
         network = Network(ports.base, layout, tag) if layout.host else None
-        # One epmd for all nodes, because each takes 127.0.0.1 too; or one in each network namespace.
+        # One epmd for all nodes, because each takes 127.0.0.1 too; or one in each network
+        # namespace.
         groups = [(address,) for address in layout.nodes] if network else [layout.nodes]
         epmds: list[Epmd] = []
         nodes: list[Node] = []
@@ -94,7 +99,9 @@ class Parts:
             for address in addresses:
                 place = folder / f"node-{address}"
                 own = Ports(ports.base, len(nodes))
-                nodes.append(Node(names, address, own, place, tag, environment, secrets, certificates, enter))
+                nodes.append(
+                    Node(names, address, own, place, tag, environment, secrets, certificates, enter)
+                )
         return cls(network, epmds, nodes, _balancer(layout, ports, folder, tag, network))
 
     @property
@@ -104,13 +111,18 @@ class Parts:
 
 
 def _names(layout: Layout) -> dict[str, str]:
-    """Return the node name for each address. The part before the @ differs, because epmd knows only that."""
+    """Return the node name for each address. The part before the @ differs, because epmd knows only
+    that."""
     if len(layout.nodes) == 1:
         return {layout.nodes[0]: f"{NODE_NAME}@{layout.nodes[0]}"}
-    return {address: f"{NODE_NAME}{number}@{address}" for number, address in enumerate(layout.nodes, 1)}
+    return {
+        address: f"{NODE_NAME}{number}@{address}" for number, address in enumerate(layout.nodes, 1)
+    }
 
 
-def _balancer(layout: Layout, ports: Ports, folder: Path, tag: str, network: Network | None) -> Balancer | None:
+def _balancer(
+    layout: Layout, ports: Ports, folder: Path, tag: str, network: Network | None
+) -> Balancer | None:
     if not layout.balancer:
         return None
     enter = network.enter(layout.balancer) if network else []
@@ -118,15 +130,19 @@ def _balancer(layout: Layout, ports: Ports, folder: Path, tag: str, network: Net
 
 
 class LocalCluster(Access):
-    """A private broker: one node, or three with or without a balancer. Nothing is started, written or read before `up`.
+    """A private broker: one node, or three with or without a balancer. Nothing is started, written
+    or read before `up`.
 
-    Methods block; none may be called on an event loop. All raise LocalClusterError and BrokerNotFound. `nodes`,
-    `balancer` and `network` (None where there is none) are its parts.
+    Methods block; none may be called on an event loop. All raise LocalClusterError and
+    BrokerNotFound. `nodes`, `balancer` and `network` (None where there is none) are its parts.
     """
 
-    def __init__(self, root: Path, *, base_port: int, layout: Layout | None = None, name: str = "default") -> None:
-        """Describe a cluster in `root/name` that uses 20 ports from `base_port`. Raises ValueError for an unsafe
-        name."""
+    def __init__(
+        self, root: Path, *, base_port: int, layout: Layout | None = None, name: str = "default"
+    ) -> None:
+        """Describe a cluster in `root/name` that uses 20 ports from `base_port`. Raises ValueError
+        for an unsafe name.
+        """
         if not name.replace("-", "").replace("_", "").isalnum():
             raise ValueError("the name of a cluster has letters, digits, - and _ only")
         self.name = name
@@ -135,14 +151,26 @@ class LocalCluster(Access):
         certificates = Certificates(self.folder / "pki") if layout.tls else None
         super().__init__(layout, Ports(base_port), Passwords(self.folder / "secrets"), certificates)
         self._tag = str(self.folder)
-        self._parts = Parts.of(self.layout, self.ports, self.folder, self._tag, self._secrets, certificates)
-        self.nodes, self.balancer, self.network = self._parts.nodes, self._parts.balancer, self._parts.network
+        self._parts = Parts.of(
+            self.layout, self.ports, self.folder, self._tag, self._secrets, certificates
+        )
+        self.nodes, self.balancer, self.network = (
+            self._parts.nodes,
+            self._parts.balancer,
+            self._parts.network,
+        )
 
     @classmethod
     def open(
-        cls, root: Path, name: str = "default", shape: Shape | None = None, *, otherwise: Shape | None = None
+        cls,
+        root: Path,
+        name: str = "default",
+        shape: Shape | None = None,
+        *,
+        otherwise: Shape | None = None,
     ) -> Self:
-        """Return the existing cluster of this name, or a new one on free ports, shaped like `shape` or `otherwise`.
+        """Return the existing cluster of this name, or a new one on free ports, shaped like `shape`
+        or `otherwise`.
 
         Raises LocalClusterError if the existing cluster has another shape than `shape`.
         """
@@ -153,12 +181,16 @@ class LocalCluster(Access):
             layout = Layout(**kept | {"nodes": tuple(kept.get("nodes", Layout.nodes))})
             if shape not in (None, layout.shape):
                 raise LocalClusterError(
-                    f"{name} was made with {layout.shape}: hubex local down --wipe --name {name} removes it with its "
+                    f"{name} was made with {layout.shape}: "
+                    f"hubex local down --wipe --name {name} removes it with its "
                     f"messages; or give this one another name"
                 )
             return cls(root, base_port=base_port, layout=layout, name=name)
         return cls.new(
-            root, name, shape or otherwise or Shape(), preferred=DEFAULT_BASE_PORT if name == "default" else None
+            root,
+            name,
+            shape or otherwise or Shape(),
+            preferred=DEFAULT_BASE_PORT if name == "default" else None,
         )
 
     @classmethod
@@ -170,13 +202,17 @@ class LocalCluster(Access):
     # ---- the whole -------------------------------------------------------------------------------
 
     def up(self) -> None:
-        """Start or repair whatever is down, frozen, drained or cut off, and wait until it all serves.
+        """Start or repair whatever is down, frozen, drained or cut off, and wait until it all
+        serves.
 
         Raises DataOfAnotherVersion.
         """
         with self._locked():
             self._check_data()
-            install(self.folder / "ports.json", json.dumps({"base": self.ports.base, **asdict(self.layout)}) + "\n")
+            install(
+                self.folder / "ports.json",
+                json.dumps({"base": self.ports.base, **asdict(self.layout)}) + "\n",
+            )
             home = self.folder / HOME
             home.mkdir(mode=0o700, exist_ok=True)
             self._secrets.make(home)
@@ -204,7 +240,8 @@ class LocalCluster(Access):
                     self.network.remove()
 
     def delete_data(self) -> None:
-        """End the cluster's processes and delete the nodes' data. Ports, passwords and certificates stay."""
+        """End the cluster's processes and delete the nodes' data. Ports, passwords and certificates
+        stay."""
         with self._locked():
             self._stop_all()
             for node in self.nodes:
@@ -223,7 +260,9 @@ class LocalCluster(Access):
 
     def status(self) -> Status:
         """Return the cluster's current state, without waiting for it to come up."""
-        machines = {part.name: part.processes() for part in (*self._parts.served, *self._parts.epmds)}
+        machines = {
+            part.name: part.processes() for part in (*self._parts.served, *self._parts.epmds)
+        }
         pids = {name: found[0].pid for name, found in machines.items() if found}
         serving = len(pids) == len(machines) and all(part.serves() for part in self._parts.served)
         behind = self.balancer.servers() if self.balancer else {}
@@ -240,26 +279,34 @@ class LocalCluster(Access):
             epmd.kill9()
 
     def ctl(self, *arguments: str) -> str:
-        """Run rabbitmqctl on the first node and return its output. This takes seconds; the management API is faster."""
+        """Run rabbitmqctl on the first node and return its output. This takes seconds; the
+        management API is faster."""
         return self.nodes[0].tool("rabbitmqctl", *arguments)
 
     def depths(self, vhost: str) -> dict[str, int | None]:
-        """Return the message count of each queue by rabbitmqctl, None for a queue that does not answer.
+        """Return the message count of each queue by rabbitmqctl, None for a queue that does not
+        answer.
 
-        The management API of RabbitMQ 3.10 may never recover the counts of queues whose leader was killed or cut off.
+        The management API of RabbitMQ 3.10 may never recover the counts of queues whose leader was
+        killed or cut off.
         """
         rows = self.ctl("list_queues", "--silent", "-p", vhost, "name", "messages").splitlines()
-        return {name: int(depth) if depth.isdigit() else None for name, depth in (row.split("\t") for row in rows)}
+        return {
+            name: int(depth) if depth.isdigit() else None
+            for name, depth in (row.split("\t") for row in rows)
+        }
 
     def leaders(self, vhost: str) -> dict[str, str]:
         """Return the leader node of each quorum queue, from the first node's own table.
 
-        The management API's list of queues timed out on three busy nodes, even without statistics (measured on 3.10.8).
+        The management API's list of queues timed out on three busy nodes, even without statistics
+        (measured on 3.10.8).
         """
         listed = self.ctl(
             "eval",
             '[io:format("~s\\t~s~n", [element(4, amqqueue:get_name(Q)), Node])'
-            f' || Q <- rabbit_amqqueue:list(<<"{vhost}">>), {{_, Node}} <- [amqqueue:get_pid(Q)]], ok.',
+            f' || Q <- rabbit_amqqueue:list(<<"{vhost}">>), '
+            f"{{_, Node}} <- [amqqueue:get_pid(Q)]], ok.",
         )
         return dict(row.split("\t") for row in listed.splitlines() if "\t" in row)
 
@@ -270,18 +317,24 @@ class LocalCluster(Access):
         for number, node in enumerate(self.nodes, 1):
             if which in (str(number), node.short_name, node.name):
                 return node
-        raise LocalClusterError(f"{self.name} has no node {which!r}: {', '.join(node.name for node in self.nodes)}")
+        raise LocalClusterError(
+            f"{self.name} has no node {which!r}: {', '.join(node.name for node in self.nodes)}"
+        )
 
     def leader(self, vhost: str, queue: str) -> Node:
-        """Return the leader of a quorum queue or a stream, according to the first node that answers."""
+        """Return the leader of a quorum queue or a stream, according to the first node that
+        answers."""
         path = "/".join(urllib.parse.quote(part, safe="") for part in (vhost, queue))
         for node in self.nodes:
             try:
                 found = node.api(f"queues/{path}")
-                return self.node(found.get("leader") or found["node"])  # for a stream, the API names the leader "node"
+                # For a stream, the API names the leader "node".
+                return self.node(found.get("leader") or found["node"])
             except (urllib.error.URLError, OSError, ValueError, KeyError):
                 continue
-        raise LocalClusterError(f"no node of {self.name} names the leader of {queue}: run `hubex local status`")
+        raise LocalClusterError(
+            f"no node of {self.name} names the leader of {queue}: run `hubex local status`"
+        )
 
     def drain(self, node: Node) -> None:
         """Put a node into maintenance (see `maintenance`)."""
@@ -296,7 +349,8 @@ class LocalCluster(Access):
     # ---- inside ----------------------------------------------------------------------------------
 
     def _check_data(self) -> None:
-        """Refuse data of another release series, on which RabbitMQ would crash or which it would convert for good."""
+        """Refuse data of another release series, on which RabbitMQ would crash or which it would
+        convert for good."""
         installed = find_broker().version()
         for node in self.nodes:
             made_by = node.data_version()
@@ -305,7 +359,11 @@ class LocalCluster(Access):
 
     def _hosts(self, node: Node) -> tuple[str, ...]:
         """Return all host names by which clients may reach a node, including the balancer's."""
-        return tuple(host for host in (node.address, self.layout.balancer, self.layout.admin, "localhost") if host)
+        return tuple(
+            host
+            for host in (node.address, self.layout.balancer, self.layout.admin, "localhost")
+            if host
+        )
 
     def _ensure_network(self) -> None:
         if not self.network:

@@ -1,8 +1,8 @@
-"""Who may log in to a local cluster: passwords, the Erlang cookie, and with TLS certificates of an authority of its
-own.
+"""Who may log in to a local cluster: passwords, the Erlang cookie, and with TLS certificates of an
+authority of its own.
 
-Everything is made once and kept in files that only their owner reads. No secret is on a command line or in an
-environment; the broker gets hashes, in a file.
+Everything is made once and kept in files that only their owner reads. No secret is on a command
+line or in an environment; the broker gets hashes, in a file.
 """
 
 import base64
@@ -68,7 +68,8 @@ class Passwords:
 
 
 class Certificates:
-    """The authority under `folder` and what it issued. Methods block and raise PkiError and OSError."""
+    """The authority under `folder` and what it issued. Methods block and raise PkiError and
+    OSError."""
 
     def __init__(self, folder: Path) -> None:
         self.authority = Authority(folder)
@@ -76,7 +77,8 @@ class Certificates:
         """The secret of TLS between the nodes. A single node has none."""
 
     def make(self, servers: Mapping[str, tuple[str, ...]]) -> None:
-        """Create the authority if it is missing, and a valid certificate for each server and its host names."""
+        """Create the authority if it is missing, and a valid certificate for each server and its
+        host names."""
         self.authority.init()
         if len(servers) > 1 and not self.cluster.exists():
             secret = output_of(["sh", str(CLUSTER_SCRIPT)], CLUSTER_SCRIPT.name, SCRIPT_SECONDS)

@@ -1,4 +1,5 @@
-"""Erlang's port mapper, which knows the nodes of a machine: one for all nodes, or one in each network namespace."""
+"""Erlang's port mapper, which knows the nodes of a machine: one for all nodes, or one in each
+network namespace."""
 
 import socket
 import time
@@ -17,7 +18,8 @@ PORT_BYTES: Final = 4
 
 
 class Epmd(Service):
-    """The port mapper on these addresses. `enter`: words before its command that put it into their namespace."""
+    """The port mapper on these addresses. `enter`: words before its command that put it into their
+    namespace."""
 
     stop_seconds = 10.0
 
@@ -36,10 +38,15 @@ class Epmd(Service):
         self._folder = folder
         self._enter = enter
         self.name = f"{EPMD}@{addresses[0]}" if enter else EPMD
-        self._environment = {**environment, processes.TAG: tag, processes.ROLE: f"{EPMD}@{addresses[0]}"}
+        self._environment = {
+            **environment,
+            processes.TAG: tag,
+            processes.ROLE: f"{EPMD}@{addresses[0]}",
+        }
 
     def processes(self) -> list[Process]:
-        """Return the epmd processes on these addresses, including one that a node or a tool started by itself."""
+        """Return the epmd processes on these addresses, including one that a node or a tool started
+        by itself."""
         return [
             found
             for found in processes.find(self._tag)
@@ -54,7 +61,14 @@ class Epmd(Service):
         self.kill9()
         wait_free((address, self.port) for address in self.addresses)
         epmd = find_broker().command(EPMD)
-        command = [*self._enter, *epmd, "-port", str(self.port), "-address", ",".join(self.addresses)]
+        command = [
+            *self._enter,
+            *epmd,
+            "-port",
+            str(self.port),
+            "-address",
+            ",".join(self.addresses),
+        ]
         log = self._folder / "epmd.log"
         processes.spawn(command, self._environment, folder=self._folder, log=log)
         deadline = time.monotonic() + self.stop_seconds

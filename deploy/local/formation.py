@@ -1,7 +1,8 @@
 """Bringing the nodes of a cluster up, whatever state each of them was left in.
 
-The very first node starts alone and the others join it. Nodes with data start together, because none serves before a
-majority is there. A node that was killed while it joined starts again without data, after the others have forgotten it.
+The very first node starts alone and the others join it. Nodes with data start together, because
+none serves before a majority is there. A node that was killed while it joined starts again without
+data, after the others have forgotten it.
 """
 
 import signal
@@ -15,7 +16,8 @@ from deploy.local.processes import LocalClusterError
 
 JOIN_SECONDS: Final = 60.0
 CONSOLE_CHARACTERS: Final = 600
-"""How much of the console log to quote when a node does not start, since a test deletes its cluster's logs."""
+"""How much of the console log to quote when a node does not start, since a test deletes its
+cluster's logs."""
 
 
 def bring_up(nodes: Sequence[Node]) -> None:
@@ -41,7 +43,8 @@ def stop(nodes: Sequence[Node]) -> None:
 
 
 def _all_serve(nodes: Sequence[Node], join: Node | None = None) -> None:
-    """Start the nodes that are down and wait until all serve. Restart a node once if it does not."""
+    """Start the nodes that are down and wait until all serve. Restart a node once if it does
+    not."""
     for _ in range(2):
         for node in nodes:
             maintenance.stop_if_drained(node)
@@ -55,13 +58,16 @@ def _all_serve(nodes: Sequence[Node], join: Node | None = None) -> None:
             node.kill9()
     said = " ".join((late[0].folder / "log" / "console.log").read_text(errors="replace").split())
     raise LocalClusterError(
-        f"{late[0].name} does not start: see {late[0].folder / 'log'} (…{said[-CONSOLE_CHARACTERS:]})"
+        f"{late[0].name} does not start: "
+        f"see {late[0].folder / 'log'} (…{said[-CONSOLE_CHARACTERS:]})"
     )
 
 
 def _forget(node: Node, member: Node) -> None:
     """Remove a node that lost its data from the cluster, which would otherwise refuse it."""
-    if not node.processes() and node.name in {known["name"] for known in member.api("nodes?columns=name")}:
+    if not node.processes() and node.name in {
+        known["name"] for known in member.api("nodes?columns=name")
+    }:
         member.tool("rabbitmqctl", "forget_cluster_node", node.name)
 
 
@@ -70,5 +76,7 @@ def _wait_joined(nodes: Sequence[Node]) -> None:
     names = {node.name for node in nodes}
     while alone := [node for node in nodes if node.running_peers() != names]:
         if time.monotonic() > deadline:
-            raise LocalClusterError(f"{alone[0].name} does not see the other nodes: see {alone[0].folder / 'log'}")
+            raise LocalClusterError(
+                f"{alone[0].name} does not see the other nodes: see {alone[0].folder / 'log'}"
+            )
         time.sleep(2 * processes.POLL_SECONDS)

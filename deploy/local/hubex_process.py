@@ -24,9 +24,11 @@ ROUTER: Final = (*HUBEX, "run", "--config")
 class HubexProcess:
     """A router, or what else `command` starts with a configuration file as its last argument.
 
-    Started when it is made; inside `with` it is killed at the end. Its output goes to `<name>.stderr` in `folder`.
+    Started when it is made; inside `with` it is killed at the end. Its output goes to
+    `<name>.stderr` in `folder`.
 
-    Methods raise LocalClusterError. Settings of our own environment do not reach it; `marks` are added to its own.
+    Methods raise LocalClusterError. Settings of our own environment do not reach it; `marks` are
+    added to its own.
     """
 
     def __init__(
@@ -41,7 +43,8 @@ class HubexProcess:
         ready_page: str = "/readyz",
     ) -> None:
         self._url = f"http://127.0.0.1:{http_port}"
-        self._name, self._ready_page = name, ready_page
+        self._name = name
+        self._ready_page = ready_page
         self._output = folder / f"{name}.stderr"
         with self._output.open("ab") as output:
             self._process = subprocess.Popen(
@@ -50,8 +53,8 @@ class HubexProcess:
                 stdout=output,
                 stderr=output,
                 env={**without_settings(os.environ), **(marks or {})},
-                # Ctrl-C at the terminal does not reach it, and Linux gives it a fair share of the processors
-                # (`bench.processes`).
+                # Ctrl-C at the terminal does not reach it, and Linux gives it a fair share of the
+                # processors (`bench.processes`).
                 start_new_session=True,
             )
 
@@ -72,7 +75,8 @@ class HubexProcess:
         if (code := self._process.poll()) is not None:
             lines = self._output.read_text(encoding="utf-8", errors="replace").strip().splitlines()
             raise LocalClusterError(
-                f"the {self._name} ended with exit code {code}: {lines[-1] if lines else 'no output'}"
+                f"the {self._name} ended with exit code {code}: "
+                f"{lines[-1] if lines else 'no output'}"
             )
 
     def wait_ready(self, seconds: float = 60.0) -> None:
@@ -82,7 +86,8 @@ class HubexProcess:
             self.check()
             if time.monotonic() > deadline:
                 raise LocalClusterError(
-                    f"the {self._name} is not ready after {seconds:.0f} s: see {self._output.parent}"
+                    f"the {self._name} is not ready after {seconds:.0f} s: "
+                    f"see {self._output.parent}"
                 )
             time.sleep(POLL_SECONDS)
 
@@ -100,9 +105,14 @@ class HubexProcess:
 
     def gauge(self, *names: str) -> tuple[float, ...]:
         """Return each metric's sum over all its series, or 0 if there is no answer."""
-        series = [line.rpartition(" ") for line in self.metrics().decode().splitlines() if not line.startswith("#")]
+        series = [
+            line.rpartition(" ")
+            for line in self.metrics().decode().splitlines()
+            if not line.startswith("#")
+        ]
         return tuple(
-            sum(float(value) for found, _, value in series if found.partition("{")[0] == name) for name in names
+            sum(float(value) for found, _, value in series if found.partition("{")[0] == name)
+            for name in names
         )
 
     def signal(self, number: signal.Signals) -> None:
@@ -115,7 +125,9 @@ class HubexProcess:
             return self._process.wait(STOP_SECONDS)
         except subprocess.TimeoutExpired:
             self.__exit__()
-            raise LocalClusterError(f"the {self._name} did not drain in {STOP_SECONDS:.0f} s") from None
+            raise LocalClusterError(
+                f"the {self._name} did not drain in {STOP_SECONDS:.0f} s"
+            ) from None
 
     def _page(self, path: str) -> bytes | None:
         """Fetch a page; return None unless the answer is 200."""

@@ -1,7 +1,7 @@
 """The address of each part of a cluster. The ports are the same on every address.
 
-No part can be reached from outside this machine: addresses are those of loopback, or of a bridge that no network
-interface belongs to.
+No part can be reached from outside this machine: addresses are those of loopback, or of a bridge
+that no network interface belongs to.
 """
 
 import ipaddress
@@ -23,8 +23,9 @@ BRIDGE_BITS: Final = 28
 class Layout:
     """The addresses of a cluster with one node or three.
 
-    `balancer` and `admin` are HAProxy's addresses for AMQP and management, if it has one. `host` is this machine's
-    address on the bridge, if each part has its own network namespace. With `tls`, users log in by certificate.
+    `balancer` and `admin` are HAProxy's addresses for AMQP and management, if it has one. `host` is
+    this machine's address on the bridge, if each part has its own network namespace. With `tls`,
+    users log in by certificate.
     """
 
     nodes: tuple[str, ...] = ("127.0.0.1",)
@@ -42,23 +43,33 @@ class Layout:
             raise ValueError("each part has an address of its own")
         for address in self.addresses:
             if not _private(ipaddress.IPv4Address(address), bool(self.host)):
-                raise ValueError(f"{address} is not {'on the bridge' if self.host else 'a loopback address'}")
+                raise ValueError(
+                    f"{address} is not {'on the bridge' if self.host else 'a loopback address'}"
+                )
 
     @classmethod
     def loopback(cls, *, balancer: bool = False) -> Self:
-        """Place three nodes on 127.0.0.11 to 13, the balancer on .10 and its admin frontend on .9."""
-        return cls(("127.0.0.11", "127.0.0.12", "127.0.0.13"), *(("127.0.0.10", "127.0.0.9") if balancer else ()))
+        """Place three nodes on 127.0.0.11 to 13, the balancer on .10 and its admin frontend on
+        .9."""
+        return cls(
+            ("127.0.0.11", "127.0.0.12", "127.0.0.13"),
+            *(("127.0.0.10", "127.0.0.9") if balancer else ()),
+        )
 
     @classmethod
     def bridged(cls, base_port: int, *, balancer: bool = False) -> Self:
         """Place three nodes in network namespaces, on the bridge that belongs to `base_port`."""
         first = BRIDGES.network_address + (base_port - LOWEST) // BLOCK * 2 ** (32 - BRIDGE_BITS)
         host, *nodes = (str(first + offset) for offset in (1, 11, 12, 13))
-        return cls(tuple(nodes), *((str(first + 10), str(first + 9)) if balancer else ("", "")), host=host)
+        return cls(
+            tuple(nodes), *((str(first + 10), str(first + 9)) if balancer else ("", "")), host=host
+        )
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        return tuple(address for address in (*self.nodes, self.balancer, self.admin, self.host) if address)
+        return tuple(
+            address for address in (*self.nodes, self.balancer, self.admin, self.host) if address
+        )
 
     @property
     def network(self) -> str:
@@ -76,8 +87,10 @@ class Layout:
 
 @dataclass(frozen=True)
 class Shape:
-    """What a cluster is made of. `lb`: HAProxy before the nodes; `netns`: a network namespace for each part; `tls`:
-    certificates instead of passwords; `addresses`: the nodes' own, when they are not the usual."""
+    """What a cluster is made of. `lb`: HAProxy before the nodes; `netns`: a network namespace for
+    each part; `tls`: certificates instead of passwords; `addresses`: the nodes' own, when they are
+    not the usual.
+    """
 
     nodes: int = 1
     lb: bool = False
@@ -87,7 +100,9 @@ class Shape:
 
     def __post_init__(self) -> None:
         if self.nodes not in (1, NODES) or (self.nodes == 1 and (self.lb or self.netns)):
-            raise ValueError(f"a cluster has one node or {NODES}; a balancer and namespaces are for {NODES}")
+            raise ValueError(
+                f"a cluster has one node or {NODES}; a balancer and namespaces are for {NODES}"
+            )
         if self.addresses and (self.netns or len(self.addresses) != self.nodes):
             raise ValueError("there is an address for each node, and none to choose in namespaces")
 
@@ -97,7 +112,8 @@ class Shape:
         return f"--nodes {self.nodes}{extras}{''.join(f' --address {address}' for address in self.addresses)}"
 
     def layout(self, base_port: int) -> Layout:
-        """Return the layout for this shape. Raises ValueError if one of `addresses` is not on loopback."""
+        """Return the layout for this shape. Raises ValueError if one of `addresses` is not on
+        loopback."""
         if self.netns:
             layout = Layout.bridged(base_port, balancer=self.lb)
         else:
@@ -108,7 +124,9 @@ class Shape:
         """Return the start of a block of ports that is free on all addresses of this shape."""
         if not self.netns:
             # epmd is on 127.0.0.1 too, and the hub.
-            return free_base_port(*{"127.0.0.1", *self.layout(LOWEST).addresses}, preferred=preferred)
+            return free_base_port(
+                *{"127.0.0.1", *self.layout(LOWEST).addresses}, preferred=preferred
+            )
         while bridge_exists(base := free_base_port("127.0.0.1", preferred=preferred)):
             preferred = None
         return base

@@ -1,7 +1,8 @@
 """Taking a node out of service and back. Clients only have to reconnect.
 
-A node is drained only when each of its queues keeps a majority without it. Draining closes its listeners, so that the
-balancer stops using it, moves its queues' leaders to other nodes, and closes its connections.
+A node is drained only when each of its queues keeps a majority without it. Draining closes its
+listeners, so that the balancer stops using it, moves its queues' leaders to other nodes, and closes
+its connections.
 """
 
 from collections.abc import Sequence
@@ -15,8 +16,9 @@ REFUSING_SECONDS: Final = 3.0
 CATCH_UP_SECONDS: Final = 30
 """The time that queue members on a restarted node have to catch up; they take a second or two."""
 DRAIN_TRIES: Final = 3
-"""`rabbitmq-upgrade drain` stops half-way if a connection closes under it (`noproc`, on 3.10.8 under load). Another
-call finishes the job."""
+"""`rabbitmq-upgrade drain` stops half-way if a connection closes under it (`noproc`, on 3.10.8
+under load). Another call finishes the job.
+"""
 
 
 def drain(node: Node, nodes: Sequence[Node]) -> None:
@@ -26,11 +28,15 @@ def drain(node: Node, nodes: Sequence[Node]) -> None:
     """
     away = [each for each in nodes if not each.wait_serving(REFUSING_SECONDS)]
     if node in away:
-        raise LocalClusterError(f"{node.name} is out of service already (hubex local up brings it back)")
+        raise LocalClusterError(
+            f"{node.name} is out of service already (hubex local up brings it back)"
+        )
     if away:
         _check_spare(node, away)
     else:
-        node.tool("rabbitmq-upgrade", "await_online_quorum_plus_one", "--timeout", str(CATCH_UP_SECONDS))
+        node.tool(
+            "rabbitmq-upgrade", "await_online_quorum_plus_one", "--timeout", str(CATCH_UP_SECONDS)
+        )
     node.drained_mark.touch()
     for tries_left in reversed(range(DRAIN_TRIES)):
         try:
@@ -42,18 +48,22 @@ def drain(node: Node, nodes: Sequence[Node]) -> None:
 
 
 def revive(node: Node) -> None:
-    """Take a node back into service and give it its share of queue leaders. Raises LocalClusterError."""
+    """Take a node back into service and give it its share of queue leaders. Raises
+    LocalClusterError."""
     stop_if_drained(node)
     node.start()
     if not node.wait_serving():
-        raise LocalClusterError(f"{node.name} does not serve after its maintenance: see {node.folder / 'log'}")
+        raise LocalClusterError(
+            f"{node.name} does not serve after its maintenance: see {node.folder / 'log'}"
+        )
     rebalance(node)
 
 
 def stop_if_drained(node: Node) -> None:
     """Stop a drained node, so that its next start ends the maintenance.
 
-    `rabbitmq-upgrade revive` needs no restart, but under load it leaves queues without a running member (on 3.10.8).
+    `rabbitmq-upgrade revive` needs no restart, but under load it leaves queues without a running
+    member (on 3.10.8).
     """
     if node.drained_mark.exists():
         node.stop()
@@ -72,6 +82,7 @@ def _check_spare(node: Node, away: Sequence[Node]) -> None:
     except LocalClusterError as error:
         names = ", ".join(each.name for each in away)
         raise LocalClusterError(
-            f"{node.name} was not drained, as queues would lose their majority: start {names} first (hubex local up). "
+            f"{node.name} was not drained, as queues would lose their majority: "
+            f"start {names} first (hubex local up). "
             f"{error}"
         ) from None

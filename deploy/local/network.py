@@ -1,7 +1,8 @@
-"""A bridge with a network namespace for each part of a cluster, so that connections between them can be cut.
+"""A bridge with a network namespace for each part of a cluster, so that connections between them
+can be cut.
 
-A cut is silent, like a failed switch: each side gets a false hardware address for the other, so packets vanish without
-an error.
+A cut is silent, like a failed switch: each side gets a false hardware address for the other, so
+packets vanish without an error.
 """
 
 import ipaddress
@@ -26,7 +27,9 @@ def check_namespaces() -> None:
     It creates one to find out, because in a container even root may not be allowed to.
     """
     if os.geteuid() != 0 or not shutil.which("ip") or not shutil.which("nsenter"):
-        raise LocalClusterError("network namespaces need root and the commands ip and nsenter (Debian: iproute2)")
+        raise LocalClusterError(
+            "network namespaces need root and the commands ip and nsenter (Debian: iproute2)"
+        )
     name = f"hubex-try-{os.getpid()}"
     try:
         _ip("netns", "add", name)
@@ -41,8 +44,8 @@ def check_namespaces() -> None:
 class Network:
     """The network of a cluster with namespaces. Methods block and raise LocalClusterError.
 
-    `tag` is written on the bridge last, so that a network that was only half made is not taken for a whole one. `host`
-    is this machine's address on the bridge, where routers and clients are.
+    `tag` is written on the bridge last, so that a network that was only half made is not taken for
+    a whole one. `host` is this machine's address on the bridge, where routers and clients are.
     """
 
     def __init__(self, base_port: int, layout: Layout, tag: str) -> None:
@@ -57,18 +60,23 @@ class Network:
         self._parts = {self._name(number): addresses for number, addresses in enumerate(parts, 1)}
 
     def enter(self, address: str) -> list[str]:
-        """Return the command prefix that runs a program in this address's namespace, keeping its pid."""
+        """Return the command prefix that runs a program in this address's namespace, keeping its
+        pid."""
         return ["nsenter", f"--net={NAMESPACES / self._where(address)}", "--"]
 
     def whole(self) -> bool:
         """Return whether the bridge and all namespaces exist."""
-        return self._alias() == self._tag and all((NAMESPACES / name).exists() for name in self._parts)
+        return self._alias() == self._tag and all(
+            (NAMESPACES / name).exists() for name in self._parts
+        )
 
     def make(self) -> None:
         """Create the network from scratch. No process may be running in it."""
         check_namespaces()
         if self._alias() not in (None, "", self._tag):
-            raise LocalClusterError(f"the bridge {self._bridge} is another cluster's: take another port block")
+            raise LocalClusterError(
+                f"the bridge {self._bridge} is another cluster's: take another port block"
+            )
         self.remove()
         _ip("link", "add", self._bridge, "type", "bridge")
         _ip("address", "add", f"{self.host}/{BRIDGE_BITS}", "dev", self._bridge)
@@ -81,7 +89,8 @@ class Network:
         """Remove whatever exists of the network, unless the bridge is another cluster's."""
         if self._alias() not in ("", self._tag):
             return
-        # Links are deleted first: with its namespace, a link would go only after the last process in it.
+        # Links are deleted first: with its namespace, a link would go only after the last process
+        # in it.
         for name in self._parts:
             if Path("/sys/class/net", name).exists():
                 _ip("link", "delete", name)
@@ -92,7 +101,17 @@ class Network:
     def partition(self, one: str, other: str) -> None:
         """Cut the connection between two addresses in both directions, until `heal`."""
         for here, there in ((one, other), (other, one)):
-            self._neighbours(here, "replace", there, "lladdr", NOBODY, "nud", "permanent", "dev", self._device(here))
+            self._neighbours(
+                here,
+                "replace",
+                there,
+                "lladdr",
+                NOBODY,
+                "nud",
+                "permanent",
+                "dev",
+                self._device(here),
+            )
 
     def heal(self) -> None:
         """Undo every partition."""
@@ -135,7 +154,9 @@ class Network:
     def _cuts(self) -> Iterator[tuple[str, str]]:
         for here in (self.host, *(addresses[0] for addresses in self._parts.values())):
             # A line each: "198.18.0.12 lladdr 02:00:00:00:00:00 PERMANENT"
-            for line in self._neighbours(here, "show", "nud", "permanent", "dev", self._device(here)).splitlines():
+            for line in self._neighbours(
+                here, "show", "nud", "permanent", "dev", self._device(here)
+            ).splitlines():
                 words = line.split()
                 if NOBODY in words and ipaddress.ip_address(words[0]).version == 4:
                     yield here, words[0]

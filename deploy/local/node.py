@@ -24,7 +24,8 @@ from deploy.local.processes import Process, Service, output_of, wait_free
 from router.settings.http_client import opener
 
 BOOT_SECONDS: Final = 90.0
-"""A node usually boots in five seconds, but far slower on a busy machine with a long write-ahead log."""
+"""A node usually boots in five seconds, but far slower on a busy machine with a long write-ahead
+log."""
 TOOL_SECONDS: Final = 120.0
 """Above the minute that rabbitmq-upgrade waits for queues to move their leaders."""
 ANSWER_SECONDS: Final = 10.0
@@ -34,8 +35,8 @@ ANSWER_SECONDS: Final = 10.0
 class Node(Service):
     """A RabbitMQ node on one address, all its state under `folder`. Methods block.
 
-    `names`: address -> full name of every node of its cluster. `enter`: words before each command that put it into the
-    node's network namespace.
+    `names`: address -> full name of every node of its cluster. `enter`: words before each command
+    that put it into the node's network namespace.
     """
 
     stop_seconds = 30.0
@@ -70,7 +71,9 @@ class Node(Service):
 
     @property
     def management_url(self) -> str:
-        return f"{'https' if self._certificates else 'http'}://{self.address}:{self.ports.management}"
+        return (
+            f"{'https' if self._certificates else 'http'}://{self.address}:{self.ports.management}"
+        )
 
     def install(self) -> bool:
         """Write the node's files. Return whether any changed, in which case it needs a restart."""
@@ -82,9 +85,14 @@ class Node(Service):
         users = {user: (self._secrets.hash(user), tag) for user, tag in tags.items()}
         if tls:
             users[ROUTER] = ("", "")
-        local = broker_files.local_conf(self.address, self.ports, definitions, self._nodes, bool(tls))
+        local = broker_files.local_conf(
+            self.address, self.ports, definitions, self._nodes, bool(tls)
+        )
         changed = [
-            *[install(self.folder / name, text) for name, text in broker_files.common_files(tls).items()],
+            *[
+                install(self.folder / name, text)
+                for name, text in broker_files.common_files(tls).items()
+            ],
             install(definitions, broker_files.definitions(users)),
             install(self.folder / "conf.d" / "local.conf", local),
             install(self.folder / "enabled_plugins", broker_files.enabled_plugins(bool(tls))),
@@ -95,17 +103,23 @@ class Node(Service):
     def _tls(self) -> broker_files.Tls | None:
         if self._certificates is None:
             return None
-        authority, own = self._certificates.authority, self._certificates.server(self.short_name)
+        authority = self._certificates.authority
+        own = self._certificates.server(self.short_name)
         read = (authority.bundle, own, authority.crl_folder, self._certificates.cluster)
         return broker_files.Tls(*(os.path.relpath(path, self.folder) for path in read))
 
     def processes(self) -> list[Process]:
         """Return the node's processes, the Erlang VM first."""
-        return [found for found in processes.find(self._tag) if found.role == self.name and found.program != EPMD]
+        return [
+            found
+            for found in processes.find(self._tag)
+            if found.role == self.name and found.program != EPMD
+        ]
 
     @property
     def whole(self) -> bool:
-        """Whether the node has ever served. If not, its data are incomplete and the next start deletes them."""
+        """Whether the node has ever served. If not, its data are incomplete and the next start
+        deletes them."""
         return self._whole_mark.exists()
 
     def mark_whole(self) -> None:
@@ -117,11 +131,13 @@ class Node(Service):
 
     def delete_data(self) -> None:
         """Delete its queues, messages and users. The node must be down."""
-        self._whole_mark.unlink(missing_ok=True)  # First, so that data which are half deleted do not count.
+        # First, so that data which are half deleted do not count.
+        self._whole_mark.unlink(missing_ok=True)
         shutil.rmtree(self.folder / "data", ignore_errors=True)
 
     def start(self, join: str = "") -> None:
-        """Start the node if it is down, or resume it if it is frozen, without waiting until it serves.
+        """Start the node if it is down, or resume it if it is frozen, without waiting until it
+        serves.
 
         A node without data joins the node `join`, or else begins a new cluster.
         """
@@ -136,7 +152,8 @@ class Node(Service):
         while (now := time.monotonic()) < deadline:
             if self.serves():
                 return True
-            # Only once a second: this reads all of /proc, and takes the processor from the node that starts.
+            # Only once a second: this reads all of /proc, and takes the processor from the node
+            # that starts.
             if now >= look_at:
                 if not self.processes():
                     return False
@@ -145,7 +162,8 @@ class Node(Service):
         return False
 
     def ensure_registered(self, seconds: float) -> None:
-        """Wait for a running node to register with a restarted epmd; stop the node if it does not in time."""
+        """Wait for a running node to register with a restarted epmd; stop the node if it does not
+        in time."""
         deadline = time.monotonic() + seconds
         while self.processes() and not self._registered():
             if time.monotonic() > deadline:
@@ -154,23 +172,33 @@ class Node(Service):
             time.sleep(processes.POLL_SECONDS)
 
     def serves(self) -> bool:
-        """Return whether the node is known to epmd, accepts AMQP connections and answers on its management API."""
+        """Return whether the node is known to epmd, accepts AMQP connections and answers on its
+        management API."""
         with contextlib.suppress(urllib.error.URLError, OSError, ValueError):
-            return self._registered() and self.api("overview")["node"] == self.name and self.takes_amqp()
+            return (
+                self._registered()
+                and self.api("overview")["node"] == self.name
+                and self.takes_amqp()
+            )
         return False
 
     def running_peers(self) -> set[str]:
-        """Return the names of the nodes that this one sees running, itself included; none if it does not answer."""
+        """Return the names of the nodes that this one sees running, itself included; none if it
+        does not answer."""
         with contextlib.suppress(urllib.error.URLError, OSError, ValueError):
-            return {node["name"] for node in self.api("nodes?columns=name,running") if node["running"]}
+            return {
+                node["name"] for node in self.api("nodes?columns=name,running") if node["running"]
+            }
         return set()
 
     def takes_amqp(self) -> bool:
-        """Return whether the AMQP port is open. That holds for a frozen node too: the kernel accepts connections."""
+        """Return whether the AMQP port is open. That holds for a frozen node too: the kernel
+        accepts connections."""
         return is_port_taken(self.address, self.ports.amqp)
 
     def api(self, path: str) -> Any:
-        """GET a path of the management API as the administrator. Raises URLError, OSError or ValueError."""
+        """GET a path of the management API as the administrator. Raises URLError, OSError or
+        ValueError."""
         credentials = base64.b64encode(f"{ADMIN}:{self._secrets.password(ADMIN)}".encode()).decode()
         headers = {"Authorization": f"Basic {credentials}"}
         request = urllib.request.Request(f"{self.management_url}/api/{path}", headers=headers)
@@ -201,9 +229,11 @@ class Node(Service):
         return sizes
 
     def cut_streams_back(self, sizes: Mapping[Path, int]) -> None:
-        """Leave a killed node's streams as a power cut would, if the kernel last wrote them when they had these sizes.
+        """Leave a killed node's streams as a power cut would, if the kernel last wrote them when
+        they had these sizes.
 
-        RabbitMQ syncs all its other files before it confirms, so a kill leaves those as a power cut does.
+        RabbitMQ syncs all its other files before it confirms, so a kill leaves those as a power cut
+        does.
         """
         for file, size_bytes in self.stream_sizes().items():
             if file not in sizes:
@@ -217,7 +247,8 @@ class Node(Service):
             processes.send(machine, self._tag, number)
 
     def tool(self, tool: str, *arguments: str) -> str:
-        """Run a tool such as rabbitmqctl and return its output. Raises LocalClusterError with its error text."""
+        """Run a tool such as rabbitmqctl and return its output. Raises LocalClusterError with its
+        error text."""
         return output_of(
             [*self._enter, *find_broker().command(tool), *arguments],
             " ".join((tool, *arguments[:1])),
@@ -232,7 +263,10 @@ class Node(Service):
             # Killed during its first start: its database is incomplete.
             self.delete_data()
             peers = [join, self.name] if join else []
-            install(self.folder / "conf.d" / "peers.conf", broker_files.peers_conf(peers) if peers else "")
+            install(
+                self.folder / "conf.d" / "peers.conf",
+                broker_files.peers_conf(peers) if peers else "",
+            )
         data.mkdir(exist_ok=True)
         self.drained_mark.unlink(missing_ok=True)
         wait_free((self.address, port) for port in self.ports.of_node)

@@ -1,4 +1,5 @@
-"""Where local clusters are kept, and clusters that last only as long as the process that made them."""
+"""Where local clusters are kept, and clusters that last only as long as the process that made
+them."""
 
 import fcntl
 import os
@@ -17,12 +18,15 @@ def checkout() -> Path | None:
 
 
 def state_root() -> Path:
-    """Return the folder of all local clusters: in the checkout, or else in the working directory."""
+    """Return the folder of all local clusters: in the checkout, or else in the working
+    directory."""
     return (checkout() or Path.cwd()) / ".hubex"
 
 
 @contextmanager
-def temporary_cluster(root: Path, prefix: str, shape: Shape | None = None) -> Iterator[LocalCluster]:
+def temporary_cluster(
+    root: Path, prefix: str, shape: Shape | None = None
+) -> Iterator[LocalCluster]:
     """Run a cluster `<prefix>-<pid>` on free ports for the duration of the block, then remove it.
 
     Clusters with this prefix that a killed process left behind are removed first.

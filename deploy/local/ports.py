@@ -9,7 +9,8 @@ from typing import Final
 BLOCK: Final = 20
 DEFAULT_BASE_PORT: Final = 25_600
 # Below the ports that Linux gives to outgoing connections (32768 on).
-LOWEST, HIGHEST = 20_000, 32_000
+LOWEST = 20_000
+HIGHEST = 32_000
 CONNECT_SECONDS: Final = 2.0
 
 
@@ -34,7 +35,8 @@ class Ports:
 
     @property
     def distribution(self) -> int:
-        """The Erlang distribution port. It differs for each node, because epmd refuses a port twice on any address."""
+        """The Erlang distribution port. It differs for each node, because epmd refuses a port twice
+        on any address."""
         return self.base + (3, 6, 7)[self.node]
 
     @property
@@ -58,7 +60,8 @@ class Ports:
 
     @property
     def check(self) -> int:
-        """Where a node tells the balancer whether it can serve (deploy/rabbitmq/hubex/hubex_check.erl)."""
+        """Where a node tells the balancer whether it can serve
+        (deploy/rabbitmq/hubex/hubex_check.erl)."""
         return self.base + 10
 
     @property
@@ -96,9 +99,14 @@ def _answers(address: str, port: int) -> bool:
 
 
 def free_base_port(*addresses: str, preferred: int | None = None) -> int:
-    """Return the start of a block of ports that is free on every address: `preferred`, or else a random one."""
+    """Return the start of a block of ports that is free on every address: `preferred`, or else a
+    random one."""
     candidates = random.sample(range(LOWEST, HIGHEST, BLOCK), 100)
     for base in [preferred, *candidates] if preferred else candidates:
-        if not any(is_port_taken(address, base + offset) for address in addresses for offset in range(BLOCK)):
+        if not any(
+            is_port_taken(address, base + offset)
+            for address in addresses
+            for offset in range(BLOCK)
+        ):
             return base
     raise OSError(errno.EADDRINUSE, f"no {BLOCK} free ports in a row on {', '.join(addresses)}")

@@ -1,8 +1,9 @@
 """The processes of a cluster: started, found by a tag in their environment, signalled and ended.
 
-A process belongs to the cluster when its environment has the cluster's tag. Its children inherit the tag, so nothing is
-lost when the one that started them is dead, and there is no file of pids that could be out of date. Signals go through
-a pidfd that is checked after it was opened, so they never reach a process that got the same pid later.
+A process belongs to the cluster when its environment has the cluster's tag. Its children inherit
+the tag, so nothing is lost when the one that started them is dead, and there is no file of pids
+that could be out of date. Signals go through a pidfd that is checked after it was opened, so they
+never reach a process that got the same pid later.
 """
 
 import contextlib
@@ -36,7 +37,8 @@ class LocalClusterError(Exception):
 
 @dataclass(frozen=True, order=True)
 class Process:
-    """One process. `started` (hundredths of a second since the boot) tells it from a later one with the same pid."""
+    """One process. `started` (hundredths of a second since the boot) tells it from a later one with
+    the same pid."""
 
     started: int
     pid: int
@@ -45,7 +47,8 @@ class Process:
 
 
 def spawn(command: list[str], environment: Mapping[str, str], *, folder: Path, log: Path) -> None:
-    """Start a process in its own session, so that it outlives this one. Append its output to `log`."""
+    """Start a process in its own session, so that it outlives this one. Append its output to
+    `log`."""
     with log.open("ab") as output:
         _children.append(
             subprocess.Popen(
@@ -61,11 +64,19 @@ def spawn(command: list[str], environment: Mapping[str, str], *, folder: Path, l
 
 
 def output_of(
-    command: Sequence[str], name: str, seconds: float, *, env: Mapping[str, str] | None = None, cwd: Path | None = None
+    command: Sequence[str],
+    name: str,
+    seconds: float,
+    *,
+    env: Mapping[str, str] | None = None,
+    cwd: Path | None = None,
 ) -> str:
-    """Run a command and return its output. Raises LocalClusterError, whose text begins with `name`."""
+    """Run a command and return its output. Raises LocalClusterError, whose text begins with
+    `name`."""
     try:
-        done = subprocess.run(command, env=env, cwd=cwd, capture_output=True, text=True, timeout=seconds)
+        done = subprocess.run(
+            command, env=env, cwd=cwd, capture_output=True, text=True, timeout=seconds
+        )
     except subprocess.TimeoutExpired:
         raise LocalClusterError(f"{name}: no answer in {seconds:.0f} s") from None
     except OSError as error:
@@ -79,14 +90,16 @@ def find(tag: str) -> list[Process]:
     """Return the running processes with this tag, oldest first."""
     _children[:] = [child for child in _children if child.poll() is None]
     for child in _children:
-        # Its environment is empty for a moment whenever it executes a program; a command prefix is one too.
+        # Its environment is empty for a moment whenever it executes a program; a command prefix is
+        # one too.
         while child.poll() is None and not _environment(child.pid):
             time.sleep(EXECUTION_SECONDS)
     return sorted(process for pid in psutil.pids() if (process := _read(pid, tag)))
 
 
 def send(process: Process, tag: str, number: signal.Signals) -> None:
-    """Send a signal to the process if it is still running, and never to another with the same pid."""
+    """Send a signal to the process if it is still running, and never to another with the same
+    pid."""
     with contextlib.suppress(ProcessLookupError):
         descriptor = os.pidfd_open(process.pid)
         try:
@@ -98,7 +111,8 @@ def send(process: Process, tag: str, number: signal.Signals) -> None:
 
 def wait_gone(processes: Iterable[Process], tag: str, seconds: float) -> bool:
     """Wait for the processes to exit; return whether they did in time."""
-    waiting, deadline = set(processes), time.monotonic() + seconds
+    waiting = set(processes)
+    deadline = time.monotonic() + seconds
     while waiting.intersection(find(tag)):
         if time.monotonic() > deadline:
             return False
@@ -121,7 +135,8 @@ def _read(pid: int, tag: str) -> Process | None:
 
 
 def _environment(pid: int) -> dict[str, str]:
-    """Return a process's environment: empty when it is gone, a zombie, not ours, or just executing a program."""
+    """Return a process's environment: empty when it is gone, a zombie, not ours, or just executing
+    a program."""
     try:
         return psutil.Process(pid).environ()
     except (psutil.Error, OSError):
@@ -170,7 +185,8 @@ class Service(ABC):
 
 
 def wait_free(places: Iterable[tuple[str, int]]) -> None:
-    """Wait until these ports are free; a killed process holds them for a moment. Raises LocalClusterError."""
+    """Wait until these ports are free; a killed process holds them for a moment. Raises
+    LocalClusterError."""
     deadline = time.monotonic() + PORTS_SECONDS
     for address, port in places:
         while is_port_taken(address, port):

@@ -1,5 +1,5 @@
-"""A private certificate authority in a folder, for tests, demos and pilots. In production the national PKI issues the
-certificates.
+"""A private certificate authority in a folder, for tests, demos and pilots. In production the
+national PKI issues the certificates.
 
 The folder has (`ca.pem` and `crl` are public, only the owner reads the rest):
 
@@ -10,7 +10,8 @@ The folder has (`ca.pem` and `crl` are public, only the owner reads the rest):
     ca/<CN>.pem         an authority's certificate and key
     books.json          what was issued and revoked
 
-Files are replaced atomically, one process at a time changes the folder, and a change is noted before it is made.
+Files are replaced atomically, one process at a time changes the folder, and a change is noted
+before it is made.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -43,7 +44,8 @@ Note = Callable[..., None]
 
 
 class Authority:
-    """The authority in `folder`. Methods block; all raise PkiError (one line), OSError and what `note` raises."""
+    """The authority in `folder`. Methods block; all raise PkiError (one line), OSError and what
+    `note` raises."""
 
     def __init__(self, folder: Path, note: Note = lambda _command, **_facts: None) -> None:
         self.folder = folder
@@ -85,7 +87,10 @@ class Authority:
             books = read_books(self._books)
             last = books.latest(name)
             if last is not None and last.valid(_now()):
-                raise PkiError(f"{name} has a certificate until {last.expires:%Y-%m-%d}: renew it, or revoke it first")
+                raise PkiError(
+                    f"{name} has a certificate until {last.expires:%Y-%m-%d}: renew it, "
+                    "or revoke it first"
+                )
             return self._issue("pki issue", books, name, use, hosts, lifetime)
 
     def renew(self, name: str) -> Path:
@@ -101,9 +106,11 @@ class Authority:
             return self._issue("pki renew", books, name, last.use, last.hosts, LIFETIME)
 
     def renew_authority(self) -> str:
-        """Create a new authority, which signs from now on, and return its name. Older ones stay trusted.
+        """Create a new authority, which signs from now on, and return its name. Older ones stay
+        trusted.
 
-        Then give everybody the new `ca.pem`, renew every certificate, and call `retire_authorities`.
+        Then give everybody the new `ca.pem`, renew every certificate, and call
+        `retire_authorities`.
         """
         with self._locked():
             books = self._with_new_signer("pki renew", read_books(self._books))
@@ -120,37 +127,54 @@ class Authority:
     def learn_revocations(self, lists: Sequence[bytes]) -> int:
         """Add the revocations of the brokers' lists to the books and to the authority's own lists.
 
-        A restored authority does not know what was revoked after its backup, and its next list would let those
-        certificates in again. `lists` are the contents of all lists that the nodes have. Returns how many revocations
-        were new. Raises PkiError, and changes nothing, if the nodes trust other authorities than this backup does.
+        A restored authority does not know what was revoked after its backup, and its next list
+        would let those certificates in again. `lists` are the contents of all lists that the nodes
+        have. Returns how many revocations were new. Raises PkiError, and changes nothing, if the
+        nodes trust other authorities than this backup does.
         """
         with self._locked():
             books = read_books(self._books)
-            # Retired authorities count too: their lists stay on the nodes until the new ones are brought there.
-            names = {self._signer(file.stem).certificate: file.stem for file in (self.folder / "ca").glob("*.pem")}
+            # Retired authorities count too: their lists stay on the nodes until the new ones are
+            # brought there.
+            names = {
+                self._signer(file.stem).certificate: file.stem
+                for file in (self.folder / "ca").glob("*.pem")
+            }
             listed: dict[str, list[x509.RevokedCertificate]] = {}
             parsed = [parse_list(content, names) for content in lists]
             for each in parsed:
                 if each.signer is None:
                     raise PkiError(
-                        f"the nodes have a list of {each.crl.issuer.rfc4514_string()}, whose key is not in"
+                        f"the nodes have a list of {each.crl.issuer.rfc4514_string()}, "
+                        "whose key is not in"
                         f" {self.folder}: restore a newer backup"
                     )
                 listed.setdefault(names[each.signer], []).extend(each.crl)
             oldest = books.authorities[0]
             if oldest not in listed and not listed.keys().isdisjoint(books.authorities):
-                raise PkiError(f"the nodes no longer trust {oldest}, which {self.folder} does: restore a newer backup")
+                raise PkiError(
+                    f"the nodes no longer trust {oldest}, which {self.folder} does: "
+                    "restore a newer backup"
+                )
 
             merged = books.with_revocations(
                 Revocation(f"{entry.serial_number:x}", name, entry.revocation_date_utc)
                 for name, entries in listed.items()
                 for entry in entries
             )
-            learned = [each.serial for each in merged.revocations() if each not in books.revocations()]
-            # The nodes would refuse the backup's lists as older than theirs, even with the same entries.
-            own = (x509.load_pem_x509_crl(file.read_bytes()) for file in self.crl_folder.glob("*.r[0-9]*"))
+            learned = [
+                each.serial for each in merged.revocations() if each not in books.revocations()
+            ]
+            # The nodes would refuse the backup's lists as older than theirs, even with the same
+            # entries.
+            own = (
+                x509.load_pem_x509_crl(file.read_bytes())
+                for file in self.crl_folder.glob("*.r[0-9]*")
+            )
             own_at = {crl.issuer: crl.last_update_utc for crl in own}
-            is_behind = any(each.crl.last_update_utc > own_at.get(each.crl.issuer, _now()) for each in parsed)
+            is_behind = any(
+                each.crl.last_update_utc > own_at.get(each.crl.issuer, _now()) for each in parsed
+            )
             if learned:
                 self._note("pki revoke", serials=learned)
             if learned or is_behind:
@@ -168,7 +192,10 @@ class Authority:
             names = sorted({each.name for each in books.issued})
             left = [name for name in names if _needs(books.latest(name), newest)]
             if left:
-                raise PkiError(f"not renewed yet by {newest}: {', '.join(left)}; run `hubex pki renew` for each")
+                raise PkiError(
+                    f"not renewed yet by {newest}: {', '.join(left)}; "
+                    "run `hubex pki renew` for each"
+                )
             gone = list(books.authorities[:-1])
             self._note("pki revoke", authorities=gone)
             self._publish(structs.replace(books, authorities=(newest,)))
@@ -177,12 +204,18 @@ class Authority:
             return gone
 
     def revoke(self, name: str) -> int:
-        """Revoke every valid certificate of the name and publish the revocation list; return how many were revoked."""
+        """Revoke every valid certificate of the name and publish the revocation list; return how
+        many were revoked."""
         with self._locked():
-            books, now = read_books(self._books), _now()
+            books = read_books(self._books)
+            now = _now()
             if books.latest(name) is None:
-                raise PkiError(f"{name} has never had a certificate of the authority in {self.folder}")
-            serials = [each.serial for each in books.issued if each.name == name and each.valid(now)]
+                raise PkiError(
+                    f"{name} has never had a certificate of the authority in {self.folder}"
+                )
+            serials = [
+                each.serial for each in books.issued if each.name == name and each.valid(now)
+            ]
             self._note("pki revoke", client=name, serials=serials)
             self._publish(books.with_revoked(name, now))
             return len(serials)
@@ -196,14 +229,23 @@ class Authority:
             yield
 
     def _issue(
-        self, command: str, books: Books, name: str, use: Use, hosts: tuple[str, ...], lifetime: timedelta
+        self,
+        command: str,
+        books: Books,
+        name: str,
+        use: Use,
+        hosts: tuple[str, ...],
+        lifetime: timedelta,
     ) -> Path:
-        file, signer, key = self.file(name, use), self._signer(books.authorities[-1]), making.new_key()
+        file = self.file(name, use)
+        signer = self._signer(books.authorities[-1])
+        key = making.new_key()
         try:
             certificate = making.new_certificate(signer, key, use, name, hosts, _now(), lifetime)
         except ValueError as error:
             raise PkiError(f"no certificate can be made for {name!r}: {error}") from None
-        serial, expires = f"{certificate.serial_number:x}", certificate.not_valid_after_utc
+        serial = f"{certificate.serial_number:x}"
+        expires = certificate.not_valid_after_utc
         entry = Issued(serial, name, use, books.authorities[-1], expires, hosts)
         self._note(command, **{use: name}, serial=serial, authority=entry.authority, hosts=hosts)
         # Record the certificate first, so that every certificate in use can be revoked.
@@ -216,7 +258,9 @@ class Authority:
         name = f"{AUTHORITY_NAME} {number}"
         self._note(command, authority=name)
         signer = making.new_signer(name, _now(), AUTHORITY_LIFETIME)
-        _write_private(self._signer_file(name), making.pem(signer.certificate) + making.key_pem(signer.key))
+        _write_private(
+            self._signer_file(name), making.pem(signer.certificate) + making.key_pem(signer.key)
+        )
         return structs.replace(books, authorities=(*books.authorities, name))
 
     def _publish(self, books: Books) -> None:
@@ -226,11 +270,21 @@ class Authority:
         """
         signers = [self._signer(name) for name in books.authorities]
         for name, signer in zip(books.authorities, signers, strict=True):
-            revoked = [(int(each.serial, 16), each.at) for each in books.revocations() if each.authority == name]
+            revoked = [
+                (int(each.serial, 16), each.at)
+                for each in books.revocations()
+                if each.authority == name
+            ]
             revocations = making.new_revocation_list(signer, revoked, _now())
             self.crl_folder.mkdir(mode=0o755, exist_ok=True)
-            write_atomically(self._list_file(signer), revocations.public_bytes(serialization.Encoding.PEM), PUBLIC)
-        write_atomically(self.bundle, making.pem(*(signer.certificate for signer in signers)), PUBLIC)
+            write_atomically(
+                self._list_file(signer),
+                revocations.public_bytes(serialization.Encoding.PEM),
+                PUBLIC,
+            )
+        write_atomically(
+            self.bundle, making.pem(*(signer.certificate for signer in signers)), PUBLIC
+        )
         write_books(self._books, books)
 
     def _signer(self, name: str) -> Signer:

@@ -15,7 +15,8 @@ PRIVATE: int = 0o600
 
 
 class Issued(Struct, frozen=True):
-    """A certificate. `serial` is hexadecimal; `authority` is the CN of its issuer; `hosts` are a server's."""
+    """A certificate. `serial` is hexadecimal; `authority` is the CN of its issuer; `hosts` are a
+    server's."""
 
     serial: str
     name: str
@@ -31,7 +32,8 @@ class Issued(Struct, frozen=True):
 
 
 class Revocation(Struct, frozen=True):
-    """An entry of a revocation list. `serial` is hexadecimal; `authority` is the CN of the list's issuer."""
+    """An entry of a revocation list. `serial` is hexadecimal; `authority` is the CN of the list's
+    issuer."""
 
     serial: str
     authority: str
@@ -39,24 +41,32 @@ class Revocation(Struct, frozen=True):
 
 
 class Books(Struct, frozen=True):
-    """The CNs of the authorities and the issued certificates, both oldest first. The last authority signs."""
+    """The CNs of the authorities and the issued certificates, both oldest first. The last authority
+    signs."""
 
     authorities: tuple[str, ...]
     issued: tuple[Issued, ...] = ()
     unknown_revoked: tuple[Revocation, ...] = ()
-    """Revoked certificates that `issued` lacks, because they were issued after the backup from which the books came."""
+    """Revoked certificates that `issued` lacks, because they were issued after the backup from
+    which the books came."""
 
     def revocations(self) -> tuple[Revocation, ...]:
         """Return every revocation that the lists must have."""
-        known = (Revocation(each.serial, each.authority, each.revoked) for each in self.issued if each.revoked)
+        known = (
+            Revocation(each.serial, each.authority, each.revoked)
+            for each in self.issued
+            if each.revoked
+        )
         return (*known, *self.unknown_revoked)
 
     def with_revocations(self, revocations: Iterable[Revocation]) -> "Books":
-        """Return a copy that also has these revocations. Those that the books already have keep their dates."""
+        """Return a copy that also has these revocations. Those that the books already have keep
+        their dates."""
         present = {each.serial for each in self.revocations()}
         new = {each.serial: each for each in revocations if each.serial not in present}
         issued = tuple(
-            structs.replace(each, revoked=new[each.serial].at) if each.serial in new else each for each in self.issued
+            structs.replace(each, revoked=new[each.serial].at) if each.serial in new else each
+            for each in self.issued
         )
         issued_serials = {each.serial for each in issued}
         unknown = tuple(each for each in new.values() if each.serial not in issued_serials)
@@ -81,7 +91,8 @@ def read_books(path: Path) -> Books:
         return msgspec.json.decode(path.read_bytes(), type=Books)
     except FileNotFoundError:
         raise PkiError(
-            f"there is no authority in {path.parent}: `hubex pki init` makes one, `--folder` names another"
+            f"there is no authority in {path.parent}: `hubex pki init` makes one, "
+            "`--folder` names another"
         ) from None
     except (OSError, msgspec.DecodeError) as error:
         raise PkiError(f"{path} cannot be read: {type(error).__name__}") from None
@@ -89,4 +100,6 @@ def read_books(path: Path) -> Books:
 
 def write_books(path: Path, books: Books) -> None:
     """Write the authority's books atomically. Raises OSError."""
-    write_atomically(path, msgspec.json.format(msgspec.json.encode(books), indent=1) + b"\n", PRIVATE)
+    write_atomically(
+        path, msgspec.json.format(msgspec.json.encode(books), indent=1) + b"\n", PRIVATE
+    )

@@ -1,7 +1,7 @@
 """What is wrong with a certificate file, in plain words, for certificates of any authority.
 
-After the rules here OpenSSL judges too (`verification`), so a certificate without a fault is one that a TLS peer
-accepts.
+After the rules here OpenSSL judges too (`verification`), so a certificate without a fault is one
+that a TLS peer accepts.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -44,25 +44,33 @@ def check(
 ) -> Checked:
     """Check a file's chain of certificates, leaf first, against the `trusted` ones.
 
-    A client's CN must be among `logins`; None skips that. `crl_folder` has the broker's revocation lists.
+    A client's CN must be among `logins`; None skips that. `crl_folder` has the broker's revocation
+    lists.
     """
     leaf = certificates[0]
     names = common_names(leaf)
     use = _use(leaf)
     faults = [*_validity(leaf, now)]
     if _may_sign(leaf):
-        faults.append("is an authority's certificate: the client's or the server's own comes first in a file")
+        faults.append(
+            "is an authority's certificate: the client's or the server's own comes first in a file"
+        )
     else:
         roots = [each for each in trusted if is_signed(each, each)]
         path = _path(leaf, [*certificates[1:], *trusted], roots)
         faults += [*_chain(path, roots, now), *_usage(leaf, use), *_name(names, use, logins)]
         if use is Use.SERVER and not _has(leaf, _E.SUBJECT_ALTERNATIVE_NAME):
-            faults.append("a server's certificate names its hosts as subject alternative names; it has none")
+            faults.append(
+                "a server's certificate names its hosts as subject alternative names; it has none"
+            )
         if not faults and use is not None:
             *shown, root = path
             # The broker uses revocation lists; clients do not.
             if why := refusal(shown, root, use, crl_folder if use is Use.CLIENT else None):
-                faults.append(f"the other side refuses it: {why} ({' < '.join(_subject(each) for each in path)})")
+                faults.append(
+                    "the other side refuses it: "
+                    f"{why} ({' < '.join(_subject(each) for each in path)})"
+                )
     days = (leaf.not_valid_after_utc - now).days
     issuer = leaf.issuer.rfc4514_string()
     return Checked(", ".join(names), use, issuer, leaf.not_valid_after_utc, days, tuple(faults))
@@ -76,13 +84,16 @@ def _validity(certificate: x509.Certificate, now: datetime) -> Iterable[str]:
 
 
 def _path(
-    leaf: x509.Certificate, authorities: Sequence[x509.Certificate], roots: Sequence[x509.Certificate]
+    leaf: x509.Certificate,
+    authorities: Sequence[x509.Certificate],
+    roots: Sequence[x509.Certificate],
 ) -> list[x509.Certificate]:
     """Return the chain from the leaf to a trusted root, or else the longest chain found.
 
     Like the broker, prefer the authorities in the file itself.
     """
-    longest, seen = [leaf], [leaf]
+    longest = [leaf]
+    seen = [leaf]
     paths = [longest]
     while paths:
         path = paths.pop()
@@ -95,13 +106,20 @@ def _path(
     return longest
 
 
-def _chain(path: Sequence[x509.Certificate], roots: Sequence[x509.Certificate], now: datetime) -> Iterable[str]:
+def _chain(
+    path: Sequence[x509.Certificate], roots: Sequence[x509.Certificate], now: datetime
+) -> Iterable[str]:
     for above in path[1:]:
         if not _may_sign(above):
             yield f"{_subject(above)} is not allowed to sign certificates"
-        yield from (f"its authority {_subject(above)} is {fault}" for fault in _validity(above, now))
+        yield from (
+            f"its authority {_subject(above)} is {fault}" for fault in _validity(above, now)
+        )
     if len(path) == 1 or path[-1] not in roots:
-        yield f"no trusted root signed {_subject(path[-1])}: {path[-1].issuer.rfc4514_string()} is not there"
+        yield (
+            f"no trusted root signed {_subject(path[-1])}: "
+            f"{path[-1].issuer.rfc4514_string()} is not there"
+        )
     elif len(path) - 2 > AUTHORITIES_MAX:
         yield f"more than {AUTHORITIES_MAX} authorities lead to a root"
 
@@ -116,23 +134,33 @@ def _may_sign(certificate: x509.Certificate) -> bool:
         return False
     if not extensions.get_extension_for_class(x509.BasicConstraints).value.ca:
         return False
-    return not _has(certificate, _E.KEY_USAGE) or extensions.get_extension_for_class(x509.KeyUsage).value.key_cert_sign
+    return (
+        not _has(certificate, _E.KEY_USAGE)
+        or extensions.get_extension_for_class(x509.KeyUsage).value.key_cert_sign
+    )
 
 
 def _use(certificate: x509.Certificate) -> Use | None:
-    """Return the certificate's use. One that allows both counts as a server's if it names hosts, as for linked hubs."""
+    """Return the certificate's use. One that allows both counts as a server's if it names hosts, as
+    for linked hubs."""
     if not _has(certificate, _E.EXTENDED_KEY_USAGE):
         return None
     allowed = certificate.extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
     uses = [use for use in (Use.SERVER, Use.CLIENT) if EXTENDED_USAGE[use] in allowed]
-    return uses[-1] if uses and not _has(certificate, _E.SUBJECT_ALTERNATIVE_NAME) else next(iter(uses), None)
+    return (
+        uses[-1]
+        if uses and not _has(certificate, _E.SUBJECT_ALTERNATIVE_NAME)
+        else next(iter(uses), None)
+    )
 
 
 def _usage(certificate: x509.Certificate, use: Use | None) -> Iterable[str]:
     if use is None:
         yield "extended key usage is neither clientAuth nor serverAuth"
     if _has(certificate, _E.KEY_USAGE):
-        if not certificate.extensions.get_extension_for_class(x509.KeyUsage).value.digital_signature:
+        if not certificate.extensions.get_extension_for_class(
+            x509.KeyUsage
+        ).value.digital_signature:
             yield "key usage lacks digitalSignature"
 
 

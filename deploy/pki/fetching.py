@@ -1,6 +1,8 @@
-"""Rebuilds the broker's folder of revocation lists from their sources (docs/how-to/fetch-revocation-lists.md).
+"""Rebuilds the broker's folder of revocation lists from their sources
+(docs/how-to/fetch-revocation-lists.md).
 
-Each source fails alone: it keeps its last list, and the others are still fetched. The folder then has
+Each source fails alone: it keeps its last list, and the others are still fetched. The folder then
+has
 
     <hash>.r0, .r1 …    the lists of each authority's name, each with its URLs below it
     source-<digest>     what each source last held, without any key: the broker tries the lists on these certificates
@@ -24,7 +26,15 @@ from urllib.parse import urljoin
 from cryptography import x509
 from msgspec.structs import replace
 
-from deploy.pki.revocation import URL, Listed, Point, RevocationFile, check_latest, parse_list, parse_source
+from deploy.pki.revocation import (
+    URL,
+    Listed,
+    Point,
+    RevocationFile,
+    check_latest,
+    parse_list,
+    parse_source,
+)
 from router.settings.chains import is_signed
 from router.settings.http_client import opener
 from router.settings.tls import PkiError, read_certificates
@@ -44,7 +54,11 @@ Changes = dict[str, bytes | None]
 
 
 def fetch_lists(
-    given: Iterable[str], ca_file: Path, files: Mapping[str, bytes], proxy: str, say: Callable[[str], None]
+    given: Iterable[str],
+    ca_file: Path,
+    files: Mapping[str, bytes],
+    proxy: str,
+    say: Callable[[str], None],
 ) -> Changes:
     """Return how the broker's `files` must change. `FAILED` has content if a source failed.
 
@@ -56,10 +70,16 @@ def fetch_lists(
         return {FAILED: str(error).encode()}
     sources, failures = _read_sources(given, files, trusted)
     known = [each for source in (trusted, *sources.values()) for each in source.certificates]
-    points = dict.fromkeys(point for source in (trusted, *sources.values()) for point in source.points())
+    points = dict.fromkeys(
+        point for source in (trusted, *sources.values()) for point in source.points()
+    )
     if not points:
-        failures.append("no certificate names a distribution point over HTTP: give a client's certificate, or a URL")
-    present, fetched = list[Listed](), list[Listed]()
+        failures.append(
+            "no certificate names a distribution point over HTTP: give a client's certificate, "
+            "or a URL"
+        )
+    present = list[Listed]()
+    fetched = list[Listed]()
     for name in sorted(filter(LIST_FILE.fullmatch, files)):
         with suppress(PkiError):
             present.append(parse_list(files[name], known))
@@ -69,16 +89,26 @@ def fetch_lists(
         except PkiError as error:
             failures.append(str(error))
             fetched += (each for each in present if not set(each.urls).isdisjoint(point.urls))
-    wanted, numbers = {name: source.content() for name, source in sources.items()}, Counter[str]()
+    wanted = {name: source.content() for name, source in sources.items()}
+    numbers = Counter[str]()
     for each in (*fetched, *(each for each in present if _stays(each, fetched))):
         if (content := each.content()) not in wanted.values():
             name = f"{each.issuer}.r{numbers[each.issuer]}"
             wanted[name] = content
             numbers[each.issuer] += 1
             until = each.crl.next_update_utc or each.crl.last_update_utc
-            say(f"{name}: {'unchanged' if content in files.values() else 'new'}, until {until:%Y-%m-%d %H:%M} UTC")
-    changes: Changes = {name: content for name, content in wanted.items() if files.get(name) != content}
-    ours = (name for name in files if LIST_FILE.fullmatch(name) or name.startswith(SOURCE) or name == FAILED)
+            say(
+                f"{name}: {'unchanged' if content in files.values() else 'new'}, "
+                f"until {until:%Y-%m-%d %H:%M} UTC"
+            )
+    changes: Changes = {
+        name: content for name, content in wanted.items() if files.get(name) != content
+    }
+    ours = (
+        name
+        for name in files
+        if LIST_FILE.fullmatch(name) or name.startswith(SOURCE) or name == FAILED
+    )
     changes |= dict.fromkeys(name for name in ours if name not in wanted)
     if failures:
         changes[FAILED] = "".join(filter(str.isprintable, "; ".join(failures))).encode()
@@ -88,20 +118,21 @@ def fetch_lists(
 def _read_sources(
     given: Iterable[str], files: Mapping[str, bytes], trusted: RevocationFile
 ) -> tuple[dict[str, RevocationFile], list[str]]:
-    """Return the sources by the names of their copies, and the failures. A source that fails is as it last was."""
-    before, sources, failures, is_any_lost = (
-        dict[str, RevocationFile](),
-        dict[str, RevocationFile](),
-        list[str](),
-        False,
-    )
+    """Return the sources by the names of their copies, and the failures. A source that fails is as
+    it last was."""
+    before = dict[str, RevocationFile]()
+    sources = dict[str, RevocationFile]()
+    failures = list[str]()
+    is_any_lost = False
     for name in (name for name in files if name.startswith(SOURCE)):
         with suppress(PkiError):
             before[name] = parse_source(files[name])
     for place in (place for each in given for place in _places(each)):
         name = SOURCE + hashlib.sha256(place.encode(errors="replace")).hexdigest()[:16]
         try:
-            sources[name] = parse_source(place.encode() if URL.match(place) else Path(place).read_bytes())
+            sources[name] = parse_source(
+                place.encode() if URL.match(place) else Path(place).read_bytes()
+            )
         except (PkiError, OSError) as error:
             failures.append(f"{place}: {getattr(error, 'strerror', error)}")
             if name in before:
@@ -110,7 +141,8 @@ def _read_sources(
                 is_any_lost = True
     if not sources and before:
         failures.append("no source is left")
-    # A folder that is gone or empty is more likely a mishap than the wish to lock a trusted authority's clients out.
+    # A folder that is gone or empty is more likely a mishap than the wish to lock a trusted
+    # authority's clients out.
     for name, source in before.items() if is_any_lost or not sources else ():
         if any(is_signed(each, by) for each in source.certificates for by in trusted.certificates):
             sources.setdefault(name, source)
@@ -120,12 +152,16 @@ def _read_sources(
 def _places(given: str) -> list[str]:
     """Return a folder's files, or else what was given."""
     try:
-        return sorted(str(each) for each in Path(given).iterdir() if not each.is_dir() and each.name[0] != ".")
+        return sorted(
+            str(each) for each in Path(given).iterdir() if not each.is_dir() and each.name[0] != "."
+        )
     except OSError:
         return [given]
 
 
-def _fetch(point: Point, known: Sequence[x509.Certificate], present: Sequence[Listed], proxy: str) -> Listed:
+def _fetch(
+    point: Point, known: Sequence[x509.Certificate], present: Sequence[Listed], proxy: str
+) -> Listed:
     """Return the list from the first URL that has it. Raises PkiError."""
     refusals = []
     for url in point.urls:
@@ -139,11 +175,16 @@ def _fetch(point: Point, known: Sequence[x509.Certificate], present: Sequence[Li
 
 
 def _stays(old: Listed, fetched: Iterable[Listed]) -> bool:
-    """Tell whether a list without a source stays, such as the private authority's: while it is valid, a known
-    authority's, and no source speaks for it."""
-    is_replaced = any(new.signer == old.signer if old.urls else new.is_edition_of(old) for new in fetched)
+    """Tell whether a list without a source stays, such as the private authority's: while it is
+    valid, a known authority's, and no source speaks for it.
+    """
+    is_replaced = any(
+        new.signer == old.signer if old.urls else new.is_edition_of(old) for new in fetched
+    )
     is_moved = any(not set(new.urls).isdisjoint(old.urls) for new in fetched)
-    return old.signer is not None and not (is_replaced or is_moved or old.has_ended(datetime.now(UTC)))
+    return old.signer is not None and not (
+        is_replaced or is_moved or old.has_ended(datetime.now(UTC))
+    )
 
 
 def download(url: str, proxy: str) -> bytes:
@@ -168,7 +209,8 @@ def download(url: str, proxy: str) -> bytes:
 
 
 def _chunks(url: str, proxy: str) -> Iterator[bytes]:
-    """Yield the body. Redirects are followed, because the request has no secret and the list is signed."""
+    """Yield the body. Redirects are followed, because the request has no secret and the list is
+    signed."""
     for _ in range(1 + REDIRECTS_MAX):
         try:
             with opener(proxy=proxy).open(url, timeout=DOWNLOAD_SECONDS) as answer:
@@ -185,5 +227,7 @@ def _chunks(url: str, proxy: str) -> Iterator[bytes]:
                 if error.code // 100 != 3 or not URL.match(url):
                     raise PkiError(f"the server answers {error.code}") from None
         except urllib.error.URLError as error:
-            raise PkiError(f"no connection ({getattr(error.reason, 'strerror', None) or error.reason})") from None
+            raise PkiError(
+                f"no connection ({getattr(error.reason, 'strerror', None) or error.reason})"
+            ) from None
     raise PkiError("too many redirects")

@@ -27,7 +27,9 @@ Update = Callable[[Mapping[str, bytes]], Changes]
 def update_folder(folder: Path, update: Update) -> Changes:
     """Change a folder's files, each by a rename, and return the changes. Raises OSError."""
     with locked(folder):
-        changes = update({file.name: file.read_bytes() for file in folder.iterdir() if file.is_file()})
+        changes = update(
+            {file.name: file.read_bytes() for file in folder.iterdir() if file.is_file()}
+        )
         for name, content in changes.items():
             if content is None:
                 (folder / name).unlink(missing_ok=True)
@@ -37,7 +39,8 @@ def update_folder(folder: Path, update: Update) -> Changes:
 
 
 def update_config_map(name: str, update: Update) -> Changes:
-    """Change a ConfigMap of this pod's namespace, unless somebody else has meanwhile. Raises PkiError, OSError."""
+    """Change a ConfigMap of this pod's namespace, unless somebody else has meanwhile. Raises
+    PkiError, OSError."""
     found = _ask(name)
     binary = found.get("binaryData", {})
     files = {key: text.encode() for key, text in found.get("data", {}).items()}
@@ -45,7 +48,10 @@ def update_config_map(name: str, update: Update) -> Changes:
     if changes:
         patch = {
             "metadata": {"resourceVersion": found["metadata"]["resourceVersion"]},
-            "data": {key: None if content is None else content.decode() for key, content in changes.items()},
+            "data": {
+                key: None if content is None else content.decode()
+                for key, content in changes.items()
+            },
             "binaryData": dict.fromkeys(changes.keys() & binary.keys()),
         }
         _ask(name, patch)
@@ -54,15 +60,21 @@ def update_config_map(name: str, update: Update) -> Changes:
 
 def _ask(name: str, patch: object = None) -> Any:
     """Read or patch the ConfigMap as the pod's service account."""
-    host, port = os.environ.get("KUBERNETES_SERVICE_HOST"), os.environ.get("KUBERNETES_SERVICE_PORT", "443")
+    host = os.environ.get("KUBERNETES_SERVICE_HOST")
+    port = os.environ.get("KUBERNETES_SERVICE_PORT", "443")
     if not host:
         raise PkiError("--config-map works only in a pod")
-    namespace, token = ((SERVICE_ACCOUNT / file).read_text().strip() for file in ("namespace", "token"))
+    namespace, token = (
+        (SERVICE_ACCOUNT / file).read_text().strip() for file in ("namespace", "token")
+    )
     request = urllib.request.Request(
         f"https://{host_and_port(host, int(port))}/api/v1/namespaces/{namespace}/configmaps/{name}",
         method="GET" if patch is None else "PATCH",
         data=None if patch is None else json.dumps(patch).encode(),
-        headers={"Authorization": f"Bearer {token}", "Content-Type": "application/merge-patch+json"},
+        headers={
+            "Authorization": f"Bearer {token}",
+            "Content-Type": "application/merge-patch+json",
+        },
     )
     trusting = ssl.create_default_context(cafile=SERVICE_ACCOUNT / "ca.crt")
     try:
@@ -70,4 +82,6 @@ def _ask(name: str, patch: object = None) -> Any:
             return json.load(answer)
     except urllib.error.HTTPError as error:
         with error:
-            raise PkiError(f"ConfigMap {name}: {' '.join(error.read(400).decode(errors='replace').split())}") from None
+            raise PkiError(
+                f"ConfigMap {name}: {' '.join(error.read(400).decode(errors='replace').split())}"
+            ) from None

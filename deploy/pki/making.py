@@ -1,7 +1,7 @@
 """Makes keys, certificates and revocation lists, which `authority` keeps.
 
-A certificate is for one use, that of a client or of a server. Keys are ECDSA P-256: all TLS 1.2 and 1.3 stacks support
-them, and a handshake costs the broker a tenth of RSA's.
+A certificate is for one use, that of a client or of a server. Keys are ECDSA P-256: all TLS 1.2 and
+1.3 stacks support them, and a handshake costs the broker a tenth of RSA's.
 """
 
 import hashlib
@@ -20,7 +20,10 @@ Key = ec.EllipticCurvePrivateKey
 CLOCKS_APART: Final = timedelta(minutes=5)
 """Certificates are valid from a little before now, because other clocks may be late."""
 
-_SET, _SEQUENCE, _OID, _UTF8_STRING = 0x31, 0x30, 0x06, 0x0C
+_SET = 0x31
+_SEQUENCE = 0x30
+_OID = 0x06
+_UTF8_STRING = 0x0C
 
 
 class Use(StrEnum):
@@ -28,14 +31,18 @@ class Use(StrEnum):
     SERVER = "server"
 
 
-EXTENDED_USAGE: Final = {Use.CLIENT: ExtendedKeyUsageOID.CLIENT_AUTH, Use.SERVER: ExtendedKeyUsageOID.SERVER_AUTH}
+EXTENDED_USAGE: Final = {
+    Use.CLIENT: ExtendedKeyUsageOID.CLIENT_AUTH,
+    Use.SERVER: ExtendedKeyUsageOID.SERVER_AUTH,
+}
 
 
 class Signer:
     """An authority's certificate with its key."""
 
     def __init__(self, certificate: x509.Certificate, key: Key) -> None:
-        self.certificate, self.key = certificate, key
+        self.certificate = certificate
+        self.key = key
 
 
 def new_key() -> Key:
@@ -55,9 +62,16 @@ def new_signer(name: str, now: datetime, lifetime: timedelta) -> Signer:
 
 
 def new_certificate(
-    signer: Signer, key: Key, use: Use, name: str, hosts: Iterable[str], now: datetime, lifetime: timedelta
+    signer: Signer,
+    key: Key,
+    use: Use,
+    name: str,
+    hosts: Iterable[str],
+    now: datetime,
+    lifetime: timedelta,
 ) -> x509.Certificate:
-    """Create a certificate with CN `name` that expires no later than its signer. `hosts` are a server's addresses.
+    """Create a certificate with CN `name` that expires no later than its signer. `hosts` are a
+    server's addresses.
 
     Raises ValueError if the name is too long or a host is invalid.
     """
@@ -98,7 +112,8 @@ def new_revocation_list(
 def issuer_hash(name: x509.Name) -> str:
     """Return the hash under which OpenSSL and Erlang look up the revocation list of an issuer.
 
-    It is eight hexadecimal digits of the SHA-1 of the canonical name (ASCII in lower case, single spaces, UTF-8).
+    It is eight hexadecimal digits of the SHA-1 of the canonical name (ASCII in lower case, single
+    spaces, UTF-8).
     """
     canonical = b"".join(_der(_SET, b"".join(sorted(map(_canonical, part)))) for part in name.rdns)
     return hashlib.sha1(canonical, usedforsecurity=False).digest()[3::-1].hex()
@@ -116,7 +131,11 @@ def key_pem(key: Key) -> bytes:
 
 
 def _builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey, now: datetime, lifetime: timedelta
+    subject: x509.Name,
+    issuer: x509.Name,
+    key: ec.EllipticCurvePublicKey,
+    now: datetime,
+    lifetime: timedelta,
 ) -> x509.CertificateBuilder:
     return (
         x509.CertificateBuilder()
@@ -138,7 +157,9 @@ def _authority_key(signer: Signer) -> x509.AuthorityKeyIdentifier:
     return x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key())
 
 
-def _usage(*, digital_signature: bool = False, key_cert_sign: bool = False, crl_sign: bool = False) -> x509.KeyUsage:
+def _usage(
+    *, digital_signature: bool = False, key_cert_sign: bool = False, crl_sign: bool = False
+) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=digital_signature,
         content_commitment=False,

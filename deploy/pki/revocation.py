@@ -1,8 +1,9 @@
-"""Reads revocation lists and their sources, and keeps out the downloads that would undo a revocation. Pure.
+"""Reads revocation lists and their sources, and keeps out the downloads that would undo a
+revocation. Pure.
 
-Whether a list is in force is for the broker to say (deploy/rabbitmq/hubex/hubex_tls.erl). But it would take an old list
-that is served again. So a download must be the authority's latest word: signed by it, of the present, and no older than
-the one before.
+Whether a list is in force is for the broker to say (deploy/rabbitmq/hubex/hubex_tls.erl). But it
+would take an old list that is served again. So a download must be the authority's latest word:
+signed by it, of the present, and no older than the one before.
 """
 
 import re
@@ -32,7 +33,8 @@ _Extension = TypeVar("_Extension", bound=x509.ExtensionType)
 
 
 class Point(Struct, frozen=True):
-    """Where one list is. The `urls` are tried in order. `issuer` is the hash of whose it must be, or ""."""
+    """Where one list is. The `urls` are tried in order. `issuer` is the hash of whose it must be,
+    or ""."""
 
     urls: tuple[str, ...]
     issuer: str = ""
@@ -45,7 +47,11 @@ class RevocationFile(Struct, frozen=True):
     urls: tuple[str, ...] = ()
 
     def points(self) -> list[Point]:
-        named = (Point(urls, issuer_hash(each.issuer)) for each in self.certificates if (urls := _urls_of(each)))
+        named = (
+            Point(urls, issuer_hash(each.issuer))
+            for each in self.certificates
+            if (urls := _urls_of(each))
+        )
         return [*named, *(Point((url,)) for url in self.urls)]
 
     def content(self) -> bytes:
@@ -65,15 +71,23 @@ class Listed(Struct, frozen=True):
 
     def content(self) -> bytes:
         """Return its file. By the URLs the broker knows which certificates the list is for."""
-        return self.crl.public_bytes(Encoding.PEM) + "".join(f"Source: {url}\n" for url in self.urls).encode()
+        return (
+            self.crl.public_bytes(Encoding.PEM)
+            + "".join(f"Source: {url}\n" for url in self.urls).encode()
+        )
 
     def has_ended(self, now: datetime) -> bool:
         return (self.crl.next_update_utc or now) <= now
 
     def is_edition_of(self, other: "Listed") -> bool:
-        """Tell whether both are the same list at different times. One name may have several keys, and several parts."""
-        own, others = (_extension(each.crl, x509.IssuingDistributionPoint) for each in (self, other))
-        is_same_place = not set(self.urls).isdisjoint(other.urls) if self.urls and other.urls else own == others
+        """Tell whether both are the same list at different times. One name may have several keys,
+        and several parts."""
+        own, others = (
+            _extension(each.crl, x509.IssuingDistributionPoint) for each in (self, other)
+        )
+        is_same_place = (
+            not set(self.urls).isdisjoint(other.urls) if self.urls and other.urls else own == others
+        )
         return self.signer == other.signer and is_same_place
 
 
@@ -90,7 +104,8 @@ def parse_source(content: bytes) -> RevocationFile:
     ):
         with suppress(*_MALFORMED):
             source = RevocationFile(tuple(load(content)))
-            _ = source.points(), [each.subject for each in source.certificates]  # parsed when first asked for
+            # Parsed when first asked for.
+            _ = source.points(), [each.subject for each in source.certificates]
             if source.certificates:
                 return source
     raise PkiError("it holds neither certificates nor URLs")
@@ -99,7 +114,9 @@ def parse_source(content: bytes) -> RevocationFile:
 def parse_list(content: bytes, known: Iterable[x509.Certificate]) -> Listed:
     """Read a list in DER or PEM. Raises PkiError."""
     try:
-        crl = (x509.load_pem_x509_crl if b"-----BEGIN" in content[:1024] else x509.load_der_x509_crl)(content)
+        crl = (
+            x509.load_pem_x509_crl if b"-----BEGIN" in content[:1024] else x509.load_der_x509_crl
+        )(content)
         _ = crl.issuer, crl.extensions  # parsed when first asked for
     except _MALFORMED:
         raise PkiError("it is no revocation list") from None
@@ -113,7 +130,9 @@ def check_latest(new: Listed, point: Point, present: Iterable[Listed], now: date
     if point.issuer not in ("", new.issuer):
         raise PkiError(f"it is the list of another authority, {crl.issuer.rfc4514_string()}")
     if new.signer is None:
-        raise PkiError(f"no known authority signed it (it claims to be of {crl.issuer.rfc4514_string()})")
+        raise PkiError(
+            f"no known authority signed it (it claims to be of {crl.issuer.rfc4514_string()})"
+        )
     # Either would make the next right list look old.
     if _extension(crl, x509.DeltaCRLIndicator):
         raise PkiError("it is a delta list, which holds only the latest changes")
@@ -121,11 +140,16 @@ def check_latest(new: Listed, point: Point, present: Iterable[Listed], now: date
         raise PkiError(f"it is not valid before {crl.last_update_utc:%Y-%m-%d %H:%M} UTC")
     if new.has_ended(now):
         raise PkiError(
-            f"it ended on {crl.next_update_utc:%Y-%m-%d %H:%M} UTC" if crl.next_update_utc else "it has no end"
+            f"it ended on {crl.next_update_utc:%Y-%m-%d %H:%M} UTC"
+            if crl.next_update_utc
+            else "it has no end"
         )
     for each in present:
         if new.is_edition_of(each) and not each.has_ended(now) and _is_older(crl, each.crl):
-            raise PkiError(f"it is older than the present one, of {each.crl.last_update_utc:%Y-%m-%d %H:%M} UTC")
+            raise PkiError(
+                "it is older than the present one, "
+                f"of {each.crl.last_update_utc:%Y-%m-%d %H:%M} UTC"
+            )
 
 
 def _load_der(content: bytes) -> list[x509.Certificate]:
@@ -133,14 +157,23 @@ def _load_der(content: bytes) -> list[x509.Certificate]:
 
 
 def _urls_of(certificate: x509.Certificate) -> tuple[str, ...]:
-    """Return the HTTP addresses of the list in which this certificate would be revoked; those for any reason first."""
-    points = sorted(_extension(certificate, x509.CRLDistributionPoints) or (), key=lambda point: bool(point.reasons))
+    """Return the HTTP addresses of the list in which this certificate would be revoked; those for
+    any reason first."""
+    points = sorted(
+        _extension(certificate, x509.CRLDistributionPoints) or (),
+        key=lambda point: bool(point.reasons),
+    )
     names = (name for point in points for name in point.full_name or ())
-    return tuple(n.value for n in names if isinstance(n, x509.UniformResourceIdentifier) and URL.fullmatch(n.value))
+    return tuple(
+        n.value
+        for n in names
+        if isinstance(n, x509.UniformResourceIdentifier) and URL.fullmatch(n.value)
+    )
 
 
 def _is_older(new: x509.CertificateRevocationList, present: x509.CertificateRevocationList) -> bool:
-    number, before = _extension(new, x509.CRLNumber), _extension(present, x509.CRLNumber)
+    number = _extension(new, x509.CRLNumber)
+    before = _extension(present, x509.CRLNumber)
     if number and before and number.crl_number < before.crl_number:
         return True
     return new.last_update_utc < present.last_update_utc
@@ -148,12 +181,16 @@ def _is_older(new: x509.CertificateRevocationList, present: x509.CertificateRevo
 
 def _signed(crl: x509.CertificateRevocationList, by: x509.Certificate) -> bool:
     try:
-        return issuer_hash(crl.issuer) == issuer_hash(by.subject) and crl.is_signature_valid(by.public_key())  # type: ignore[arg-type]
+        return issuer_hash(crl.issuer) == issuer_hash(by.subject) and crl.is_signature_valid(
+            by.public_key()
+        )  # type: ignore[arg-type]
     except _MALFORMED:
         return False
 
 
-def _extension(of: x509.Certificate | x509.CertificateRevocationList, kind: type[_Extension]) -> _Extension | None:
+def _extension(
+    of: x509.Certificate | x509.CertificateRevocationList, kind: type[_Extension]
+) -> _Extension | None:
     try:
         return of.extensions.get_extension_for_class(kind).value
     except x509.ExtensionNotFound:

@@ -32,7 +32,9 @@ def key_store(content: bytes, name: str) -> bytes:
 def trust_store(authorities: bytes) -> bytes:
     """Build a PKCS12 store of authorities, marked as trusted: Java ignores unmarked ones."""
     certificates = x509.load_pem_x509_certificates(authorities)
-    named = [pkcs12.PKCS12Certificate(each, f"hub-{at}".encode()) for at, each in enumerate(certificates)]
+    named = [
+        pkcs12.PKCS12Certificate(each, f"hub-{at}".encode()) for at, each in enumerate(certificates)
+    ]
     return pkcs12.serialize_java_truststore(named, _ENCRYPTION)
 
 

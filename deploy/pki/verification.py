@@ -1,7 +1,7 @@
 """Asks OpenSSL, in memory, whether a TLS peer would accept a certificate chain.
 
-No private key is needed, because a peer verifies the chain before it asks for proof of the key. The check runs a TLS
-1.2 handshake, where the chain is not encrypted, up to that point.
+No private key is needed, because a peer verifies the chain before it asks for proof of the key. The
+check runs a TLS 1.2 handshake, where the chain is not encrypted, up to that point.
 """
 
 import os
@@ -23,13 +23,17 @@ _CERTIFICATE: Final = b"\x0b"
 _RECORD_MAX_BYTES: Final = 16_384
 
 
-def refusal(chain: Sequence[x509.Certificate], root: x509.Certificate, use: Use, crl_folder: Path | None) -> str:
-    """Return OpenSSL's reason why a peer that trusts only `root` refuses the chain (leaf first), or "".
+def refusal(
+    chain: Sequence[x509.Certificate], root: x509.Certificate, use: Use, crl_folder: Path | None
+) -> str:
+    """Return OpenSSL's reason why a peer that trusts only `root` refuses the chain (leaf first), or
+    "".
 
-    A client's chain is judged as a server would, a server's as a client would. `crl_folder`: the revocation lists,
-    named as OpenSSL and Erlang look for them; None when there are none to ask.
+    A client's chain is judged as a server would, a server's as a client would. `crl_folder`: the
+    revocation lists, named as OpenSSL and Erlang look for them; None when there are none to ask.
     """
-    client, server = _new(ssl.PROTOCOL_TLS_CLIENT), _new(ssl.PROTOCOL_TLS_SERVER)
+    client = _new(ssl.PROTOCOL_TLS_CLIENT)
+    server = _new(ssl.PROTOCOL_TLS_SERVER)
     client.check_hostname = False
     client.verify_mode = ssl.CERT_NONE
     _show_any(server)
@@ -40,7 +44,8 @@ def refusal(chain: Sequence[x509.Certificate], root: x509.Certificate, use: Use,
         judge.load_verify_locations(capath=crl_folder)
         judge.verify_flags |= ssl.VerifyFlags.VERIFY_CRL_CHECK_LEAF
 
-    to_client, to_server = ssl.MemoryBIO(), ssl.MemoryBIO()
+    to_client = ssl.MemoryBIO()
+    to_server = ssl.MemoryBIO()
     asking = client.wrap_bio(to_client, to_server)
     answering = server.wrap_bio(to_server, to_client, server_side=True)
     _go_on(asking)
@@ -68,9 +73,12 @@ def _go_on(side: ssl.SSLObject) -> str:
     except ssl.SSLCertVerificationError as error:
         return error.verify_message
     except ssl.SSLError as error:
-        # Comes after the chain was accepted: its key does not fit the cipher, which follows from our certificate.
+        # Comes after the chain was accepted: its key does not fit the cipher, which follows from
+        # our certificate.
         return (
-            "" if error.reason == "WRONG_CERTIFICATE_TYPE" else (error.reason or "unreadable").replace("_", " ").lower()
+            ""
+            if error.reason == "WRONG_CERTIFICATE_TYPE"
+            else (error.reason or "unreadable").replace("_", " ").lower()
         )
     raise AssertionError("no handshake ends without the key")
 
@@ -87,8 +95,12 @@ def _show_any(server: ssl.SSLContext) -> None:
 
 @cache
 def _any_certificate() -> bytes:
-    now, day, key = datetime.now(UTC), timedelta(days=1), new_key()
-    return pem(new_certificate(new_signer("any", now, day), key, Use.SERVER, "any", (), now, day)) + key_pem(key)
+    now = datetime.now(UTC)
+    day = timedelta(days=1)
+    key = new_key()
+    return pem(
+        new_certificate(new_signer("any", now, day), key, Use.SERVER, "any", (), now, day)
+    ) + key_pem(key)
 
 
 # ---- TLS 1.2 on the wire -------------------------------------------------------------------------
@@ -105,7 +117,9 @@ def _sized(content: bytes) -> bytes:
 
 
 def _records(message: bytes) -> bytes:
-    parts = (message[at : at + _RECORD_MAX_BYTES] for at in range(0, len(message), _RECORD_MAX_BYTES))
+    parts = (
+        message[at : at + _RECORD_MAX_BYTES] for at in range(0, len(message), _RECORD_MAX_BYTES)
+    )
     return b"".join(_HANDSHAKE + len(part).to_bytes(2, "big") + part for part in parts)
 
 

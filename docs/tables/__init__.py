@@ -1,6 +1,7 @@
 """A Sphinx extension that fills in what the site takes from the code. None of it is committed.
 
-A page asks for an entry of `TABLES` by a line of the form of `PLACE`. Readers on a forge see that line.
+A page asks for an entry of `TABLES` by a line of the form of `PLACE`. Readers on a forge see that
+line.
 """
 
 import re
@@ -37,7 +38,8 @@ def list_settings() -> str:
 
 def list_metrics() -> str:
     return "".join(
-        f"- `{metric.name}` ({', by '.join((metric.kind, *metric.labels))})<br>{escape(metric.meaning)}\n"
+        f"- `{metric.name}` "
+        f"({', by '.join((metric.kind, *metric.labels))})<br>{escape(metric.meaning)}\n"
         for metric in METRICS
     )
 
@@ -61,7 +63,8 @@ def write_help(name: str, command: Any) -> Iterator[str]:
 
 
 def list_commands() -> str:
-    commands, lines = vars(typer.main.get_command(assemble([])))["commands"], []
+    commands = vars(typer.main.get_command(assemble([])))["commands"]
+    lines = []
     for heading, names in COMMANDS.items():
         lines.append(f"\n## {heading}")
         for name in names:
@@ -70,13 +73,23 @@ def list_commands() -> str:
 
 
 def list_citations() -> str:
-    """Link to each page and section that a file of the repository cites, so that Sphinx checks the citation."""
-    search = ["git", "grep", "--no-index", "--exclude-standard", "-IoE", r"docs/[a-z0-9/-]+\.md(#[a-z0-9_-]+)?"]
+    """Link to each page and section that a file of the repository cites, so that Sphinx checks the
+    citation."""
+    search = [
+        "git",
+        "grep",
+        "--no-index",
+        "--exclude-standard",
+        "-IoE",
+        r"docs/[a-z0-9/-]+\.md(#[a-z0-9_-]+)?",
+    ]
     citing = defaultdict(set)
     for line in subprocess.check_output(search, cwd=ROOT, text=True).splitlines():
         file, _, place = line.partition(":docs/")
         citing[place].add(f"`{file}`")
-    return "".join(f"- [{place}](../{place}): {', '.join(sorted(citing[place]))}\n" for place in sorted(citing))
+    return "".join(
+        f"- [{place}](../{place}): {', '.join(sorted(citing[place]))}\n" for place in sorted(citing)
+    )
 
 
 TABLES = {
@@ -98,29 +111,39 @@ def is_french(page: str) -> bool:
     return page.startswith("fr/") or page == "start/premiers-pas"
 
 
-def set_language(app: Sphinx, page: str, template: str, context: dict[str, Any], tree: object) -> None:
+def set_language(
+    app: Sphinx, page: str, template: str, context: dict[str, Any], tree: object
+) -> None:
     """Declare the French pages as French, so that browsers and screen readers treat them so."""
     if is_french(page):
         context["language"] = "fr"
 
 
 def bind_french_punctuation(app: Sphinx, tree: Any, page: str) -> None:
-    """Put a no-break space before a French colon or semicolon, so that no line begins with one. Code stays as it is."""
+    """Put a no-break space before a French colon or semicolon, so that no line begins with one.
+    Code stays as it is."""
     if not is_french(page):
         return
     for text in list(tree.findall(lambda node: node.tagname == "#text")):
         if text.parent.tagname not in ("literal", "literal_block", "raw"):
-            text.parent.replace(text, type(text)(re.sub(r" (?=[:;?!])", "\N{NO-BREAK SPACE}", text)))
+            text.parent.replace(
+                text, type(text)(re.sub(r" (?=[:;?!])", "\N{NO-BREAK SPACE}", text))
+            )
 
 
-def rank_menu_headings(app: Sphinx, page: str, template: str, context: dict[str, Any], tree: object) -> None:
+def rank_menu_headings(
+    app: Sphinx, page: str, template: str, context: dict[str, Any], tree: object
+) -> None:
     """Give the menu's headings the level that screen readers need, and that Sphinx leaves out."""
     menu = context["furo_navigation_tree"]
-    context["furo_navigation_tree"] = menu.replace('role="heading"', 'role="heading" aria-level="2"')
+    context["furo_navigation_tree"] = menu.replace(
+        'role="heading"', 'role="heading" aria-level="2"'
+    )
 
 
 def setup(app: Sphinx) -> None:
     app.connect("source-read", fill_in)
     app.connect("html-page-context", set_language)
-    app.connect("html-page-context", rank_menu_headings, priority=900)  # after the theme has made its menu
+    # After the theme has made its menu.
+    app.connect("html-page-context", rank_menu_headings, priority=900)
     app.connect("doctree-resolved", bind_french_punctuation)

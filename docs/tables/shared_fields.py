@@ -42,7 +42,8 @@ def describe(field: Field) -> str:
 
 def find_changes(root: str) -> dict[str, str]:
     """Return the fields that leave in another form, each with that form."""
-    case, found = rules().steps[TO_FIRE].get(root), {}
+    case = rules().steps[TO_FIRE].get(root)
+    found = {}
     for before, line in walk(case.rules if case else ()):
         verb, path = next(iter(line.items()))
         if verb == "note":
@@ -53,12 +54,17 @@ def find_changes(root: str) -> dict[str, str]:
 
 
 def list_fields(model: str, shape: Shape | None, changes: Mapping[str, str]) -> Iterator[str]:
-    fields, stays = MODELS.by_name[model], []
+    fields = MODELS.by_name[model]
+    stays = []
     yield from ("| field | meaning | what leaves |", "|---|---|---|")
     for name, field in fields.items():
         if name in changes:
             yield f"| `{name}` | {field.french} | {changes[name]} |"
-        if not name or name in changes or name.startswith(("newAlert.", "initialAlert.location.", "initialAlert.qual")):
+        if (
+            not name
+            or name in changes
+            or name.startswith(("newAlert.", "initialAlert.location.", "initialAlert.qual"))
+        ):
             continue
         if not passes(shape, field.path):
             stays += [f"`{name}`"] if passes(shape, field.path[:-1]) else []
@@ -66,7 +72,10 @@ def list_fields(model: str, shape: Shape | None, changes: Mapping[str, str]) -> 
             like = "initialAlert" if name == "newAlert" else "location"
             yield f"| `{name}` | {field.french} | the same fields as `{like}` |"
             if name != "newAlert":
-                yield "| `initialAlert.qualification` | Qualification | the same fields as `qualification` |"
+                yield (
+                    "| `initialAlert.qualification` | Qualification | the same fields as "
+                    "`qualification` |"
+                )
         elif field.kind != "group":
             yield f"| `{name}` | {field.french} | {describe(field)} |"
     if stays:
@@ -81,17 +90,25 @@ def list_older_texts() -> Iterator[str]:
             for before, line in walk(case.rules if root in SHAPES else ()):
                 if "into" in line:
                     field = before + next(iter(line.values()))
-                    yield f"| {step[:2]} | {MODELS.entries[root].model} | `{field}` | `{line['into'].strip('/[]')}` |"
+                    yield (
+                        f"| {step[:2]} | {MODELS.entries[root].model} | `{field}` | "
+                        f"`{line['into'].strip('/[]')}` |"
+                    )
 
 
 def build_lists() -> str:
     lines = ["", "## The header of each message", "", *list_fields("RC-DE", HEADER, {})]
     order = ("createCaseHealth", "resourcesInfo", "resourcesStatus", *BY_ROOT)
-    for root in (root for root in order if root in MODELS.entries and root != "distributionElement"):
+    for root in (
+        root for root in order if root in MODELS.entries and root != "distributionElement"
+    ):
         model = MODELS.entries[root].model
         lines += ["", f"## {model}", ""]
         if root == "customContent" or model.startswith("TECHNICAL"):
-            lines.append("All of it leaves, and it may hold **free text**. It is meant for tests, not for cases.")
+            lines.append(
+                "All of it leaves, and it may hold **free text**. It is meant for tests, "
+                "not for cases."
+            )
         else:
             lines += list_fields(model, SHAPES[root], find_changes(root))
     lines += ["", "## From older versions", "", *list_older_texts()]

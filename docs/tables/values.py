@@ -1,4 +1,5 @@
-"""Builds the table of docs/reference/converted-values.md. `test_changes.py` checks that its rows are complete."""
+"""Builds the table of docs/reference/converted-values.md. `test_changes.py` checks that its rows
+are complete."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -21,7 +22,9 @@ def name_fields(own: Step, rows: list[Row]) -> str:
         way = field.path[:-1] if field.path[-1] == "code" and len(field.path) > 1 else field.path
         french = own.list_fields(row.root)[locate(row.root, as_path(".".join(way)))].french
         short = way if way[:2] == ("initialAlert", "location") else way[-2:]
-        holders[f"{french} (`{'.'.join(short)}`)"][models(own.source.generation).entries[row.root].model] = None
+        holders[f"{french} (`{'.'.join(short)}`)"][
+            models(own.source.generation).entries[row.root].model
+        ] = None
     fields = defaultdict(list)
     for name, found in holders.items():
         fields[", ".join(found)].append(name)
@@ -38,17 +41,34 @@ def write_rows(way: str, own: Step, rows: list[Row]) -> Iterator[str]:
 
 
 def build_table() -> str:
-    lines = ["| way | model and field | the sender wrote | the recipient reads | told as |", "|---|---|---|---|---|"]
+    lines = [
+        "| way | model and field | the sender wrote | the recipient reads | told as |",
+        "|---|---|---|---|---|",
+    ]
     for name in STEPS:
         way = name.replace("_", " → ").replace("15-15", "SAMU").replace("15-18", "fire")
         lines += write_rows(way, step(name), step(name).rows)
-        said = {(row.root, *pair) for row in step(name).rows for pair in (row.becomes or {}).items()}
+        said = {
+            (row.root, *pair) for row in step(name).rows for pair in (row.becomes or {}).items()
+        }
         for release in RELEASES if name in (TO_FIRE, TO_HEALTH) else ():
             own = Step(name, like_release(release))
-            rows = [row for row in own.rows if {(row.root, *pair) for pair in (row.becomes or {}).items()} - said]
+            rows = [
+                row
+                for row in own.rows
+                if {(row.root, *pair) for pair in (row.becomes or {}).items()} - said
+            ]
             lines += write_rows(way.replace("fire", f"fire {release}"), own, rows)
-    notes = {(row.path, row.read): None for name in STEPS for row in step(name).rows if row.sent == A_NOTE}
+    notes = {
+        (row.path, row.read): None
+        for name in STEPS
+        for row in step(name).rows
+        if row.sent == A_NOTE
+    }
     for path, read in notes:
         field = name_fields(step(TO_FIRE), [Row("createCaseHealth", path, "", "", "")])
-        lines.append(f"| each | {field.replace('RS-EDA', 'RS-EDA, RS-EDA-MAJ')} | {A_NOTE} | {read} | filled |")
+        lines.append(
+            f"| each | {field.replace('RS-EDA', 'RS-EDA, RS-EDA-MAJ')} | {A_NOTE} | "
+            f"{read} | filled |"
+        )
     return "\n".join(("", *lines, IDS, "", ""))

@@ -1,7 +1,8 @@
 """AMQP header tables as bytes: the hub's and the broker's headers, and a client's short texts.
 
-Law (docs/delivery.md#hub-headers): of a client's own headers the hub keeps short texts only. Every AMQP library can
-read those; libraries disagree about most other field types, and one that fails closes its connection.
+Law (docs/delivery.md#hub-headers): of a client's own headers the hub keeps short texts only. Every
+AMQP library can read those; libraries disagree about most other field types, and one that fails
+closes its connection.
 """
 
 import re
@@ -18,11 +19,25 @@ from router.names import RESERVED_HEADERS
 
 _U32 = Packer(">I")
 
-# Length of a field-table value by its type octet, as RabbitMQ writes them; S, x, A and F carry their own length.
+# Length of a field-table value by its type octet, as RabbitMQ writes them; S, x, A and F carry
+# their own length.
 _FIXED: Final = {
-    ord("t"): 1, ord("b"): 1, ord("B"): 1, ord("s"): 2, ord("u"): 2, ord("U"): 2, ord("I"): 4, ord("i"): 4,
-    ord("l"): 8, ord("L"): 8, ord("f"): 4, ord("d"): 8, ord("D"): 5, ord("T"): 8, ord("V"): 0,
-}  # fmt: skip
+    ord("t"): 1,
+    ord("b"): 1,
+    ord("B"): 1,
+    ord("s"): 2,
+    ord("u"): 2,
+    ord("U"): 2,
+    ord("I"): 4,
+    ord("i"): 4,
+    ord("l"): 8,
+    ord("L"): 8,
+    ord("f"): 4,
+    ord("d"): 8,
+    ord("D"): 5,
+    ord("T"): 8,
+    ord("V"): 0,
+}
 _SIZED: Final = frozenset(b"SxAF")
 _TEXT: Final = ord("S")
 _IS_RESERVED: Final = re.compile(RESERVED_HEADERS).match
@@ -30,23 +45,27 @@ _IS_RESERVED: Final = re.compile(RESERVED_HEADERS).match
 MAX_HEADER_BYTES: Final = 16 * 1024
 """The limit on a client's own headers; a message with more is malformed.
 
-A content header is one frame, so the hub's headers must fit after the client's within frame_max. Otherwise the broker
-closes the connection at every attempt. Hub and broker headers, even forged ones, have the same limit, counted
-separately, so that a retry never makes a message malformed.
+A content header is one frame, so the hub's headers must fit after the client's within frame_max.
+Otherwise the broker closes the connection at every attempt. Hub and broker headers, even forged
+ones, have the same limit, counted separately, so that a retry never makes a message malformed.
 """
 MAX_VALUE_BYTES: Final = 4096
-"""A longer hub or broker header is treated as absent, because decoding deeply nested values is slow."""
+"""A longer hub or broker header is treated as absent, because decoding deeply nested values is
+slow."""
 MAX_TEXT_BYTES: Final = 512
-"""Longer text headers of a client are dropped. W3C Trace Context asks to pass on this much of `tracestate`."""
+"""Longer text headers of a client are dropped. W3C Trace Context asks to pass on this much of
+`tracestate`."""
 
 CACHED_BYTES: Final = 128
 CACHED: Final = 1024
-"""The number of parsed property lists and tables to cache, 1 MB at most. Clients repeat the same properties, except for
-a timestamp in whole seconds and sometimes an id."""
+"""The number of parsed property lists and tables to cache, 1 MB at most. Clients repeat the same
+properties, except for a timestamp in whole seconds and sometimes an id.
+"""
 
 
 class Table(NamedTuple):
-    """The headers of a message, by name. Messages with the same bytes share one table: do not change it."""
+    """The headers of a message, by name. Messages with the same bytes share one table: do not
+    change it."""
 
     texts: dict[str, bytes]
     """The client's headers that are short texts: whole entries, ready to be written again."""
@@ -55,8 +74,10 @@ class Table(NamedTuple):
 
 
 def entries(raw: bytes) -> Iterator[bytes]:
-    """Yield the headers of a field table, each with its name. Nested tables are skipped by their length."""
-    at, end = 0, len(raw)
+    """Yield the headers of a field table, each with its name. Nested tables are skipped by their
+    length."""
+    at = 0
+    end = len(raw)
     while at < end:
         start = at
         at += 1 + raw[at]
@@ -78,12 +99,14 @@ def split_table(raw: bytes) -> Table:
 
     Raises MalformedProperties, IndexError or struct.error.
     """
-    table, client_bytes = Table({}, {}), 0
+    table = Table({}, {})
+    client_bytes = 0
     for header in entries(raw):
         value = 1 + header[0]
         name = header[1:value].decode("latin-1")
         if _IS_RESERVED(name):
-            # Keep the first of two: the broker writes its delivery count first, and leaves a forged one after it.
+            # Keep the first of two: the broker writes its delivery count first, and leaves a forged
+            # one after it.
             table.reserved.setdefault(name, header[value:])
             continue
         client_bytes += len(header)
@@ -116,7 +139,8 @@ def decode_value(raw: bytes) -> Any:
 
 
 def entry(name: str, value: int | bool | str) -> bytes:
-    """Encode one header as a boolean, 64-bit integer or long string. The caller limits the string's length."""
+    """Encode one header as a boolean, 64-bit integer or long string. The caller limits the string's
+    length."""
     key = name.encode("ascii")
     start = bytes((len(key),)) + key
     if isinstance(value, bool):

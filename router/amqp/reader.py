@@ -1,10 +1,11 @@
 """Parses deliveries and publisher confirms out of an AMQP 0-9-1 byte stream, without I/O.
 
-Law: on a data channel, `basic.deliver`, `basic.return`, their content, `basic.ack` and `basic.nack` become events,
-whole and in order. `feed` returns every other frame unchanged and in order, for aiormq. The one exception is the
-properties of a message that aiormq reads: `wrap_properties` hides them from its decoder. `channel.close` and
-`connection.blocked` become events and also go to aiormq. The events are the same wherever the stream is split. An
-invalid frame raises FrameError, which ends the connection.
+Law: on a data channel, `basic.deliver`, `basic.return`, their content, `basic.ack` and `basic.nack`
+become events, whole and in order. `feed` returns every other frame unchanged and in order, for
+aiormq. The one exception is the properties of a message that aiormq reads: `wrap_properties` hides
+them from its decoder. `channel.close` and `connection.blocked` become events and also go to aiormq.
+The events are the same wherever the stream is split. An invalid frame raises FrameError, which ends
+the connection.
 """
 
 from functools import lru_cache
@@ -16,13 +17,17 @@ from msgspec import Struct, structs
 
 from router.errors import FrameError
 
-METHOD, HEADER, BODY, HEARTBEAT = 1, 2, 3, 8
+METHOD = 1
+HEADER = 2
+BODY = 3
+HEARTBEAT = 8
 FRAME_END: Final = 0xCE
 FRAME_OVERHEAD_BYTES: Final = 8  # type, channel, size, end octet
 SLACK_BYTES: Final = 64 * 1024
-"""How much larger than frame_max and the largest body together a frame may be. The broker writes all headers into one
-frame without looking at frame_max: its own (x-death), and those of a client of AMQP 1.0, which can be as long as a
-body."""
+"""How much larger than frame_max and the largest body together a frame may be. The broker writes
+all headers into one frame without looking at frame_max: its own (x-death), and those of a client of
+AMQP 1.0, which can be as long as a body.
+"""
 OFFERED_FRAME_BYTES: Final = 131_072
 """frame_max as RabbitMQ offers it: the bound until a connection is tuned."""
 _HEADER_FIXED_BYTES: Final = 12  # class, weight, body size
@@ -30,11 +35,14 @@ _BEFORE_PROPERTIES_BYTES: Final = 7 + _HEADER_FIXED_BYTES
 _SHORTEST_CONTENT_BYTES: Final = 2 * FRAME_OVERHEAD_BYTES + _HEADER_FIXED_BYTES
 HEARTBEAT_FRAME: Final = b"\x08\x00\x00\x00\x00\x00\x00\xce"
 
-_DELIVER, _RETURN = b"\x00\x3c\x00\x3c", b"\x00\x3c\x00\x32"
-_ACK, _NACK = b"\x00\x3c\x00\x50", b"\x00\x3c\x00\x78"
+_DELIVER = b"\x00\x3c\x00\x3c"
+_RETURN = b"\x00\x3c\x00\x32"
+_ACK = b"\x00\x3c\x00\x50"
+_NACK = b"\x00\x3c\x00\x78"
 _CLOSE = b"\x00\x14\x00\x28"
 _INTERNAL_ERROR = b"\x00\x0a\x00\x32\x02\x1d"  # connection.close with the reply code 541
-_BLOCKED, _UNBLOCKED = b"\x00\x0a\x00\x3c", b"\x00\x0a\x00\x3d"
+_BLOCKED = b"\x00\x0a\x00\x3c"
+_UNBLOCKED = b"\x00\x0a\x00\x3d"
 _FRAME = Packer(">BHI").unpack_from
 _HEADER_FRAME = Packer(">BHI4xQ").unpack_from
 _END_AND_FRAME = Packer(">BBHI").unpack_from
@@ -56,8 +64,9 @@ WRAPPING_BYTES: Final = 6 + len(_RAW_ENTRY) + 4
 def wrap_properties(frame: bytes) -> bytes:
     """Wrap the raw properties of a content header frame in a single header, `RAW_HEADER`.
 
-    aiormq decodes every property and closes the connection at the first that Python cannot represent, such as a
-    timestamp in microseconds or text that is not UTF-8. Callers parse the raw bytes themselves.
+    aiormq decodes every property and closes the connection at the first that Python cannot
+    represent, such as a timestamp in microseconds or text that is not UTF-8. Callers parse the raw
+    bytes themselves.
     """
     if len(frame) <= _BEFORE_PROPERTIES_BYTES:
         raise FrameError("a frame shorter than its fields")
@@ -68,7 +77,8 @@ def wrap_properties(frame: bytes) -> bytes:
 
 
 class Content(Struct, frozen=True, gc=False):
-    """A `basic.deliver` (tag > 0) or a `basic.return` (tag 0, `reply_code` > 0) with its content."""
+    """A `basic.deliver` (tag > 0) or a `basic.return` (tag 0, `reply_code` > 0) with its
+    content."""
 
     channel: int
     tag: int
@@ -90,7 +100,8 @@ class Confirm(Struct, frozen=True, gc=False):
 
 
 class Closed(Struct, frozen=True, gc=False):
-    """The broker closed a channel. Writing on it after aiormq has answered closes the whole connection (504)."""
+    """The broker closed a channel. Writing on it after aiormq has answered closes the whole
+    connection (504)."""
 
     channel: int
 
@@ -105,7 +116,8 @@ Event = Content | Confirm | Closed | Blocked
 
 
 class _Partial:
-    """A message whose frames have not all arrived. `begun` holds everything except properties and body."""
+    """A message whose frames have not all arrived. `begun` holds everything except properties and
+    body."""
 
     __slots__ = ("begun", "chunks", "missing", "raw_properties")
 
@@ -119,8 +131,8 @@ class _Partial:
 class Inbound:
     """Parser of one connection's incoming bytes.
 
-    `max_frame_bytes` is the negotiated frame_max, to be set when it is known; `max_body_bytes` limits the memory of one
-    incomplete message.
+    `max_frame_bytes` is the negotiated frame_max, to be set when it is known; `max_body_bytes`
+    limits the memory of one incomplete message.
     """
 
     def __init__(self, max_frame_bytes: int, max_body_bytes: int) -> None:
@@ -128,17 +140,20 @@ class Inbound:
         self._max_body_bytes = max_body_bytes
         self._slack_bytes = SLACK_BYTES + max_body_bytes
         self.undeliverable = False
-        """Whether the connection ended as it does on a message that the broker cannot deliver: with the broker's
-        INTERNAL_ERROR, or with a frame that cannot be read."""
+        """Whether the connection ended as it does on a message that the broker cannot deliver: with
+        the broker's INTERNAL_ERROR, or with a frame that cannot be read.
+        """
         self._rest = b""
         self._hot: set[int] = set()
         self._partial: dict[int, _Partial] = {}
         self._returning: set[int] = set()
-        """The aiormq channels that are receiving a returned message. Its properties stay unwrapped, because aiormq
-        matches it by `message_id`."""
+        """The aiormq channels that are receiving a returned message. Its properties stay unwrapped,
+        because aiormq matches it by `message_id`.
+        """
 
     def take_channel(self, channel: int) -> None:
-        """Turn this channel's deliveries, returns and confirms into events, from the next frame on."""
+        """Turn this channel's deliveries, returns and confirms into events, from the next frame
+        on."""
         self._hot.add(channel)
         self._partial.pop(channel, None)
 
@@ -148,11 +163,15 @@ class Inbound:
         self._partial.pop(channel, None)
 
     def feed(self, data: bytes, events: list[Event]) -> bytes:
-        """Append what `data` completes to `events`; return the bytes that are aiormq's. Raises FrameError."""
+        """Append what `data` completes to `events`; return the bytes that are aiormq's. Raises
+        FrameError."""
         if self._rest:
             data = self._rest + data
-        at, end = 0, len(data)
-        hot, partial, largest = self._hot, self._partial, self.max_frame_bytes + self._slack_bytes
+        at = 0
+        end = len(data)
+        hot = self._hot
+        partial = self._partial
+        largest = self.max_frame_bytes + self._slack_bytes
         others: list[bytes] = []
         try:
             while end - at >= FRAME_OVERHEAD_BYTES:
@@ -172,7 +191,9 @@ class Inbound:
                             events.append(_complete(content))
                         at = after
                         continue
-                    if kind == METHOD and (taken := self._method(channel, data, at + 7, after - 1, events)):
+                    if kind == METHOD and (
+                        taken := self._method(channel, data, at + 7, after - 1, events)
+                    ):
                         at = taken
                         continue
                 elif kind == METHOD:
@@ -197,7 +218,8 @@ class Inbound:
         return b"".join(others) if others else b""
 
     def _method(self, channel: int, data: bytes, at: int, end: int, events: list[Event]) -> int:
-        """Parse the method frame that ends at `end`; return the next offset, or 0 if the frame is for aiormq.
+        """Parse the method frame that ends at `end`; return the next offset, or 0 if the frame is
+        for aiormq.
 
         Raises FrameError if a field lies outside the frame.
         """
@@ -215,7 +237,9 @@ class Inbound:
             events.append(Confirm(channel, number, bits & 1 == 1, method == _ACK))
         elif method == _RETURN:
             (reply_code,) = _U16(data, at + 4)
-            return self._open(channel, 0, False, reply_code, data, at + 7 + data[at + 6], end, events)
+            return self._open(
+                channel, 0, False, reply_code, data, at + 7 + data[at + 6], end, events
+            )
         else:
             if method == _CLOSE:
                 events.append(Closed(channel))
@@ -235,8 +259,8 @@ class Inbound:
     ) -> int:
         """Start reading a delivered or returned message; return the next offset.
 
-        Fast path: if `data` already holds its header and its only body frame, read the whole message. Otherwise
-        `_continue` reads and validates it frame by frame.
+        Fast path: if `data` already holds its header and its only body frame, read the whole
+        message. Otherwise `_continue` reads and validates it frame by frame.
         """
         exchange, routing_key = _names(data[at:end])
         at = end + 1
@@ -252,12 +276,24 @@ class Inbound:
                 and _HEADER_FIXED_BYTES <= size <= largest
                 and 0 < body_bytes <= self._max_body_bytes
                 and body_bytes <= largest
-                and _END_AND_FRAME(data, behind_header - 1) == (FRAME_END, BODY, channel, body_bytes)
+                and _END_AND_FRAME(data, behind_header - 1)
+                == (FRAME_END, BODY, channel, body_bytes)
                 and data[after - 1] == FRAME_END
             ):
                 properties = data[at + _BEFORE_PROPERTIES_BYTES : behind_header - 1]
                 body = data[behind_header + 7 : after - 1]
-                events.append(Content(channel, tag, redelivered, reply_code, exchange, routing_key, properties, body))
+                events.append(
+                    Content(
+                        channel,
+                        tag,
+                        redelivered,
+                        reply_code,
+                        exchange,
+                        routing_key,
+                        properties,
+                        body,
+                    )
+                )
                 return after
         self._partial[channel] = _Partial(
             Content(channel, tag, redelivered, reply_code, exchange, routing_key, b"", b"")
@@ -287,7 +323,9 @@ def _names(raw: bytes) -> tuple[str, str]:
     middle = 1 + raw[0]
     if middle + 1 + raw[middle] != len(raw):
         raise FrameError("a delivery of the wrong length")
-    return raw[1:middle].decode("utf-8", "surrogateescape"), raw[middle + 1 :].decode("utf-8", "surrogateescape")
+    return raw[1:middle].decode("utf-8", "surrogateescape"), raw[middle + 1 :].decode(
+        "utf-8", "surrogateescape"
+    )
 
 
 def _complete(content: _Partial) -> Content:

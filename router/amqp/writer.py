@@ -1,4 +1,5 @@
-"""The frames that the hub writes itself: `basic.publish` with its content, `basic.ack` and `basic.nack`."""
+"""The frames that the hub writes itself: `basic.publish` with its content, `basic.ack` and
+`basic.nack`."""
 
 from struct import Struct as Packer
 from typing import Final
@@ -10,14 +11,19 @@ _ACK = Packer(">BHIHHQBB").pack
 _HEADER = Packer(">BHIHHQ").pack
 _BODY = Packer(">BHI").pack
 _END: Final = bytes((FRAME_END,))
-_BASIC, _PUBLISH_METHOD, _ACK_METHOD, _NACK_METHOD = 60, 40, 80, 120
+_BASIC = 60
+_PUBLISH_METHOD = 40
+_ACK_METHOD = 80
+_NACK_METHOD = 120
 _REQUEUE_ONE: Final = 0b10  # the bits `requeue` and `multiple` of a nack
 _SHORT_STRING_BYTES: Final = 255  # AMQP short strings carry their length in one octet
 
 
 def publish_method(channel: int, exchange: str, routing_key: str, mandatory: bool = True) -> bytes:
-    """Encode the method frame of a `basic.publish`. It is constant per channel and queue, so callers cache it."""
-    name, key = exchange.encode("utf-8"), routing_key.encode("utf-8", "surrogateescape")
+    """Encode the method frame of a `basic.publish`. It is constant per channel and queue, so
+    callers cache it."""
+    name = exchange.encode("utf-8")
+    key = routing_key.encode("utf-8", "surrogateescape")
     if len(key) > _SHORT_STRING_BYTES:
         raise HubError("routing key longer than a short string")
     payload = b"".join(
@@ -35,9 +41,12 @@ def publish_method(channel: int, exchange: str, routing_key: str, mandatory: boo
     return _BODY(METHOD, channel, len(payload)) + payload + _END
 
 
-def content(channel: int, properties: bytes, body: bytes, max_frame_bytes: int, out: list[bytes]) -> None:
+def content(
+    channel: int, properties: bytes, body: bytes, max_frame_bytes: int, out: list[bytes]
+) -> None:
     """Append the header frame and the body frames (none for an empty body) to `out`."""
-    size, room = len(body), max_frame_bytes - FRAME_OVERHEAD_BYTES
+    size = len(body)
+    room = max_frame_bytes - FRAME_OVERHEAD_BYTES
     header = _HEADER(HEADER, channel, 12 + len(properties), _BASIC, 0, size)
     if 0 < size <= room:
         out += (header, properties, _END, _BODY(BODY, channel, size), body, _END)
@@ -56,7 +65,7 @@ def ack(channel: int, tag: int, multiple: bool) -> bytes:
 def requeue(channel: int, tag: int) -> bytes:
     """Encode the `basic.nack` that gives one delivery back to its queue.
 
-    Unlike a `basic.reject`, it does not count towards the delivery limit on RabbitMQ 4.3. There a dead letter has used
-    up half of that limit in the queue where it died.
+    Unlike a `basic.reject`, it does not count towards the delivery limit on RabbitMQ 4.3. There a
+    dead letter has used up half of that limit in the queue where it died.
     """
     return _ACK(METHOD, channel, 13, _BASIC, _NACK_METHOD, tag, _REQUEUE_ONE, FRAME_END)

@@ -1,5 +1,6 @@
-"""Reconnection back-off for workers, tools and clients. Pauses are short at first, then double. Half of each is random,
-so that the clients of a lost node do not all reach the next one at the same moment.
+"""Reconnection back-off for workers, tools and clients. Pauses are short at first, then double.
+Half of each is random, so that the clients of a lost node do not all reach the next one at the same
+moment.
 
 The delays before a message is tried again are `RETRY_QUEUES` in `router/names.py`.
 """
@@ -20,8 +21,11 @@ HEALTHY_SECONDS: Final = 10.0
 class Backoff:
     """The back-off of one connection. Create it before the first attempt."""
 
-    def __init__(self, most_seconds: float = MOST_SECONDS, clock: Callable[[], float] = time.monotonic) -> None:
-        self._most_seconds, self._clock = most_seconds, clock
+    def __init__(
+        self, most_seconds: float = MOST_SECONDS, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._most_seconds = most_seconds
+        self._clock = clock
         self._failures = 0
         self._tried_at = clock()
 

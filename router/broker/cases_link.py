@@ -1,7 +1,8 @@
-"""Read the records about vehicles from the stream `hub.cases` of one vhost (`router.core.routing.fleets`).
+"""Read the records about vehicles from the stream `hub.cases` of one vhost
+(`router.core.routing.fleets`).
 
-A power cut can take the last records from the stream. So each connection also reads their synced copy, and writes what
-the stream lacks into it again (docs/delivery.md#power-cuts).
+A power cut can take the last records from the stream. So each connection also reads their synced
+copy, and writes what the stream lacks into it again (docs/delivery.md#power-cuts).
 """
 
 import asyncio
@@ -17,14 +18,21 @@ from pamqp.commands import Basic
 from pamqp.common import FieldTable
 from yarl import URL
 
-from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, PersistentLink, broker_errors, cancel_all
+from router.broker.connection import (
+    RPC_TIMEOUT_SECONDS,
+    Link,
+    PersistentLink,
+    broker_errors,
+    cancel_all,
+)
 from router.core.routing.fleets import Fleets
 from router.errors import BrokerError
 from router.names import CASES, CASES_COPY
 
 PREFETCH: Final = 256
 COPY_PREFETCH: Final = 65_535
-"""The highest prefetch. The whole copy is read without an acknowledgement, so that the next worker finds it too."""
+"""The highest prefetch. The whole copy is read without an acknowledgement, so that the next worker
+finds it too."""
 COPY_SECONDS: Final = 30.0
 """Workers read the copy one after the other."""
 _PERSISTENT: Final = Basic.Properties(delivery_mode=2)
@@ -32,8 +40,9 @@ MISSING: Final = f"the broker has no stream {CASES} yet: run `hubex topology app
 
 
 class CasesLink(PersistentLink):
-    """Keeps `fleets` up to date. Each connection reads from the first record: after a restore the stream is a new
-    one, in which an old offset means nothing."""
+    """Keeps `fleets` up to date. Each connection reads from the first record: after a restore the
+    stream is a new one, in which an old offset means nothing.
+    """
 
     def __init__(
         self,
@@ -43,7 +52,8 @@ class CasesLink(PersistentLink):
         failed: Callable[[str], None],
     ) -> None:
         super().__init__(url, tls)
-        self._fleets, self._tell_failure = fleets, failed
+        self._fleets = fleets
+        self._tell_failure = failed
         self._channel: AbstractChannel | None = None
         self._open = asyncio.Event()
         self._barriers: dict[bytes, asyncio.Event] = {}
@@ -51,7 +61,8 @@ class CasesLink(PersistentLink):
         """The hashes of the stream's messages, until they have been compared with the copy."""
 
     async def catch_up(self, timeout_seconds: float) -> bool:
-        """Write a barrier into the stream and read up to it. Return whether that was possible in time."""
+        """Write a barrier into the stream and read up to it. Return whether that was possible in
+        time."""
         try:
             async with asyncio.timeout(timeout_seconds):
                 await self._open.wait()
@@ -79,20 +90,28 @@ class CasesLink(PersistentLink):
             try:
                 await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
                 arguments: FieldTable = {"x-stream-offset": "first"}
-                await channel.basic_consume(CASES, self._taken, arguments=arguments, timeout=RPC_TIMEOUT_SECONDS)
+                await channel.basic_consume(
+                    CASES, self._taken, arguments=arguments, timeout=RPC_TIMEOUT_SECONDS
+                )
             except ChannelNotFoundEntity:
                 raise BrokerError(MISSING) from None
         async with broker_errors(), asyncio.timeout(COPY_SECONDS):
             for body in await self._read_copy(await link.plain_channel(), channel):
                 if hash(body) not in streamed and self._take(body):
                     await _publish(channel, body)
-        self._channel, self._streamed = channel, None
+        self._channel = channel
+        self._streamed = None
         self._open.set()
         return channel
 
-    async def _read_copy(self, copy_channel: AbstractChannel, stream_channel: AbstractChannel) -> list[bytes]:
-        """Read the stream and its copy up to the same barrier, and return the messages of the copy."""
-        bodies, barrier, has_barrier = list[bytes](), _new_barrier(), asyncio.Event()
+    async def _read_copy(
+        self, copy_channel: AbstractChannel, stream_channel: AbstractChannel
+    ) -> list[bytes]:
+        """Read the stream and its copy up to the same barrier, and return the messages of the
+        copy."""
+        bodies = list[bytes]()
+        barrier = _new_barrier()
+        has_barrier = asyncio.Event()
 
         async def collect(message: DeliveredMessage) -> None:
             if message.body == barrier:
@@ -110,7 +129,8 @@ class CasesLink(PersistentLink):
             await has_barrier.wait()
             await copy_channel.close()
 
-        releasing = asyncio.create_task(release_copy())  # the next worker need not wait until the stream is read
+        # The next worker need not wait until the stream is read.
+        releasing = asyncio.create_task(release_copy())
         try:
             await self._read_up_to(stream_channel, barrier)
             await releasing
@@ -144,7 +164,8 @@ class CasesLink(PersistentLink):
 
 
 def _new_barrier() -> bytes:
-    """Return a unique body. A reader that gets it back has read everything that was published before it."""
+    """Return a unique body. A reader that gets it back has read everything that was published
+    before it."""
     return uuid.uuid4().hex.encode()
 
 

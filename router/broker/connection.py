@@ -1,5 +1,6 @@
-"""One connection to the broker. aiormq connects, and opens and closes channels; the AMQP reader and writer of
-`router/amqp` handle the frames of each message."""
+"""One connection to the broker. aiormq connects, and opens and closes channels; the AMQP reader and
+writer of `router/amqp` handle the frames of each message.
+"""
 
 import asyncio
 import contextlib
@@ -43,7 +44,15 @@ logging.getLogger("aiormq").setLevel(logging.CRITICAL)
 
 
 def amqp_url(
-    host: str, port: int, vhost: str, user: str, password: str, *, tls: bool, heartbeat_seconds: int, name: str
+    host: str,
+    port: int,
+    vhost: str,
+    user: str,
+    password: str,
+    *,
+    tls: bool,
+    heartbeat_seconds: int,
+    name: str,
 ) -> URL:
     """Build the connection URL for aiormq. Operators see the connection as `name` on the broker.
 
@@ -63,14 +72,23 @@ def amqp_url(
 
 def own_url(broker: BrokerConfig, vhost: str, user: str, password: str, name: str) -> URL:
     """Build the URL with which one of the hub's own users connects."""
-    tls, heartbeat_seconds = broker.has_tls, broker.heartbeat_seconds
+    tls = broker.has_tls
+    heartbeat_seconds = broker.heartbeat_seconds
     return amqp_url(
-        broker.host, broker.port, vhost, user, password, tls=tls, heartbeat_seconds=heartbeat_seconds, name=name
+        broker.host,
+        broker.port,
+        vhost,
+        user,
+        password,
+        tls=tls,
+        heartbeat_seconds=heartbeat_seconds,
+        name=name,
     )
 
 
 class Link:
-    """A connection to the broker. `on_lost(why)` is called once when it ends, even if we abort it."""
+    """A connection to the broker. `on_lost(why)` is called once when it ends, even if we abort
+    it."""
 
     def __init__(
         self,
@@ -113,41 +131,56 @@ class Link:
         return series_of(str(self._connection.server_properties.get("version", "")))
 
     async def _connect(self) -> None:
-        """Connect. Errors that an operator can mend become a BrokerError in plain words; others pass as they are."""
+        """Connect. Errors that an operator can mend become a BrokerError in plain words; others
+        pass as they are."""
         try:
             await self._connection.connect()
         except ProbableAuthenticationError as error:
-            raise BrokerError("the broker refuses the login: wrong password, or no such user") from error
+            raise BrokerError(
+                "the broker refuses the login: wrong password, or no such user"
+            ) from error
         except AuthenticationError as error:
             how = "certificate" if self._url.scheme == "amqps" else "password"
             raise BrokerError(f"the broker takes no login by {how}") from error
         except InvalidFrameError as error:
             # While connecting, aiormq checks the type of the answer to `connection.open` only.
-            raise BrokerError("the broker refuses the vhost: not there, or the user may not enter it") from error
+            raise BrokerError(
+                "the broker refuses the vhost: not there, or the user may not enter it"
+            ) from error
         except AMQPConnectionError as error:
             where = host_and_port(self._url.host or "", self._url.port or 0)
             if reason := tls_reason(error):
                 raise BrokerError(f"no TLS with {where}: {reason}") from error
             why = error.args[-1] if error.args else type(error).__name__
-            raise BrokerError(f"no broker answers at {where}: {why}"[:MAX_WHY_CHARACTERS]) from error
+            raise BrokerError(
+                f"no broker answers at {where}: {why}"[:MAX_WHY_CHARACTERS]
+            ) from error
 
     async def channel(
-        self, confirms: bool, timeout_seconds: float | None = RPC_TIMEOUT_SECONDS, number: int | None = None
+        self,
+        confirms: bool,
+        timeout_seconds: float | None = RPC_TIMEOUT_SECONDS,
+        number: int | None = None,
     ) -> AbstractChannel:
-        """Open a channel whose deliveries and confirms come as events (`on_events`), not through aiormq.
+        """Open a channel whose deliveries and confirms come as events (`on_events`), not through
+        aiormq.
 
         Raises BrokerError. With `timeout_seconds` None the caller limits the wait.
         """
         async with broker_errors():
-            channel = await self._connection.channel(number, publisher_confirms=confirms, timeout=timeout_seconds)
+            channel = await self._connection.channel(
+                number, publisher_confirms=confirms, timeout=timeout_seconds
+            )
         self.inbound.take_channel(channel.number)
         self._taken[channel.number] = channel
         return channel
 
     async def store_probe(self, exchange: str) -> None:
-        """Publish an empty persistent message and wait for its confirm, without a time limit. Raises BrokerError.
+        """Publish an empty persistent message and wait for its confirm, without a time limit.
+        Raises BrokerError.
 
-        The channel is kept for the next probe: a broker that blocks publishers neither opens nor closes channels.
+        The channel is kept for the next probe: a broker that blocks publishers neither opens nor
+        closes channels.
         """
         async with broker_errors():
             if self._probing is None:
@@ -157,7 +190,8 @@ class Link:
             )
 
     async def close_channel(self, channel: AbstractChannel) -> None:
-        """Close the channel without `basic.cancel`, which would break the order (docs/delivery.md#order).
+        """Close the channel without `basic.cancel`, which would break the order
+        (docs/delivery.md#order).
 
         Raises only CancelledError.
         """
@@ -197,7 +231,8 @@ class Link:
             transport.resume_reading()
 
     def heartbeat_missed(self, now: float) -> bool:
-        """Return whether nothing has arrived for two heartbeat intervals. Call it often; `now` is monotonic seconds.
+        """Return whether nothing has arrived for two heartbeat intervals. Call it often; `now` is
+        monotonic seconds.
 
         While reading is paused nothing can come, so that time does not count.
         """
@@ -226,7 +261,8 @@ class Link:
 
 
 class PersistentLink:
-    """A connection that is opened again whenever it is lost. `tls` is called each time, because certificates change.
+    """A connection that is opened again whenever it is lost. `tls` is called each time, because
+    certificates change.
 
     Belongs to the event loop's thread. Subclasses say what happens on it.
     """
@@ -236,7 +272,8 @@ class PersistentLink:
     pause_max_seconds = MOST_SECONDS
 
     def __init__(self, url: URL, tls: Callable[[], ssl.SSLContext | None]) -> None:
-        self._url, self._tls = url, tls
+        self._url = url
+        self._tls = tls
         self._lost = asyncio.Event()
 
     async def run(self) -> None:
@@ -244,7 +281,14 @@ class PersistentLink:
         backoff = Backoff(self.pause_max_seconds)
         while True:
             self._lost.clear()
-            link = Link(self._url, self.max_body_bytes, self._events, ignore, lambda _: self._lost.set(), self._tls())
+            link = Link(
+                self._url,
+                self.max_body_bytes,
+                self._events,
+                ignore,
+                lambda _: self._lost.set(),
+                self._tls(),
+            )
             try:
                 await self._use(link)
                 self._failed("")
@@ -253,7 +297,8 @@ class PersistentLink:
             finally:
                 self._closed()
                 await link.close()
-            # When the connection ends at the moment of a cancel, aiormq or asyncio.wait_for may swallow the cancel.
+            # When the connection ends at the moment of a cancel, aiormq or asyncio.wait_for may
+            # swallow the cancel.
             if is_cancelled():
                 return
             await asyncio.sleep(backoff.seconds())
@@ -300,13 +345,15 @@ def ignore(_: object) -> None:
 
 
 def is_cancelled() -> bool:
-    """Return whether the current task was cancelled, even if a library swallowed the CancelledError."""
+    """Return whether the current task was cancelled, even if a library swallowed the
+    CancelledError."""
     task = asyncio.current_task()
     return task is not None and task.cancelling() > 0
 
 
 async def cancel_all(*tasks: "asyncio.Task[Any]") -> None:
-    """Cancel the tasks and wait for them, ignoring their errors. Repeat the cancel, since aiormq may swallow it."""
+    """Cancel the tasks and wait for them, ignoring their errors. Repeat the cancel, since aiormq
+    may swallow it."""
     left = set(tasks)
     while left:
         for task in left:
@@ -321,8 +368,8 @@ async def cancel_all(*tasks: "asyncio.Task[Any]") -> None:
 async def broker_errors() -> AsyncIterator[None]:
     """Turn every error that aiormq raises when the broker or the network fails into BrokerError.
 
-    aiormq cancels its own futures when a connection is lost. That CancelledError becomes a BrokerError too; a cancel of
-    the calling task passes.
+    aiormq cancels its own futures when a connection is lost. That CancelledError becomes a
+    BrokerError too; a cancel of the calling task passes.
     """
     try:
         yield

@@ -1,7 +1,8 @@
 """Finds foreign policies that would overrule the hub's own. Pure.
 
-The broker applies to each object the one policy with the highest priority, and one operator policy (set by a hosting
-team for every queue). If both set a limit, the lower one holds; any other key is taken from the operator policy.
+The broker applies to each object the one policy with the highest priority, and one operator policy
+(set by a hosting team for every queue). If both set a limit, the lower one holds; any other key is
+taken from the operator policy.
 """
 
 import re
@@ -47,7 +48,8 @@ _NOT_FOR_STREAMS: Final = frozenset(
         "target-group-size",
     )
 )
-"""A policy with one of these keys does not apply to a stream. With any other key it does (measured on 4.2.5)."""
+"""A policy with one of these keys does not apply to a stream. With any other key it does (measured
+on 4.2.5)."""
 _APPLY_TO: Final = {
     "exchange": ("all", "exchanges"),
     "quorum": ("all", "queues", "quorum_queues"),
@@ -67,22 +69,32 @@ class _Object(Struct, frozen=True):
 
 
 def find_overruling_policies(
-    vhost: str, ours: Sequence[Policy], there: Iterable[Policy], operators: Iterable[Policy], queues: Iterable[Queue]
+    vhost: str,
+    ours: Sequence[Policy],
+    there: Iterable[Policy],
+    operators: Iterable[Policy],
+    queues: Iterable[Queue],
 ) -> Iterable[SettingsFault]:
     """Yield a fault for each foreign policy that would change how the hub's messages are kept."""
     objects = [_object(exchange.name, "exchange", {}, ours) for exchange in hub_exchanges()]
     for queue in queues:
-        kind, limits = "quorum", {}
+        kind = "quorum"
+        limits = {}
         if queue.stream_max_bytes:
-            kind, limits = "stream", {"max-length-bytes": queue.stream_max_bytes}
+            kind = "stream"
+            limits = {"max-length-bytes": queue.stream_max_bytes}
         objects.append(_object(queue.name, kind, limits, ours))
     for policy in (policy for policy in there if not policy.name.startswith(POLICY_PREFIX)):
         ruled = [
-            each for each in objects if _applies(policy, each) and (policy.priority >= PRIORITY or not each.has_policy)
+            each
+            for each in objects
+            if _applies(policy, each) and (policy.priority >= PRIORITY or not each.has_policy)
         ]
         if caught := next((each for each in ruled if each.has_policy), None):
             problem = f"would rule {caught.name} instead of the hub's own"
-            yield SettingsFault(f"[{vhost}] policy {policy.name}", problem, f"a priority below {PRIORITY}")
+            yield SettingsFault(
+                f"[{vhost}] policy {policy.name}", problem, f"a priority below {PRIORITY}"
+            )
         else:
             yield from _changes(f"[{vhost}] policy {policy.name}", policy, ruled)
     for policy in operators:
@@ -91,22 +103,27 @@ def find_overruling_policies(
 
 
 def find_strongest(policies: Iterable[Policy], queue: str) -> list[Policy]:
-    """Return the policies of the highest priority among those for a quorum queue. The broker applies any of them."""
+    """Return the policies of the highest priority among those for a quorum queue. The broker
+    applies any of them."""
     found = [policy for policy in policies if _applies(policy, _Object(queue, "quorum", {}, False))]
     return [policy for policy in found if policy.priority == max(each.priority for each in found)]
 
 
 def _object(name: str, kind: str, limits: Definition, ours: Iterable[Policy]) -> _Object:
-    own = next((policy for policy in ours if _applies(policy, _Object(name, kind, {}, False))), None)
+    own = next(
+        (policy for policy in ours if _applies(policy, _Object(name, kind, {}, False))), None
+    )
     return _Object(name, kind, own.definition if own else limits, own is not None)
 
 
 def _changes(where: str, policy: Policy, ruled: Iterable[_Object]) -> Iterable[SettingsFault]:
-    """Yield a fault naming the keys that the policy would change on these objects, if there are any."""
+    """Yield a fault naming the keys that the policy would change on these objects, if there are
+    any."""
     changed: dict[str, list[str]] = {}
     for each in ruled:
         for key in sorted(LOSING & policy.definition.keys()):
-            value, wanted = policy.definition[key], each.wanted.get(key)
+            value = policy.definition[key]
+            wanted = each.wanted.get(key)
             if isinstance(value, int) and isinstance(wanted, int):
                 value = min(value, wanted)
             if value != wanted:

@@ -1,6 +1,8 @@
-"""The half-open probe of an inbox's circuit breaker: one real message at a time, on a connection of its own.
+"""The half-open probe of an inbox's circuit breaker: one real message at a time, on a connection of
+its own.
 
-A silent inbox may stop its whole channel, so no other messages use this one (docs/delivery.md#circuit-breaker).
+A silent inbox may stop its whole channel, so no other messages use this one
+(docs/delivery.md#circuit-breaker).
 """
 
 import asyncio
@@ -29,7 +31,9 @@ class ProbeLink:
         confirm_timeout_seconds: float,
         tls: Callable[[], ssl.SSLContext | None] = lambda: None,
     ) -> None:
-        self._url, self._max_body_bytes, self._tls = url, max_body_bytes, tls
+        self._url = url
+        self._max_body_bytes = max_body_bytes
+        self._tls = tls
         self._timeout_seconds = confirm_timeout_seconds
         self._link: Link | None = None
         self._channel = 0
@@ -38,8 +42,10 @@ class ProbeLink:
         self._answer: asyncio.Future[Outcome] | None = None
 
     async def probe(self, output: Output, breaker: CircuitBreaker) -> Outcome:
-        """Publish the probe that `breaker` has allowed, tell it the outcome, and return what that means."""
-        outcome, began = Outcome.FAILED, time.monotonic()
+        """Publish the probe that `breaker` has allowed, tell it the outcome, and return what that
+        means."""
+        outcome = Outcome.FAILED
+        began = time.monotonic()
         try:
             outcome = await self.attempt(output)
         finally:
@@ -47,8 +53,9 @@ class ProbeLink:
         return outcome
 
     async def attempt(self, output: Output) -> Outcome:
-        """Publish the output and return its outcome: SILENT after the confirm timeout. Cancelling aborts the
-        connection."""
+        """Publish the output and return its outcome: SILENT after the confirm timeout. Cancelling
+        aborts the connection.
+        """
         self._answer = asyncio.get_running_loop().create_future()
         self._returned = False
         try:
@@ -75,7 +82,14 @@ class ProbeLink:
         self._link = None
 
     async def _open(self) -> None:
-        link = Link(self._url, self._max_body_bytes, self._events, ignore, lambda _: self._lost(link), self._tls())
+        link = Link(
+            self._url,
+            self._max_body_bytes,
+            self._events,
+            ignore,
+            lambda _: self._lost(link),
+            self._tls(),
+        )
         self._link = link
         await link.open()
         self._channel = (await link.channel(confirms=True)).number
@@ -86,7 +100,13 @@ class ProbeLink:
             raise BrokerError("the connection ended as soon as it was open")
         self._number += 1
         pieces = [writer.publish_method(self._channel, output.exchange, output.queue)]
-        writer.content(self._channel, output.properties(self._number), output.body, self._link.max_frame_bytes, pieces)
+        writer.content(
+            self._channel,
+            output.properties(self._number),
+            output.body,
+            self._link.max_frame_bytes,
+            pieces,
+        )
         self._link.write(b"".join(pieces))
 
     def _events(self, events: list[Event]) -> None:

@@ -1,8 +1,8 @@
 """Asks the broker how many messages a queue holds.
 
-The hub needs that for quotas (docs/delivery.md#quota), and to learn whether an inbox that nacked a report is full
-(docs/delivery.md#reports). A nack does not say why: the broker also nacks at once for a queue whose members are not
-running. Such a queue counts no messages, and a full one does.
+The hub needs that for quotas (docs/delivery.md#quota), and to learn whether an inbox that nacked a
+report is full (docs/delivery.md#reports). A nack does not say why: the broker also nacks at once
+for a queue whose members are not running. Such a queue counts no messages, and a full one does.
 """
 
 import asyncio
@@ -21,13 +21,17 @@ class InboxLink:
     """Asks one question at a time in one vhost. Connects when it is first used."""
 
     def __init__(self, url: URL, tls: Callable[[], ssl.SSLContext | None]) -> None:
-        self._url, self._tls = url, tls
+        self._url = url
+        self._tls = tls
         self._link: Link | None = None
         self._channel: AbstractChannel | None = None
         self._asking = asyncio.Lock()
 
-    async def depth(self, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS) -> QueueMeasurement | None:
-        """Return a queue's ready messages and its consumers, or None if the broker does not tell them in time."""
+    async def depth(
+        self, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS
+    ) -> QueueMeasurement | None:
+        """Return a queue's ready messages and its consumers, or None if the broker does not tell
+        them in time."""
         try:
             async with broker_errors(), asyncio.timeout(timeout_seconds), self._asking:
                 return await self._ask(queue)

@@ -1,4 +1,5 @@
-"""A thin client of RabbitMQ's management API, with errors by blame. It retries nothing, and no error names a secret.
+"""A thin client of RabbitMQ's management API, with errors by blame. It retries nothing, and no
+error names a secret.
 
 The file of trusted authorities is read for each request, so that a new one needs no restart.
 """
@@ -21,7 +22,8 @@ from router.settings.sections import Config
 
 TIMEOUT_SECONDS: Final = 10.0
 LIST_TIMEOUT_SECONDS: Final = 120.0
-"""The timeout for a command's list of all queues or bindings. With 1 000 clients, a busy broker needs over 10 s."""
+"""The timeout for a command's list of all queues or bindings. With 1 000 clients, a busy broker
+needs over 10 s."""
 SHORT_TIMEOUT_SECONDS: Final = 5.0
 """The timeout for the hub's own processes, which can work without an answer."""
 
@@ -31,7 +33,8 @@ class ManagementError(Exception):
 
 
 class Unreachable(ManagementError):
-    """The management API did not answer in time, or something else answered: the network's or the broker's fault."""
+    """The management API did not answer in time, or something else answered: the network's or the
+    broker's fault."""
 
 
 class Unauthorized(ManagementError):
@@ -52,11 +55,18 @@ class Refused(ManagementError):
 
 
 class Management:
-    """The API at `url` (https://host:15671, without /api), as `user`. `ca_file`: the authorities to trust, PEM; "" for
-    those of the system. Safe to use from several threads."""
+    """The API at `url` (https://host:15671, without /api), as `user`. `ca_file`: the authorities to
+    trust, PEM; "" for those of the system. Safe to use from several threads.
+    """
 
     def __init__(
-        self, url: str, user: str, password: str, *, ca_file: str = "", timeout_seconds: float = TIMEOUT_SECONDS
+        self,
+        url: str,
+        user: str,
+        password: str,
+        *,
+        ca_file: str = "",
+        timeout_seconds: float = TIMEOUT_SECONDS,
     ) -> None:
         self.url = url.rstrip("/")
         self.user = user
@@ -68,22 +78,27 @@ class Management:
         return f"Management({self.url!r}, {self.user!r})"
 
     def get(self, *path: str, **query: str) -> Any:
-        """Send a GET and return the decoded answer. Each part of `path` is URL-encoded. Raises ManagementError."""
+        """Send a GET and return the decoded answer. Each part of `path` is URL-encoded. Raises
+        ManagementError."""
         return self._request("GET", path, None, f"?{urlencode(query)}" if query else "")
 
     def get_long_list(self, *path: str, **query: str) -> Any:
-        """Send a GET as `get` does, but wait `LIST_TIMEOUT_SECONDS`, because the list grows with the clients."""
+        """Send a GET as `get` does, but wait `LIST_TIMEOUT_SECONDS`, because the list grows with
+        the clients."""
         patient = copy.copy(self)
         patient._timeout_seconds = LIST_TIMEOUT_SECONDS
         return patient.get(*path, **query)
 
     def clock(self) -> float:
-        """Return the time of the node that answers, in whole seconds since 1970. Raises ManagementError."""
+        """Return the time of the node that answers, in whole seconds since 1970. Raises
+        ManagementError."""
         _, date = self._exchange("GET", ("whoami",), None)
         try:
             return parsedate_to_datetime(date).timestamp()
         except ValueError:
-            raise Unreachable(f"the management API at {self.url} does not say its time (no Date header)") from None
+            raise Unreachable(
+                f"the management API at {self.url} does not say its time (no Date header)"
+            ) from None
 
     def put(self, *path: str, body: object) -> None:
         self._request("PUT", path, body)
@@ -102,7 +117,9 @@ class Management:
     def _request(self, method: str, path: tuple[str, ...], body: object, query: str = "") -> Any:
         return self._exchange(method, path, body, query)[0]
 
-    def _exchange(self, method: str, path: tuple[str, ...], body: object, query: str = "") -> tuple[Any, str]:
+    def _exchange(
+        self, method: str, path: tuple[str, ...], body: object, query: str = ""
+    ) -> tuple[Any, str]:
         """Return the decoded answer, and its Date header."""
         what = f"{method} {'/'.join(path)}"
         request = urllib.request.Request(
@@ -114,18 +131,25 @@ class Management:
         request.add_header("Content-Type", "application/json")
         try:
             with self._opener().open(request, timeout=self._timeout_seconds) as answer:
-                content, date = answer.read(), answer.headers.get("Date", "")
+                content = answer.read()
+                date = answer.headers.get("Date", "")
         except urllib.error.HTTPError as error:
             with error:
                 raise self._blamed(what, error.code, _reason(error)) from None
         except urllib.error.URLError as error:
-            raise Unreachable(f"the management API at {self.url} cannot be reached: {_plain(error.reason)}") from None
+            raise Unreachable(
+                f"the management API at {self.url} cannot be reached: {_plain(error.reason)}"
+            ) from None
         except (OSError, http.client.HTTPException) as error:
-            raise Unreachable(f"the management API at {self.url} broke off {what}: {_plain(error)}") from None
+            raise Unreachable(
+                f"the management API at {self.url} broke off {what}: {_plain(error)}"
+            ) from None
         try:
             return (json.loads(content) if content else None), date
         except ValueError:
-            raise Unreachable(f"{self.url} does not answer as a management API ({what} gave no JSON)") from None
+            raise Unreachable(
+                f"{self.url} does not answer as a management API ({what} gave no JSON)"
+            ) from None
 
     def _opener(self) -> urllib.request.OpenerDirector:
         if not self._ca_file:
@@ -133,7 +157,9 @@ class Management:
         try:
             trusting = ssl.create_default_context(cafile=self._ca_file)
         except OSError as error:
-            raise Unreachable(f"management.ca_file {self._ca_file} cannot be used: {_plain(error)}") from None
+            raise Unreachable(
+                f"management.ca_file {self._ca_file} cannot be used: {_plain(error)}"
+            ) from None
         return opener(tls=trusting)
 
     def _blamed(self, what: str, status: int, reason: str) -> ManagementError:
@@ -142,23 +168,35 @@ class Management:
         if status == 404:
             return NotFound(f"not there: {what}")
         if status >= 500:
-            return Unreachable(f"the management API at {self.url} failed at {what}: {reason} ({status})")
+            return Unreachable(
+                f"the management API at {self.url} failed at {what}: {reason} ({status})"
+            )
         return Refused(what, status, reason)
 
 
 def management_of(config: Config, timeout_seconds: float = TIMEOUT_SECONDS) -> Management:
-    """Return the management API as the administrator. Raises ConfigError if the secret is unreadable."""
+    """Return the management API as the administrator. Raises ConfigError if the secret is
+    unreadable."""
     user = config.management
-    return Management(user.url, user.user, user.secret(), ca_file=user.ca_file, timeout_seconds=timeout_seconds)
+    return Management(
+        user.url, user.user, user.secret(), ca_file=user.ca_file, timeout_seconds=timeout_seconds
+    )
 
 
-def monitor_api(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) -> Management | None:
-    """Return the API as the monitoring user; None where none is configured. Raises ConfigError when its secret
-    cannot be read."""
-    url, ca_file, monitor = config.management.url, config.management.ca_file, config.monitor
+def monitor_api(
+    config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS
+) -> Management | None:
+    """Return the API as the monitoring user; None where none is configured. Raises ConfigError when
+    its secret cannot be read.
+    """
+    url = config.management.url
+    ca_file = config.management.ca_file
+    monitor = config.monitor
     if not monitor.configured:
         return None
-    return Management(url, monitor.user, monitor.secret(), ca_file=ca_file, timeout_seconds=timeout_seconds)
+    return Management(
+        url, monitor.user, monitor.secret(), ca_file=ca_file, timeout_seconds=timeout_seconds
+    )
 
 
 def _reason(error: urllib.error.HTTPError) -> str:

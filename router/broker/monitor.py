@@ -1,7 +1,8 @@
-"""Every question that a running router asks the management API. It asks as the monitoring user, and changes nothing.
+"""Every question that a running router asks the management API. It asks as the monitoring user, and
+changes nothing.
 
-Each request names the columns that it uses: with 300 clients the whole list of queues has 1.5 MB. Every method blocks,
-and raises ManagementError.
+Each request names the columns that it uses: with 300 clients the whole list of queues has 1.5 MB.
+Every method blocks, and raises ManagementError.
 """
 
 import time
@@ -11,14 +12,22 @@ from typing import Any, Final, TypeVar
 import msgspec
 from msgspec import Struct
 
-from router.broker.management import SHORT_TIMEOUT_SECONDS, Management, NotFound, Unreachable, monitor_api
+from router.broker.management import (
+    SHORT_TIMEOUT_SECONDS,
+    Management,
+    NotFound,
+    Unreachable,
+    monitor_api,
+)
 from router.names import exactly
 from router.settings.sections import Config
 
 GUARD: Final = "hubex_guard"
-"""The application in whose description a node publishes its facts (deploy/rabbitmq/hubex/hubex_node.erl)."""
+"""The application in whose description a node publishes its facts
+(deploy/rabbitmq/hubex/hubex_node.erl)."""
 ADMINISTRATOR_ENDS: Final = "the certificate of the hub's administrator ends at @"
-"""Begins the description of the hub's own vhost: only an administrator writes that, and a monitoring user reads it."""
+"""Begins the description of the hub's own vhost: only an administrator writes that, and a
+monitoring user reads it."""
 HUB_QUEUES: Final = r"^(dispatch\.|hub\.)"
 MESSAGE_INBOXES: Final = r"\.message$"
 PAGE_SIZE: Final = 500
@@ -31,14 +40,16 @@ Row = TypeVar("Row", bound=Struct)
 
 
 class Lack(Struct, frozen=True):
-    """How many queues and streams of a vhost lack their member on a node, and the name of the first."""
+    """How many queues and streams of a vhost lack their member on a node, and the name of the
+    first."""
 
     count: int
     first: str
 
 
 class RevocationList(Struct, frozen=True):
-    """A list of a node. `ends` is in seconds since 1970. One that cannot be read has 0, and no `authority`."""
+    """A list of a node. `ends` is in seconds since 1970. One that cannot be read has 0, and no
+    `authority`."""
 
     file: str
     authority: str
@@ -53,7 +64,8 @@ class RevocationList(Struct, frozen=True):
 
 
 class Revocations(Struct, frozen=True):
-    """A node's verdict on its revocation lists. `failed` is why the last `hubex pki fetch` failed, or ""."""
+    """A node's verdict on its revocation lists. `failed` is why the last `hubex pki fetch` failed,
+    or ""."""
 
     lists: tuple[RevocationList, ...]
     failed: str
@@ -80,7 +92,8 @@ class NodeCertificates(Struct, frozen=True):
 
 
 class PinnedLog(Struct, frozen=True):
-    """A queue that keeps `bytes` on disk, far more than it holds, because its oldest message does not leave."""
+    """A queue that keeps `bytes` on disk, far more than it holds, because its oldest message does
+    not leave."""
 
     vhost: str
     queue: str
@@ -89,8 +102,10 @@ class PinnedLog(Struct, frozen=True):
 
 
 class Guard(Struct, frozen=True):
-    """What the hub's modules in a node report. `peers` are the nodes that it is connected to, `closed` the users that
-    it has disconnected in the last five minutes, and when (seconds since 1970)."""
+    """What the hub's modules in a node report. `peers` are the nodes that it is connected to,
+    `closed` the users that it has disconnected in the last five minutes, and when (seconds since
+    1970).
+    """
 
     accepts_amqp10: bool
     peers: frozenset[str]
@@ -127,7 +142,8 @@ class Node(Struct, frozen=True):
     """Empty until the node has reported its figures."""
 
     def guard(self) -> Guard | None:
-        """Return the guard's facts; None when the node has no guard that this release understands."""
+        """Return the guard's facts; None when the node has no guard that this release
+        understands."""
         facts = next((each.description for each in self.applications if each.name == GUARD), "")
         try:
             return msgspec.json.decode(facts, type=Guard)
@@ -140,7 +156,8 @@ class Counters(Struct, frozen=True):
 
 
 class QueueFlow(Struct, frozen=True):
-    """A queue and its traffic. The figures are some seconds old, and 0 while its leader reports none."""
+    """A queue and its traffic. The figures are some seconds old, and 0 while its leader reports
+    none."""
 
     name: str
     messages_ready: int = 0
@@ -189,8 +206,10 @@ class Consumer(Struct, frozen=True):
     consumer_tag: str
     active: bool
     channel_details: Channel = Channel()
-    """Empty just after subscribing, and when the channel is closed. The API still lists a consumer of a deleted queue
-    as active then, even beside that of a new queue of the same name (measured on 4.2.5)."""
+    """Empty just after subscribing, and when the channel is closed. The API still lists a consumer
+    of a deleted queue as active then, even beside that of a new queue of the same name (measured on
+    4.2.5).
+    """
 
 
 BY_THE_BROKER: Final = "direct"
@@ -218,29 +237,41 @@ class Monitor:
         self._api = api
 
     def nodes(self) -> list[Node]:
-        """Return the nodes as the one that answers sees them. It waits for a silent peer until the net tick, 12 s."""
+        """Return the nodes as the one that answers sees them. It waits for a silent peer until the
+        net tick, 12 s."""
         return self._list(Node, "nodes")
 
     def administrator_ends(self, own_vhost: str) -> int:
-        """Return when the certificate ends that `topology apply` last used, in seconds since 1970; 0 if not known."""
-        noted = next((each.description for each in self._list(_Vhost, "vhosts") if each.name == own_vhost), "")
+        """Return when the certificate ends that `topology apply` last used, in seconds since 1970;
+        0 if not known."""
+        noted = next(
+            (each.description for each in self._list(_Vhost, "vhosts") if each.name == own_vhost),
+            "",
+        )
         seconds = noted.partition(ADMINISTRATOR_ENDS)[2]
         return int(seconds) if seconds.isdecimal() else 0
 
     def hub_queues(self, vhost: str) -> list[QueueFlow]:
         """Return the hub's own queues. The broker gathers no figures of the others."""
-        return self._flows(vhost, HUB_QUEUES, "name,messages_ready,messages_unacknowledged,message_stats.ack")
+        return self._flows(
+            vhost, HUB_QUEUES, "name,messages_ready,messages_unacknowledged,message_stats.ack"
+        )
 
     def ready_bytes(self, vhost: str, queue: str) -> int:
-        """Return the size of the bodies of a queue's ready messages; 0 if they were not counted yet."""
+        """Return the size of the bodies of a queue's ready messages; 0 if they were not counted
+        yet."""
         answer = self._api.get("queues", vhost, queue, columns="message_bytes_ready")
         return _rows(_QueueSize, [answer])[0].message_bytes_ready
 
     def are_drained(self, vhost: str, queues: Collection[str]) -> bool:
-        """Return whether each of these queues is gone, or was counted and holds no ready or unacknowledged message."""
-        found = self._flows(vhost, exactly(*queues), "name,messages,messages_ready,messages_unacknowledged")
+        """Return whether each of these queues is gone, or was counted and holds no ready or
+        unacknowledged message."""
+        found = self._flows(
+            vhost, exactly(*queues), "name,messages,messages_ready,messages_unacknowledged"
+        )
         return all(
-            each.messages is not None and each.messages_ready == each.messages_unacknowledged == 0 for each in found
+            each.messages is not None and each.messages_ready == each.messages_unacknowledged == 0
+            for each in found
         )
 
     def inboxes(self, vhost: str) -> list[QueueFlow]:
@@ -255,18 +286,24 @@ class Monitor:
         return [queue.name for queue in self._list(Named, "queues", vhost, disable_stats="true")]
 
     def consumers(self, vhost: str) -> list[Consumer]:
-        """Return all consumers of a vhost; of their channels, only the user. The API has no filter for them."""
+        """Return all consumers of a vhost; of their channels, only the user. The API has no filter
+        for them."""
         columns = "queue.name,consumer_tag,active,channel_details.user"
         return _rows(Consumer, self._api.get("consumers", vhost, columns=columns))
 
     def consumers_of(self, vhost: str, queue: str) -> list[Consumer]:
         """Return the consumers of one queue, with their channels."""
         answer = self._api.get("queues", vhost, queue, columns="consumer_details")
-        return _rows(Consumer, answer.get("consumer_details", []) if isinstance(answer, dict) else None)
+        return _rows(
+            Consumer, answer.get("consumer_details", []) if isinstance(answer, dict) else None
+        )
 
     def connections(self) -> list[Connection]:
-        """Return the connections from outside. A link's shovels log in as its client, who may be away."""
-        return [each for each in self._list(Connection, "connections") if each.type != BY_THE_BROKER]
+        """Return the connections from outside. A link's shovels log in as its client, who may be
+        away."""
+        return [
+            each for each in self._list(Connection, "connections") if each.type != BY_THE_BROKER
+        ]
 
     def policies(self, vhost: str, which: str) -> Any:
         """Return the vhost's "policies" or "operator-policies", for `objects.policies_in`."""
@@ -279,19 +316,30 @@ class Monitor:
             return []
 
     def clock_ahead_seconds(self) -> int:
-        """Return how far this machine's clock is ahead of that of the node that answers; 0 if they agree."""
+        """Return how far this machine's clock is ahead of that of the node that answers; 0 if they
+        agree."""
         started = time.monotonic()
         theirs = self._api.clock()
         ahead = time.time() - theirs
-        return round(ahead) if abs(ahead) > CLOCK_TOLERANCE_SECONDS + time.monotonic() - started else 0
+        return (
+            round(ahead) if abs(ahead) > CLOCK_TOLERANCE_SECONDS + time.monotonic() - started else 0
+        )
 
     def _flows(self, vhost: str, pattern: str, columns: str) -> list[QueueFlow]:
-        """Return the queues whose names match. One that is deleted between two pages would hide another: begin anew."""
-        query = {"columns": columns, "page_size": str(PAGE_SIZE), "name": pattern, "use_regex": "true"}
+        """Return the queues whose names match. One that is deleted between two pages would hide
+        another: begin anew."""
+        query = {
+            "columns": columns,
+            "page_size": str(PAGE_SIZE),
+            "name": pattern,
+            "use_regex": "true",
+        }
         for _ in range(LIST_ATTEMPTS):
             pages: list[_Page] = []
             while not pages or len(pages) < pages[-1].page_count:
-                pages += _rows(_Page, [self._api.get("queues", vhost, page=str(len(pages) + 1), **query)])
+                pages += _rows(
+                    _Page, [self._api.get("queues", vhost, page=str(len(pages) + 1), **query)]
+                )
             if len({page.filtered_count for page in pages}) == 1:
                 return _rows(QueueFlow, [item for page in pages for item in page.items])
         raise Unreachable(f"the queues of {vhost} changed each time that they were listed")
@@ -301,16 +349,22 @@ class Monitor:
 
 
 def monitor_of(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) -> Monitor | None:
-    """Return the monitor, or None without a monitoring user. Raises ConfigError if the secret is unreadable."""
+    """Return the monitor, or None without a monitoring user. Raises ConfigError if the secret is
+    unreadable."""
     api = monitor_api(config, timeout_seconds)
     return None if api is None else Monitor(api)
 
 
 def _rows(row: type[Row], answer: Any) -> list[Row]:
     try:
-        return [msgspec.convert(_known(each), row) for each in msgspec.convert(answer, list[dict[str, Any]])]
+        return [
+            msgspec.convert(_known(each), row)
+            for each in msgspec.convert(answer, list[dict[str, Any]])
+        ]
     except msgspec.ValidationError as error:
-        raise Unreachable(f"the management API gave a list that the hub cannot read: {error}") from None
+        raise Unreachable(
+            f"the management API gave a list that the hub cannot read: {error}"
+        ) from None
 
 
 def _known(fields: dict[str, Any]) -> dict[str, Any]:

@@ -18,8 +18,9 @@ class Exchange(Struct, frozen=True):
 
 
 class Queue(Struct, frozen=True):
-    """A durable quorum queue, or a stream that keeps `stream_max_bytes`. Arguments can never be changed, so everything
-    else is policy."""
+    """A durable quorum queue, or a stream that keeps `stream_max_bytes`. Arguments can never be
+    changed, so everything else is policy.
+    """
 
     name: str
     single_active: bool = False
@@ -30,7 +31,10 @@ class Queue(Struct, frozen=True):
     @property
     def arguments(self) -> dict[str, Any]:
         if self.stream_max_bytes:
-            limits = {"x-max-length-bytes": self.stream_max_bytes, "x-stream-max-segment-size-bytes": SEGMENT_BYTES}
+            limits = {
+                "x-max-length-bytes": self.stream_max_bytes,
+                "x-stream-max-segment-size-bytes": SEGMENT_BYTES,
+            }
             age = {"x-max-age": self.stream_max_age} if self.stream_max_age else {}
             return {"x-queue-type": "stream", **limits, **age}
         arguments: dict[str, Any] = {"x-queue-type": "quorum"}
@@ -77,7 +81,8 @@ class TopicRights(Struct, frozen=True):
 
 
 class Shovel(Struct, frozen=True):
-    """A dynamic shovel: RabbitMQ's own client, which moves messages from a queue to an exchange, here or elsewhere."""
+    """A dynamic shovel: RabbitMQ's own client, which moves messages from a queue to an exchange,
+    here or elsewhere."""
 
     name: str
     value: Mapping[str, object]
@@ -93,11 +98,18 @@ class UserLimits(Struct, frozen=True):
 def policies_in(answers: Iterable[Mapping[str, Any]]) -> tuple[Policy, ...]:
     """Return the policies of a list that the management API gave."""
     return tuple(
-        Policy(answer["name"], answer["pattern"], answer["apply-to"], answer["priority"], answer["definition"])
+        Policy(
+            answer["name"],
+            answer["pattern"],
+            answer["apply-to"],
+            answer["priority"],
+            answer["definition"],
+        )
         for answer in answers
     )
 
 
 def series_of(version: str) -> tuple[int, ...]:
-    """Return (4, 3) for a version of RabbitMQ like "4.3.6" or "4.3.0-rc.1", and () for one without numbers."""
+    """Return (4, 3) for a version of RabbitMQ like "4.3.6" or "4.3.0-rc.1", and () for one without
+    numbers."""
     return tuple(map(int, re.findall(r"\d+", version)[:2]))

@@ -19,7 +19,8 @@ READ_TIMEOUT_SECONDS_PER_CLIENT: Final = 0.004
 class Consumers:
     """Lists the consumers of a vhost. After a failure, call `read` again each second.
 
-    `changed(why)` is called when the API has not answered for 10 s, and with "" when it answers again.
+    `changed(why)` is called when the API has not answered for 10 s, and with "" when it answers
+    again.
     """
 
     def __init__(
@@ -30,8 +31,11 @@ class Consumers:
         changed: Callable[[str], None],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._monitor, self._vhost, self._router_user = monitor, vhost, router_user
-        self._changed, self._clock = changed, clock
+        self._monitor = monitor
+        self._vhost = vhost
+        self._router_user = router_user
+        self._changed = changed
+        self._clock = clock
         self._failing_since: float | None = None
         self._away = False
         self._without_channel: dict[str, float] = {}
@@ -42,7 +46,8 @@ class Consumers:
 
         Cancelling does not stop the request, which runs until its timeout.
         """
-        why, seen = "", None
+        why = ""
+        seen = None
         try:
             listed = await asyncio.to_thread(self._monitor.consumers, self._vhost)
             seen = group_by_queue(self._living(listed), self._router_user)
@@ -54,13 +59,18 @@ class Consumers:
     def _living(self, listed: list[Consumer]) -> list[Consumer]:
         """Leave out the consumers that have long had no channel.
 
-        The API goes on listing those of a deleted vhost in a new one of the same name (measured on 4.2.5). Their dead
-        workers would be given queues, which nobody would read.
+        The API goes on listing those of a deleted vhost in a new one of the same name (measured on
+        4.2.5). Their dead workers would be given queues, which nobody would read.
         """
-        now, before = self._clock(), self._without_channel
+        now = self._clock()
+        before = self._without_channel
         tags = (each.consumer_tag for each in listed if not each.channel_details.user)
         self._without_channel = since = {tag: before.get(tag, now) for tag in tags}
-        return [each for each in listed if each.channel_details.user or now - since[each.consumer_tag] < AWAY_SECONDS]
+        return [
+            each
+            for each in listed
+            if each.channel_details.user or now - since[each.consumer_tag] < AWAY_SECONDS
+        ]
 
     def _note(self, why: str) -> None:
         now = self._clock()
@@ -77,9 +87,11 @@ class Consumers:
 def worker_behind(consumer: Consumer, router_user: str) -> str | None:
     """Return the id of the worker behind a consumer, or None if the consumer is not the hub's.
 
-    Anybody can choose a worker's tag, so the user decides. While the broker does not know the user yet, the queue does:
-    clients cannot consume from the hub's own."""
-    queue, user = consumer.queue.name, consumer.channel_details.user
+    Anybody can choose a worker's tag, so the user decides. While the broker does not know the user
+    yet, the queue does: clients cannot consume from the hub's own.
+    """
+    queue = consumer.queue.name
+    user = consumer.channel_details.user
     is_hubs_queue = queue.startswith(HUB_PREFIXES)
     return worker_of(consumer.consumer_tag) if is_hubs_queue and user in (router_user, "") else None
 
@@ -89,10 +101,14 @@ def group_by_queue(consumers: Iterable[Consumer], router_user: str) -> dict[str,
     workers: dict[str, set[str]] = {}
     active: dict[str, str] = {}
     for consumer in consumers:
-        worker, queue = worker_behind(consumer, router_user), consumer.queue.name
+        worker = worker_behind(consumer, router_user)
+        queue = consumer.queue.name
         if worker is None:
             continue
         workers.setdefault(queue, set()).add(worker)
         if consumer.active and (consumer.channel_details.user or queue not in active):
             active[queue] = worker
-    return {queue: QueueConsumers(frozenset(there), active.get(queue)) for queue, there in workers.items()}
+    return {
+        queue: QueueConsumers(frozenset(there), active.get(queue))
+        for queue, there in workers.items()
+    }

@@ -1,4 +1,5 @@
-"""The exchanges, queues and policies that the hub needs in each vhost (docs/delivery.md#queue-limits). Pure."""
+"""The exchanges, queues and policies that the hub needs in each vhost
+(docs/delivery.md#queue-limits). Pure."""
 
 from collections.abc import Iterable
 from math import ceil
@@ -15,16 +16,20 @@ from router.settings.sections import MIB
 
 POLICY_PREFIX: Final = "hub-"
 PRIORITY: Final = 100
-"""The priority of the hub's policies; only `partner_policies` have a higher one. Foreign ones need a lower one."""
+"""The priority of the hub's policies; only `partner_policies` have a higher one. Foreign ones need
+a lower one."""
 
 DELIVERY_LIMIT: Final = 20
-"""The delivery limit of queues that dead-letter, above the router's own (docs/delivery.md#poison-messages)."""
+"""The delivery limit of queues that dead-letter, above the router's own
+(docs/delivery.md#poison-messages)."""
 DEAD_LETTER_DELIVERY_LIMIT: Final = 2 * DELIVERY_LIMIT
-"""The delivery limit of the dead-letter queues, where each of the router's deliveries counts twice (RabbitMQ 4.2),
-or where a message keeps the count that it came with (4.3)."""
+"""The delivery limit of the dead-letter queues, where each of the router's deliveries counts twice
+(RabbitMQ 4.2), or where a message keeps the count that it came with (4.3).
+"""
 NO_DELIVERY_LIMIT: Final = 1_000_000
-"""The limit of queues without a dead-letter exchange. By default 4.x drops a message after 20 deliveries, and browsing
-a queue counts."""
+"""The limit of queues without a dead-letter exchange. By default 4.x drops a message after 20
+deliveries, and browsing a queue counts.
+"""
 PROBE_TTL_MS: Final = 1_000
 PROBE_MAX_BYTES: Final = MIB
 OVERDUE_MAX_BYTES: Final = 16 * MIB
@@ -33,37 +38,49 @@ DIRECTORY_MAX_BYTES: Final = 16 * MIB
 """Some hundred versions of a directory with a thousand clients."""
 DIRECTORY_STREAM: Final = Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
 EVENTS_MAX_BYTES: Final = 256 * MIB
-"""All that a watch without its file can learn. The oldest events go first, so a hub without a watch is not held up."""
+"""All that a watch without its file can learn. The oldest events go first, so a hub without a watch
+is not held up."""
 EVENTS_STREAM: Final = Queue(names.EVENTS, stream_max_bytes=EVENTS_MAX_BYTES, stream_max_age="1D")
 SANDBOX_MAX_BYTES: Final = 16 * MIB
 SANDBOX_MAX_MESSAGES: Final = 8192
 SANDBOX_TTL_MS: Final = 600_000
-"""The copies of test clients' messages outlast a restart of the pages. Where no pages read them, they expire."""
+"""The copies of test clients' messages outlast a restart of the pages. Where no pages read them,
+they expire."""
 CASES_MAX_BYTES: Final = 16 * MIB
 """Room for the vehicle records of about twenty thousand messages."""
 CASES_COPY_MAX_BYTES: Final = 4 * MIB
 CASES_COPY_MAX_MESSAGES: Final = 8192
 """Far more than the last 30 s of records, which is all that a power cut takes from the stream."""
 DEFAULT_DISPATCH_MAX_BYTES: Final = 256 * MIB
-"""The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000 cases, or three
-hours of a large SAMU's traffic."""
+"""The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000
+cases, or three hours of a large SAMU's traffic.
+"""
 DISPATCH_MIN_BYTES: Final = 1024
-"""A dispatch queue also limits its count of messages, as if each had this size. Empty ones would never fill it."""
+"""A dispatch queue also limits its count of messages, as if each had this size. Empty ones would
+never fill it."""
 PARTNER_SHARE: Final = 4
 """The limit of a partner hub's dispatch queue against that of another client."""
 RESERVED_DISPATCH_QUEUES: Final = 8
-"""The disk budget has room for so many full dispatch queues in each vhost. Like inboxes, they are never all full."""
+"""The disk budget has room for so many full dispatch queues in each vhost. Like inboxes, they are
+never all full."""
 RETRY_SHARE: Final = 0.5
 """A retry queue's limit against a dispatch queue's: messages wait there for a minute at most."""
 SMALL_SHARE: Final = 0.25
-"""The same for dead letters, which are settled at once, and for unreadable ones and unknown keys, which are rare."""
+"""The same for dead letters, which are settled at once, and for unreadable ones and unknown keys,
+which are rare."""
 
-_PLAIN_QUEUES: Final = (names.PARKED, names.UNREADABLE, names.PROBE, *(delay.name for delay in names.RETRY_QUEUES))
+_PLAIN_QUEUES: Final = (
+    names.PARKED,
+    names.UNREADABLE,
+    names.PROBE,
+    *(delay.name for delay in names.RETRY_QUEUES),
+)
 FANOUT_QUEUES: Final = (*names.DEAD_QUEUES, names.OVERDUE, names.CASES, *_PLAIN_QUEUES)
 """The queues that have an exchange of their own name."""
 DISPATCH_PATTERN: Final = r"^dispatch\.(?!unknown$)"
 INBOX_PATTERN: Final = r"^(?!hub\.|dispatch\.).+\.(message|ack|info)$"
-"""Every possible name of an inbox, with ids of `directory.extra_ids` too, and none of the hub's own queues."""
+"""Every possible name of an inbox, with ids of `directory.extra_ids` too, and none of the hub's own
+queues."""
 
 
 def hub_exchanges() -> Iterable[Exchange]:
@@ -89,14 +106,17 @@ def hub_queues(dispatch_queues: Iterable[str]) -> Iterable[Queue]:
 
 
 def own_max_bytes(dispatch_bytes: int, vhosts: int) -> int:
-    """Return the disk budget that the hub's own queues need if a dispatch queue has the limit `dispatch_bytes`."""
+    """Return the disk budget that the hub's own queues need if a dispatch queue has the limit
+    `dispatch_bytes`."""
     fixed_bytes = OVERDUE_MAX_BYTES + PROBE_MAX_BYTES + CASES_MAX_BYTES + CASES_COPY_MAX_BYTES
-    own_vhost_bytes = 2 * DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES + SANDBOX_MAX_BYTES  # the directory has a copy
+    # The directory has a copy.
+    own_vhost_bytes = 2 * DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES + SANDBOX_MAX_BYTES
     return vhosts * (ceil(_shares() * dispatch_bytes) + fixed_bytes) + own_vhost_bytes
 
 
 def dispatch_max_bytes(config: Config, vhosts: int) -> int:
-    """Return the byte limit of a dispatch queue with which the hub's own queues fill the disk budget."""
+    """Return the byte limit of a dispatch queue with which the hub's own queues fill the disk
+    budget."""
     if not config.topology.disk_budget_bytes or not vhosts:
         return DEFAULT_DISPATCH_MAX_BYTES
     shared_bytes = max(0, config.topology.disk_budget_bytes - own_max_bytes(0, vhosts))
@@ -104,26 +124,37 @@ def dispatch_max_bytes(config: Config, vhosts: int) -> int:
 
 
 def _shares() -> float:
-    """Return the room of a vhost's dispatch, parking, retry and small queues, counted in dispatch queues."""
+    """Return the room of a vhost's dispatch, parking, retry and small queues, counted in dispatch
+    queues."""
     small = (*names.DEAD_QUEUES, names.UNREADABLE, names.UNKNOWN_QUEUE)
-    return RESERVED_DISPATCH_QUEUES + 1 + len(names.RETRY_QUEUES) * RETRY_SHARE + len(small) * SMALL_SHARE
+    return (
+        RESERVED_DISPATCH_QUEUES
+        + 1
+        + len(names.RETRY_QUEUES) * RETRY_SHARE
+        + len(small) * SMALL_SHARE
+    )
 
 
 def queue_limits(config: Config, vhosts: int) -> QueueLimits:
     """Return the byte limits of the queues that senders share, in a hub with so many vhosts."""
     dispatch_bytes = dispatch_max_bytes(config, vhosts)
-    return QueueLimits(config.topology.inbox_max_bytes, int(dispatch_bytes * RETRY_SHARE), dispatch_bytes)
+    return QueueLimits(
+        config.topology.inbox_max_bytes, int(dispatch_bytes * RETRY_SHARE), dispatch_bytes
+    )
 
 
 def entrance_policy(alternate_exchange: str = names.UNKNOWN_EXCHANGE) -> Policy:
     """Return the policy that says where `hubsante` sends a message whose key has no binding."""
     definition = {"alternate-exchange": alternate_exchange}
-    return Policy(f"{POLICY_PREFIX}entrance", names.exactly(names.ENTRANCE), "exchanges", PRIORITY, definition)
+    return Policy(
+        f"{POLICY_PREFIX}entrance", names.exactly(names.ENTRANCE), "exchanges", PRIORITY, definition
+    )
 
 
 def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
     """Yield the policies of each vhost, for a hub with so many vhosts."""
-    dispatch_bytes, limits = dispatch_max_bytes(config, vhosts), queue_limits(config, vhosts)
+    dispatch_bytes = dispatch_max_bytes(config, vhosts)
+    limits = queue_limits(config, vhosts)
     small_bytes = int(dispatch_bytes * SMALL_SHARE)
     yield entrance_policy()
     yield _dispatch_policy("shard", DISPATCH_PATTERN, dispatch_bytes)
@@ -132,43 +163,55 @@ def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
     for delay in names.RETRY_QUEUES:
         name = delay.name.removeprefix("hub.retry.")
         pattern = names.exactly(delay.name)
-        yield _dead_lettering(f"rung-{name}", pattern, limits.retry_bytes, names.SHARD_EXCHANGE, delay.ttl_ms)
+        yield _dead_lettering(
+            f"rung-{name}", pattern, limits.retry_bytes, names.SHARD_EXCHANGE, delay.ttl_ms
+        )
     unreadable = _dead_letters(names.UNREADABLE) | {"delivery-limit": DEAD_LETTER_DELIVERY_LIMIT}
     yield _queue_policy("dead", names.exactly(*names.DEAD_QUEUES), small_bytes, **unreadable)
     a_day = {"message-ttl": names.KEPT_MAX_MS}
     yield _queue_policy("unreadable", names.exactly(names.UNREADABLE), small_bytes, **a_day)
     yield _queue_policy("overdue", names.exactly(names.OVERDUE), OVERDUE_MAX_BYTES, **a_day)
-    yield _dead_lettering("unknown", names.exactly(names.UNKNOWN_QUEUE), small_bytes, names.DEAD_SHARD)
+    yield _dead_lettering(
+        "unknown", names.exactly(names.UNKNOWN_QUEUE), small_bytes, names.DEAD_SHARD
+    )
     parked = _dead_letters(names.DEAD_PARKED) | a_day
     yield _queue_policy("parked", names.exactly(names.PARKED), limits.parked_bytes, **parked)
-    yield _queue_policy("probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS})
+    yield _queue_policy(
+        "probe", names.exactly(names.PROBE), PROBE_MAX_BYTES, **{"message-ttl": PROBE_TTL_MS}
+    )
     newest = _keeping_newest(CASES_COPY_MAX_MESSAGES) | a_day
-    yield _queue_policy("cases-copy", names.exactly(names.CASES_COPY), CASES_COPY_MAX_BYTES, **newest)
+    yield _queue_policy(
+        "cases-copy", names.exactly(names.CASES_COPY), CASES_COPY_MAX_BYTES, **newest
+    )
 
 
 def directory_copy_policy() -> Policy:
-    """Return the policy by which each version of the directory replaces the one before in its copy."""
+    """Return the policy by which each version of the directory replaces the one before in its
+    copy."""
     pattern = names.exactly(names.DIRECTORY_COPY)
     return _queue_policy("directory-copy", pattern, DIRECTORY_MAX_BYTES, **_keeping_newest(1))
 
 
 def sandbox_policy() -> Policy:
-    """Return the policy by which `hub.sandbox` keeps only the newest copies (docs/delivery.md#copies-for-the-pages)."""
+    """Return the policy by which `hub.sandbox` keeps only the newest copies
+    (docs/delivery.md#copies-for-the-pages)."""
     limits = _keeping_newest(SANDBOX_MAX_MESSAGES) | {"message-ttl": SANDBOX_TTL_MS}
     return _queue_policy("sandbox", names.exactly(names.SANDBOX), SANDBOX_MAX_BYTES, **limits)
 
 
 def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> Iterable[Policy]:
-    """Yield the policies that give partner hubs a larger dispatch queue, and inboxes without a delivery limit.
+    """Yield the policies that give partner hubs a larger dispatch queue, and inboxes without a
+    delivery limit.
 
-    A shovel requeues what the remote hub has no room for and gets it again at once, so a limit would be used up within
-    moments.
+    A shovel requeues what the remote hub has no room for and gets it again at once, so a limit
+    would be used up within moments.
     """
     partners = [client for client in clients if client.speaks_for]
     if not partners:
         return
     inboxes = names.exactly(*(inbox for partner in partners for inbox in partner.inboxes))
-    ttl_ms, max_bytes = config.delivery.inbox_ttl_seconds * 1000, config.topology.inbox_max_bytes
+    ttl_ms = config.delivery.inbox_ttl_seconds * 1000
+    max_bytes = config.topology.inbox_max_bytes
     policy = _dead_lettering("partner", inboxes, max_bytes, names.DEAD_INBOX, ttl_ms)
     limits = {**policy.definition, "delivery-limit": NO_DELIVERY_LIMIT}
     yield replace(policy, priority=PRIORITY + 1, definition=limits)
@@ -181,7 +224,10 @@ def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> 
 
 def _dispatch_policy(name: str, pattern: str, max_bytes: int) -> Policy:
     policy = _dead_lettering(name, pattern, max_bytes, names.DEAD_SHARD)
-    return replace(policy, definition={**policy.definition, "max-length": max(1, max_bytes // DISPATCH_MIN_BYTES)})
+    return replace(
+        policy,
+        definition={**policy.definition, "max-length": max(1, max_bytes // DISPATCH_MIN_BYTES)},
+    )
 
 
 def _keeping_newest(messages: int) -> dict[str, str | int]:
@@ -193,7 +239,9 @@ def _dead_letters(exchange: str) -> dict[str, str | int]:
     return {"dead-letter-exchange": exchange, "dead-letter-strategy": "at-least-once"}
 
 
-def _dead_lettering(name: str, pattern: str, max_bytes: int, exchange: str, ttl_ms: int = 0) -> Policy:
+def _dead_lettering(
+    name: str, pattern: str, max_bytes: int, exchange: str, ttl_ms: int = 0
+) -> Policy:
     more = _dead_letters(exchange) | ({"message-ttl": ttl_ms} if ttl_ms else {})
     return _queue_policy(name, pattern, max_bytes, **{"delivery-limit": DELIVERY_LIMIT, **more})
 

@@ -1,7 +1,7 @@
 """Publishes in another vhost what was converted for its clients (docs/delivery.md#other-vhosts).
 
-Law: every output gets an answer, and "no answer" is one: after a lost connection or silence the session that
-asked tries again, and goes on with its own connections.
+Law: every output gets an answer, and "no answer" is one: after a lost connection or silence the
+session that asked tries again, and goes on with its own connections.
 """
 
 import asyncio
@@ -39,10 +39,13 @@ class RelayLink(PersistentLink):
         answered: Answered,
         failed: Callable[[str], None],
     ) -> None:
-        """Create the link. `failed(why)` is called when the connection is lost or cannot be opened."""
+        """Create the link. `failed(why)` is called when the connection is lost or cannot be
+        opened."""
         super().__init__(url("relay"), tls)
         self.max_body_bytes = max_body_bytes
-        self._timeout_seconds, self._answered, self._tell_failure = confirm_timeout_seconds, answered, failed
+        self._timeout_seconds = confirm_timeout_seconds
+        self._answered = answered
+        self._tell_failure = failed
         self._probing = ProbeLink(url("relay trial"), max_body_bytes, confirm_timeout_seconds, tls)
         self.breaker = CircuitBreaker()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -70,9 +73,11 @@ class RelayLink(PersistentLink):
     def _write_waiting(self) -> None:
         if self._ledger is None or self._link is None or not self._waiting:
             return
-        waiting, self._waiting = self._waiting, []
+        waiting = self._waiting
+        self._waiting = []
         frames: list[bytes] = []
-        now, max_frame_bytes = time.monotonic(), self._link.max_frame_bytes
+        now = time.monotonic()
+        max_frame_bytes = self._link.max_frame_bytes
         for output in waiting:
             self._ledger.publish(output, now, max_frame_bytes, frames)
         self._link.write(b"".join(frames))
@@ -88,7 +93,8 @@ class RelayLink(PersistentLink):
         task.add_done_callback(self._tasks.discard)
 
     def _answer_later(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """Report the outcomes in the loop's next iteration, because the caller is in the middle of a decision."""
+        """Report the outcomes in the loop's next iteration, because the caller is in the middle of
+        a decision."""
         if answers:
             asyncio.get_running_loop().call_soon(self._answered, answers)
 
@@ -99,7 +105,8 @@ class RelayLink(PersistentLink):
 
     async def _opened(self, link: Link) -> AbstractChannel:
         channel = await link.channel(confirms=True)
-        self._link, self._ledger = link, UnconfirmedOutputs(channel.number)
+        self._link = link
+        self._ledger = UnconfirmedOutputs(channel.number)
         self._write_waiting()
         return channel
 
@@ -113,7 +120,9 @@ class RelayLink(PersistentLink):
                     for output in self._ledger.take(event.number, event.multiple):
                         outcome = Outcome.RETURNED if output.returned else Outcome.CONFIRMED
                         if not event.stored:
-                            outcome = self.breaker.nacked(output.queue, time.monotonic() - output.published_at)
+                            outcome = self.breaker.nacked(
+                                output.queue, time.monotonic() - output.published_at
+                            )
                         answers.append((output, outcome))
                 elif isinstance(event, Content):
                     self._ledger.returned(publish_number(event.raw_properties))
@@ -132,7 +141,8 @@ class RelayLink(PersistentLink):
         self._blocked_since = now if blocked else None
 
     def _tick(self, now: float) -> None:
-        """Open the circuit breaker of each inbox whose confirm is overdue, and abort the connection."""
+        """Open the circuit breaker of each inbox whose confirm is overdue, and abort the
+        connection."""
         if self._ledger is None or self._link is None or self._blocked_since is not None:
             return
         late = self._ledger.older_than(now - self._timeout_seconds)

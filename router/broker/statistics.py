@@ -1,4 +1,5 @@
-"""What a worker asks the management API, because AMQP does not tell it. No method raises or blocks the event loop."""
+"""What a worker asks the management API, because AMQP does not tell it. No method raises or blocks
+the event loop."""
 
 import asyncio
 from collections.abc import Callable, Collection
@@ -10,15 +11,21 @@ from router.core.assignment import QueueConsumers
 
 
 class Statistics:
-    """The questions of one session. `monitor` is None in a hub without a monitoring user, where nothing is known.
+    """The questions of one session. `monitor` is None in a hub without a monitoring user, where
+    nothing is known.
 
-    `changed(why)` is called when the consumers could not be listed for 10 s, and with "" when they can again.
+    `changed(why)` is called when the consumers could not be listed for 10 s, and with "" when they
+    can again.
     """
 
-    def __init__(self, monitor: Monitor | None, vhost: str, router_user: str, changed: Callable[[str], None]) -> None:
+    def __init__(
+        self, monitor: Monitor | None, vhost: str, router_user: str, changed: Callable[[str], None]
+    ) -> None:
         self._monitor = monitor
         self._vhost = vhost
-        self._consumers = None if monitor is None else Consumers(monitor, vhost, router_user, changed)
+        self._consumers = (
+            None if monitor is None else Consumers(monitor, vhost, router_user, changed)
+        )
 
     async def consumers(self) -> dict[str, QueueConsumers] | None:
         """Return the hub's workers by queue, or None if they are not known."""
@@ -34,7 +41,8 @@ class Statistics:
             return 0
 
     async def are_drained(self, queues: Collection[str]) -> bool:
-        """Return whether these queues are known to have held no ready or unacknowledged message some seconds ago."""
+        """Return whether these queues are known to have held no ready or unacknowledged message
+        some seconds ago."""
         if self._monitor is None:
             return False
         try:

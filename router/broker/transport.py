@@ -1,7 +1,8 @@
-"""aiormq's transport with our AMQP reader in front: deliveries and confirms become events, all other frames go to
-aiormq.
+"""aiormq's transport with our AMQP reader in front: deliveries and confirms become events, all
+other frames go to aiormq.
 
-The events are handled in the same call that received their bytes, before the event loop does anything else.
+The events are handled in the same call that received their bytes, before the event loop does
+anything else.
 """
 
 import asyncio
@@ -20,7 +21,8 @@ from router.amqp.reader import HEARTBEAT_FRAME, RAW_HEADER, Event, Inbound
 from router.errors import FrameError
 
 KEEPALIVE_SECONDS: Final = 1.0
-"""The interval of the heartbeats that we feed to aiormq: it sees no events, and a busy broker sends no heartbeats."""
+"""The interval of the heartbeats that we feed to aiormq: it sees no events, and a busy broker sends
+no heartbeats."""
 
 
 def raw_properties(message: DeliveredMessage) -> bytes:
@@ -32,13 +34,15 @@ def raw_properties(message: DeliveredMessage) -> bytes:
 
 def cut(transport: asyncio.Transport) -> None:
     """Abort a transport, also one that is closed already."""
-    # Debian 12's Python (3.11.2) raises this for a TLS transport that was closed twice, as after a refused handshake.
+    # Debian 12's Python (3.11.2) raises this for a TLS transport that was closed twice, as after a
+    # refused handshake.
     with contextlib.suppress(AttributeError):
         transport.abort()
 
 
 class FrameProtocol(asyncio.StreamReaderProtocol):
-    """Splits the incoming bytes. `on_events` gets non-empty lists, `on_lost` is called once, and neither may raise."""
+    """Splits the incoming bytes. `on_events` gets non-empty lists, `on_lost` is called once, and
+    neither may raise."""
 
     def __init__(
         self,
@@ -51,7 +55,9 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
         super().__init__(reader)
         self._clock = time.monotonic
         self._inbound = inbound
-        self._on_events, self._on_writable, self._on_lost = on_events, on_writable, on_lost
+        self._on_events = on_events
+        self._on_writable = on_writable
+        self._on_lost = on_lost
         self._fed_at = self.received_at = self._clock()
         self._transport: asyncio.Transport | None = None
 
@@ -77,7 +83,8 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
             self._on_events(events)
 
     def keep_alive(self) -> None:
-        """Tell aiormq that the broker lives. Called for events, and by a timer while reading is paused."""
+        """Tell aiormq that the broker lives. Called for events, and by a timer while reading is
+        paused."""
         now = self.received_at
         if now - self._fed_at >= KEEPALIVE_SECONDS:
             self._fed_at = now
@@ -93,12 +100,14 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         super().connection_lost(exc)
-        on_lost, self._on_lost = self._on_lost, _nothing
+        on_lost = self._on_lost
+        self._on_lost = _nothing
         on_lost("connection lost" if exc is None else type(exc).__name__)
 
     def fail(self, why: str) -> None:
         """Cut the connection and call `on_lost(why)`."""
-        on_lost, self._on_lost = self._on_lost, _nothing
+        on_lost = self._on_lost
+        self._on_lost = _nothing
         if self._transport is not None:
             cut(self._transport)
         on_lost(why)
@@ -121,7 +130,9 @@ class FrameTransport(TransportFactory):
         self.protocol: FrameProtocol | None = None
         self.transport: asyncio.Transport | None = None
 
-    async def create(self, url: URL, **kwargs: Any) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def create(
+        self, url: URL, **kwargs: Any
+    ) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         """Connect. Raises AMQPConnectionError; a cancel closes the socket."""
         loop = asyncio.get_running_loop()
         provider = kwargs.pop("ssl_context_provider", None)
@@ -136,5 +147,6 @@ class FrameTransport(TransportFactory):
             )
         except OSError as error:
             raise AMQPConnectionError(*error.args) from error
-        self.transport, self.protocol = transport, protocol
+        self.transport = transport
+        self.protocol = protocol
         return reader, asyncio.StreamWriter(transport, protocol, reader, loop)

@@ -1,4 +1,5 @@
-"""The message that rules change, the fields that they lose or fill, and helpers to reach a field."""
+"""The message that rules change, the fields that they lose or fill, and helpers to reach a
+field."""
 
 import re
 from collections.abc import Callable
@@ -17,7 +18,8 @@ LATER_CALLS: Final = "newAlert"
 _LETTERS: Final = bytes(b"abcdefghijklmnopqrstuvwxyz0123456789"[byte % 36] for byte in range(256))
 """Maps each byte to a letter or a digit."""
 MARK: Final = ":hub-"
-"""When one message becomes several, the second and later ones have this mark and their number behind its id."""
+"""When one message becomes several, the second and later ones have this mark and their number
+behind its id."""
 _CAN_BEGIN_ID: Final = re.compile(r"[\w-]+(\.[\w-]+){2,7}", re.ASCII).fullmatch
 _NOT_DIGIT: Final = re.compile(r"\D")
 _MADE: Final = re.compile(rf"{MARK}\d+\Z").search
@@ -35,7 +37,8 @@ def about_call(text: str, call_id: str) -> str:
 
 
 class Context(Struct):
-    """The state of one conversion. `lost` and `filled` are ordered sets of field names, and never hold a value."""
+    """The state of one conversion. `lost` and `filled` are ordered sets of field names, and never
+    hold a value."""
 
     root: Element
     """The body of the use case."""
@@ -55,29 +58,38 @@ class Context(Struct):
     note_ids: tuple[str, str] = ("patientId", "medicalNoteId")
     """What a medical note calls the id of its patient, and its own."""
     hashes: dict[int, blake2b] = {}
-    """The hash of the message's id, by digest length. A long id is hashed once, not for each note."""
+    """The hash of the message's id, by digest length. A long id is hashed once, not for each
+    note."""
 
     def derive_id(self, place: str, length: int) -> str:
         """Return letters and digits that depend only on the message's id and on `place`."""
         if length not in self.hashes:
-            self.hashes[length] = blake2b(f"{self.identifier}|".encode("utf-8", "surrogatepass"), digest_size=length)
+            self.hashes[length] = blake2b(
+                f"{self.identifier}|".encode("utf-8", "surrogatepass"), digest_size=length
+            )
         hashed = self.hashes[length].copy()
         hashed.update(place.encode())
         return hashed.digest().translate(_LETTERS).decode("ascii")
 
     def expand(self, template: str) -> str:
-        """Replace the placeholders `{recipient}` and `{stamp}`. All messages about one case have the same stamp."""
+        """Replace the placeholders `{recipient}` and `{stamp}`. All messages about one case have
+        the same stamp."""
         if "{" not in template:
             return template
         if "{stamp" not in template:
             return template.format(recipient=self.recipient)
         time = _NOT_DIGIT.sub("", self.root.get("creation", "")[:19])
-        case = blake2b(self.root.get("caseId", "").encode("utf-8", "surrogatepass"), digest_size=4).digest()
-        return template.format(recipient=self.recipient, stamp=f"{time}-{case.translate(_LETTERS).decode('ascii')}")
+        case = blake2b(
+            self.root.get("caseId", "").encode("utf-8", "surrogatepass"), digest_size=4
+        ).digest()
+        return template.format(
+            recipient=self.recipient, stamp=f"{time}-{case.translate(_LETTERS).decode('ascii')}"
+        )
 
     def write_note(self, element: Element, into: str, text: str) -> None:
-        """Add a text to the field `into` of the element: `x[]` is a list of texts, `../x[]` one of the outer
-        element, `/x[]` one of the use case. Without `into`, or for the notes of an absent alert, add a medical note.
+        """Add a text to the field `into` of the element: `x[]` is a list of texts, `../x[]` one of
+        the outer element, `/x[]` one of the use case. Without `into`, or for the notes of an absent
+        alert, add a medical note.
 
         A text that leaves a patient, a decision or a later call says which one it is about.
         """
@@ -112,7 +124,9 @@ class Context(Struct):
         owner = owner if _CAN_BEGIN_ID(owner) else self.note_owner or self.sender
         self.room.take(len(owner) + len(patient))  # each note repeats them
         identifier = f"{owner}.medicalNote.{self.derive_id(f'medicalNote[{len(notes)}]', 7)}"
-        notes.append({**about, id_field: identifier, "freetext": text, "operator": {"role": "INCONNU"}})
+        notes.append(
+            {**about, id_field: identifier, "freetext": text, "operator": {"role": "INCONNU"}}
+        )
         self.filled[f"medicalNote.{id_field}"] = self.filled["medicalNote.operator.role"] = None
 
 
@@ -121,7 +135,9 @@ Rule = Callable[[Element, Context], None]
 
 def find_messages(envelope: Element) -> list[Element]:
     """Return the header and use case of each content of a whole message."""
-    return [content["jsonContent"]["embeddedJsonContent"]["message"] for content in envelope["content"]]
+    return [
+        content["jsonContent"]["embeddedJsonContent"]["message"] for content in envelope["content"]
+    ]
 
 
 def get(element: Element, way: Way) -> Any:

@@ -1,7 +1,7 @@
 """Convert a message for a client of another model version or force (docs/concepts/conversions.md).
 
-Law: the same input gives the same bytes. A value that a conversion makes up depends only on the message's id and time.
-Versions change one step at a time; the force changes at v3.
+Law: the same input gives the same bytes. A value that a conversion makes up depends only on the
+message's id and time. Versions change one step at a time; the force changes at v3.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -38,7 +38,8 @@ _VEHICLE_LIST: Final = "resourcesInfoCisu"
 _NOTE_IDS_OF_V1: Final = ("idPat", "idObs")
 _JOINT: Final = ids.JOINT.encode()
 _UNCHECKED_IDS: Final = frozenset(("createCase", "resourcesRequest", "documentLink"))
-"""These have an id that no pattern has checked: v2 leaves it open, or the hub takes it from the envelope."""
+"""These have an id that no pattern has checked: v2 leaves it open, or the hub takes it from the
+envelope."""
 
 
 class Side(Struct, frozen=True):
@@ -79,49 +80,73 @@ class _UseCase(Struct, frozen=True):
 
 
 class _Step(Struct, frozen=True):
-    """The compiled rules by root element, and the models to which their results are fitted before the next step."""
+    """The compiled rules by root element, and the models to which their results are fitted before
+    the next step."""
 
     use_cases: Mapping[str, _UseCase]
     models: Models
 
 
 class Conversion:
-    """The compiled rules from one side to another. If no way leads there, it refuses each message."""
+    """The compiled rules from one side to another. If no way leads there, it refuses each
+    message."""
 
-    def __init__(self, rules: Rules, source: Side, target: Side, pack: Pack, source_pack: Pack) -> None:
+    def __init__(
+        self, rules: Rules, source: Side, target: Side, pack: Pack, source_pack: Pack
+    ) -> None:
         """Compile the steps. `pack` is the target's."""
-        self.source, self.target = source, target
+        self.source = source
+        self.target = target
         self.name = f"{source} > {target}"
         self.changes_perimeter = source.perimeter != target.perimeter
         self._changes_nothing = source == target and pack is source_pack
-        self._rules, self._target_models, self._pack_name = rules, pack.classes()[2], pack.name
+        self._rules = rules
+        self._target_models = pack.classes()[2]
+        self._pack_name = pack.name
         to_fire = self.changes_perimeter and target.is_fire
         self._leaving, self._entering = compile_maps(source_pack, pack, rules.meanings, to_fire)
         self._steps = _compile_steps(rules, _plan_steps(source, target), self._target_models)
         types = find_node(self._target_models.get(_VEHICLE_LIST), "resource.vehicleType")
         self._vehicle_types = types.codes if isinstance(types, Text) else None
         self._models = {case.root: case.model for case in source_pack.manifest.use_cases}
-        self._source_ids = {root: ids.list_ids(model) for root, model in source_pack.classes()[2].items()}
+        self._source_ids = {
+            root: ids.list_ids(model) for root, model in source_pack.classes()[2].items()
+        }
         is_narrow = target.generation == ids.NARROW
-        self._folding = {root: ids.compile_folding(model, is_narrow) for root, model in pack.classes()[2].items()}
-        # A shortcut: a header without other fields needs no white-list, except in v1, which leaves its parties open.
+        self._folding = {
+            root: ids.compile_folding(model, is_narrow) for root, model in pack.classes()[2].items()
+        }
+        # A shortcut: a header without other fields needs no white-list, except in v1, which leaves
+        # its parties open.
         headed = {case.root for case in source_pack.manifest.use_cases if case.header}
-        self._closed_header = set() if source.generation == GENERATIONS[0] or target.is_fire else headed
-        # Another: ids fit their own generation, and those of v2 fit each one. `_UNCHECKED_IDS` are the exceptions.
+        self._closed_header = (
+            set() if source.generation == GENERATIONS[0] or target.is_fire else headed
+        )
+        # Another: ids fit their own generation, and those of v2 fit each one. `_UNCHECKED_IDS` are
+        # the exceptions.
         fit = source.generation in (target.generation, ids.NARROW)
         self._ids_fit = headed - _UNCHECKED_IDS if fit else set()
 
     def convert(
-        self, text: bytes, fleet: Fleet | None = None, max_message_bytes: int = MAX_WRITTEN_BYTES, now: float = inf
+        self,
+        text: bytes,
+        fleet: Fleet | None = None,
+        max_message_bytes: int = MAX_WRITTEN_BYTES,
+        now: float = inf,
     ) -> Converted:
-        """Convert the JSON of a message that is valid at the source. `fleet` is what the last conversion for the same
-        sender, recipient and case returned, and `now` the hub's time in epoch seconds. Raises NotConvertible."""
+        """Convert the JSON of a message that is valid at the source. `fleet` is what the last
+        conversion for the same sender, recipient and case returned, and `now` the hub's time in
+        epoch seconds. Raises NotConvertible.
+        """
         if self._changes_nothing:
             return Converted((text,), ())
         envelope = orjson.loads(text)
         recipient = envelope["descriptor"]["explicitAddress"]["explicitAddressValue"]
-        identifier, room = envelope["distributionID"], Room(max_message_bytes)
-        context = Context({}, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], room)
+        identifier = envelope["distributionID"]
+        room = Room(max_message_bytes)
+        context = Context(
+            {}, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], room
+        )
         if self.source == self.target:
             return self._adapt(text, envelope, context)
         if len(envelope["content"]) != 1:
@@ -135,25 +160,39 @@ class Conversion:
         if root not in self._closed_header or not message.keys() <= HEADER.keys():
             KEEP_HEADER(message, context)
         if has_folded_ids := _JOINT in text:
-            ids.unfold_all(body, context, self.source.generation == ids.NARROW, self._source_ids[root])
+            ids.unfold_all(
+                body, context, self.source.generation == ids.NARROW, self._source_ids[root]
+            )
         _apply(self._leaving.get(root, ()), body, context)
-        use_cases, gathered = self._apply_steps(root, context, fleet, envelope["distributionKind"] == "Cancel", now)
+        use_cases, gathered = self._apply_steps(
+            root, context, fleet, envelope["distributionKind"] == "Cancel", now
+        )
         for made, body in use_cases:
             self._enter(made, body, context, root)
         left_out = self._leave_out(*use_cases[0], context, gathered)
         if left_out and not use_cases[0][1]["resource"]:
             use_cases = []
-        folded = self._fold_ids(use_cases, context) if has_folded_ids or root not in self._ids_fit else use_cases
+        folded = (
+            self._fold_ids(use_cases, context)
+            if has_folded_ids or root not in self._ids_fit
+            else use_cases
+        )
         messages = _write_messages(envelope, message, folded, room)
         filled = tuple(context.filled)
-        if self.changes_perimeter and self.target.is_fire:  # a medical note of an earlier step has stayed behind
+        # A medical note of an earlier step has stayed behind.
+        if self.changes_perimeter and self.target.is_fire:
             filled = tuple(name for name in filled if not name.startswith("medicalNote."))
-        return Converted(messages, tuple(context.lost), gathered.fleet if gathered else None, filled, left_out)
+        return Converted(
+            messages, tuple(context.lost), gathered.fleet if gathered else None, filled, left_out
+        )
 
     def _adapt(self, text: bytes, envelope: Element, context: Context) -> Converted:
-        """Convert between two packs of one generation and perimeter. A message that needs no change keeps its bytes."""
-        messages, left_out = find_messages(envelope), ""
-        if self.source.generation == GENERATIONS[0]:  # no step renames the ids of a note that the code maps write
+        """Convert between two packs of one generation and perimeter. A message that needs no change
+        keeps its bytes."""
+        messages = find_messages(envelope)
+        left_out = ""
+        # No step renames the ids of a note that the code maps write.
+        if self.source.generation == GENERATIONS[0]:
             context.note_ids = _NOTE_IDS_OF_V1
         for message in messages:
             root = self._find_root(message)
@@ -175,10 +214,13 @@ class Conversion:
     def _apply_steps(
         self, root: str, context: Context, fleet: Fleet | None, cancels: bool, now: float
     ) -> tuple[list[tuple[str, Element]], Gathered | None]:
-        """Return the use cases that the message becomes, and the vehicles of an RC-RI among them."""
-        use_cases, gathered = [(root, context.root)], None
+        """Return the use cases that the message becomes, and the vehicles of an RC-RI among
+        them."""
+        use_cases = [(root, context.root)]
+        gathered = None
         for step in self._steps:
-            before, use_cases = use_cases, []
+            before = use_cases
+            use_cases = []
             for name, body in before:
                 if (case := step.use_cases.get(name)) is None:
                     raise self._refuse(root)
@@ -187,7 +229,8 @@ class Conversion:
                 if case.vehicles == "spread":
                     use_cases += spread(body)
                 elif case.vehicles == "gather":
-                    if case.becomes not in self._target_models:  # else an RS-SR would be told to send its list first
+                    # Else an RS-SR would be told to send its list first.
+                    if case.becomes not in self._target_models:
                         raise self._refuse(root)
                     gathered = gather(body, context, fleet or Fleet(), cancels, now)
                     use_cases.append((case.becomes, gathered.body))
@@ -199,7 +242,8 @@ class Conversion:
         return use_cases, gathered
 
     def _enter(self, root: str, body: Element, context: Context, sent_root: str) -> None:
-        """Apply the target's code maps to a use case, and fit it to the target's models. Raises NotConvertible."""
+        """Apply the target's code maps to a use case, and fit it to the target's models. Raises
+        NotConvertible."""
         if root not in self._target_models:
             raise self._refuse(sent_root)
         if self.target.generation == GENERATIONS[0]:
@@ -212,14 +256,22 @@ class Conversion:
         context.root = body
         Fitting(self._rules.meanings, self._rules.names, root, context, fills).fit(model)
 
-    def _leave_out(self, root: str, body: Element, context: Context, gathered: Gathered | None) -> str:
-        """Remove the vehicles that the target's RC-RI cannot have; return the cause to report, or ""."""
+    def _leave_out(
+        self, root: str, body: Element, context: Context, gathered: Gathered | None
+    ) -> str:
+        """Remove the vehicles that the target's RC-RI cannot have; return the cause to report, or
+        ""."""
         if root != _VEHICLE_LIST:
             return ""
-        return leave_out(body, context, self._vehicle_types, gathered.passed_over if gathered else ())
+        return leave_out(
+            body, context, self._vehicle_types, gathered.passed_over if gathered else ()
+        )
 
-    def _fold_ids(self, use_cases: list[tuple[str, Element]], context: Context) -> Iterator[tuple[str, Element]]:
-        """Fold the ids of each use case when its turn comes: a folded id is a copy, and the room may end before."""
+    def _fold_ids(
+        self, use_cases: list[tuple[str, Element]], context: Context
+    ) -> Iterator[tuple[str, Element]]:
+        """Fold the ids of each use case when its turn comes: a folded id is a copy, and the room
+        may end before."""
         for made, body in use_cases:
             _apply(self._folding[made], body, context)
             yield made, body
@@ -228,7 +280,12 @@ class Conversion:
         if root == "createCaseHealthUpdate" and self.changes_perimeter:
             return refusal("partial_update")
         target = self._pack_name if self.source == self.target else str(self.target)
-        return refusal("no_conversion", use_case=self._models.get(root, "?"), source=str(self.source), target=target)
+        return refusal(
+            "no_conversion",
+            use_case=self._models.get(root, "?"),
+            source=str(self.source),
+            target=target,
+        )
 
 
 def _apply(rules: Iterable[Rule], body: Element, context: Context) -> None:
@@ -249,8 +306,10 @@ def _encode(envelope: Element, room: Room) -> bytes:
 def _write_messages(
     envelope: Element, header: Element, use_cases: Iterable[tuple[str, Element]], room: Room
 ) -> tuple[bytes, ...]:
-    """Encode a whole message for each use case; all but the first get their own id. Raises NotConvertible."""
-    identifier, written = envelope["distributionID"], []
+    """Encode a whole message for each use case; all but the first get their own id. Raises
+    NotConvertible."""
+    identifier = envelope["distributionID"]
+    written = []
     for number, (root, body) in enumerate(use_cases, 1):
         message = {**header, root: body}
         if number > 1:
@@ -270,11 +329,16 @@ def _plan_steps(source: Side, target: Side) -> list[str]:
     if source.perimeter not in PERIMETERS or target.perimeter not in PERIMETERS:
         return []
     crossing = TO_FIRE if target.is_fire else TO_HEALTH
-    return [*_plan_versions(source.generation, PIVOT), crossing, *_plan_versions(PIVOT, target.generation)]
+    return [
+        *_plan_versions(source.generation, PIVOT),
+        crossing,
+        *_plan_versions(PIVOT, target.generation),
+    ]
 
 
 def _plan_versions(source: str, target: str) -> list[str]:
-    start, end = GENERATIONS.index(source), GENERATIONS.index(target)
+    start = GENERATIONS.index(source)
+    end = GENERATIONS.index(target)
     forward = 1 if end > start else -1
     return [f"{GENERATIONS[at]}_{GENERATIONS[at + forward]}" for at in range(start, end, forward)]
 
@@ -293,7 +357,8 @@ def _compile_steps(rules: Rules, names: list[str], target_models: Models) -> lis
 
 def _compile_step(rules: Rules, name: str, models: Models) -> Mapping[str, _UseCase]:
     """Compile a step. A use case that may cross between forces and has no rules passes as it is."""
-    step, compiled = rules.steps[name], {}
+    step = rules.steps[name]
+    compiled = {}
     for root, case in {**dict.fromkeys(BY_ROOT, UseCaseRules()), **step}.items():
         becomes = case.becomes or root
         lines = step[case.like].rules if case.like else case.rules

@@ -1,7 +1,9 @@
-"""What may cross from the health force to another force, with its fields (docs/reference/shared-fields.md).
+"""What may cross from the health force to another force, with its fields
+(docs/reference/shared-fields.md).
 
-Law: a model that `CROSSING` does not list stays among health actors, and a conversion lets no field out that it does
-not name. The directory, the sharing policy and a model pack can forbid more; they cannot allow more.
+Law: a model that `CROSSING` does not list stays among health actors, and a conversion lets no field
+out that it does not name. The directory, the sharing policy and a model pack can forbid more; they
+cannot allow more.
 """
 
 from collections.abc import Mapping
@@ -17,7 +19,8 @@ from router.conversions.whitelist import Shape, keep
 
 
 class Crossing(Struct, frozen=True):
-    """A model's root element, and the fields that cross. None: the whole model, which has no field for a patient."""
+    """A model's root element, and the fields that cross. None: the whole model, which has no field
+    for a patient."""
 
     root: str
     fields: Shape | None = None
@@ -45,8 +48,12 @@ _LOCATION: Final = _fields(
     externalLocationId=_fields("source value"),
     detailedAddress=_fields("complete number", wayName=_fields("complete type name")),
     city=_fields("name inseeCode detail"),
-    access=_fields("floor roomNumber interphone accessCode elevator buildingName entrance entity phoneNumber"),
-    geometry=_fields("datetime sketch", point=_fields(coord=_fields("lat lon height heading speed precision"))),
+    access=_fields(
+        "floor roomNumber interphone accessCode elevator buildingName entrance entity phoneNumber"
+    ),
+    geometry=_fields(
+        "datetime sketch", point=_fields(coord=_fields("lat lon height heading speed precision"))
+    ),
     externalInfo=_fields("freetext type uri"),
 )
 _ALERT: Final = _fields(
@@ -73,7 +80,8 @@ _CASE: Final = _fields(
 _POINT: Final = _fields("lat lon height")
 STATE: Final = _fields("datetime status availability")
 _VEHICLE: Final = _fields(
-    "datetime resourceId requestId missionId operationId orgId centerName vehicleType name centerCity freetext",
+    "datetime resourceId requestId missionId operationId orgId centerName vehicleType name "
+    "centerCity freetext",
     team=_fields("medicalLevel name"),
     state=STATE,
     position=_fields("datetime speed", coord=_POINT),
@@ -94,7 +102,9 @@ CROSSING: Final[Mapping[str, Crossing]] = {
     "RS-DR": Crossing("resourcesRequest", _fields("caseId status", request=_REQUEST)),
     "RS-RR": Crossing("resourcesResponse", _fields("caseId requestId", response=_RESPONSE)),
     "RC-REF": Crossing("reference", _fields("distributionID refused errorDistributionID step")),
-    "RS-ERROR": Crossing("error", _fields("referencedDistributionID", errorCode=_fields("statusCode"))),
+    "RS-ERROR": Crossing(
+        "error", _fields("referencedDistributionID", errorCode=_fields("statusCode"))
+    ),
     "GEO-POS": Crossing("geoPositionsUpdate", _fields(position=_POSITION)),
     "GEO-REQ": Crossing("geoResourcesRequest", _fields("resourceId")),
     "GEO-RES": Crossing("geoResourcesDetails", _fields(resource=_RESOURCE)),
@@ -175,7 +185,8 @@ _KEEP_ERROR: Final = keep(BY_ROOT["error"].fields or {})
 
 
 def limit_fields(root: str) -> tuple[Rule, ...]:
-    """Return the rules that reduce a use case to the fields that may leave. Raises KeyError if it may not leave."""
+    """Return the rules that reduce a use case to the fields that may leave. Raises KeyError if it
+    may not leave."""
     if root == "error":
         return (reduce_report,)
     fields = BY_ROOT[root].fields
@@ -183,8 +194,9 @@ def limit_fields(root: str) -> tuple[Rule, ...]:
 
 
 def may_become_text(root: str, way: Way, value: Any) -> bool:
-    """Return whether a value may be written as text. In a model that can leave, only a field that may leave does:
-    no later check would find the others there."""
+    """Return whether a value may be written as text. In a model that can leave, only a field that
+    may leave does: no later check would find the others there.
+    """
     for name in reversed(way):
         value = {name: value}
     return root not in BY_ROOT or _may_leave(value, BY_ROOT[root].fields)
@@ -201,14 +213,18 @@ def _may_leave(value: Any, shape: Shape | None) -> bool:
 
 
 def stays_in_case(root: str, field: str) -> bool:
-    """Return whether this part of a SAMU's case never leaves the health force, as the patients and the notes."""
+    """Return whether this part of a SAMU's case never leaves the health force, as the patients and
+    the notes."""
     return root in ("createCaseHealth", "createCaseHealthUpdate") and field not in _CASE
 
 
 def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
-    """Remove from a valid message the texts of error reports, each case's `customMap`, and the unknown fields around
-    each use case. Return the message with the lost and the filled fields. Raises NotConvertible."""
-    envelope, context = orjson.loads(text), Context({}, "", "", "", "", Room(0))
+    """Remove from a valid message the texts of error reports, each case's `customMap`, and the
+    unknown fields around each use case. Return the message with the lost and the filled fields.
+    Raises NotConvertible.
+    """
+    envelope = orjson.loads(text)
+    context = Context({}, "", "", "", "", Room(0))
     messages = find_messages(envelope)
     for message in messages:
         case = message.get("createCase")
@@ -221,9 +237,12 @@ def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]
         if "error" in use_cases:
             reduce_report(use_cases["error"], context)
         message.update(use_cases)
-    contents = [{"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages]
+    contents = [
+        {"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages
+    ]
     if contents != envelope["content"]:  # the models allow fields beside `message`
-        envelope["content"], context.lost["content"] = contents, None
+        envelope["content"] = contents
+        context.lost["content"] = None
     try:
         return orjson.dumps(envelope), tuple(context.lost), tuple(context.filled)
     except orjson.JSONEncodeError:
@@ -231,7 +250,8 @@ def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]
 
 
 def reduce_report(error: Element, context: Context) -> None:
-    """Reduce a client's error report to its code and id, and fill the two texts that the model requires."""
+    """Reduce a client's error report to its code and id, and fill the two texts that the model
+    requires."""
     code = error.get("errorCode") or {}
     name = STATUS_NAMES.get(code.get("statusCode", 0), "ERROR")
     if code.get("statusString") == name:

@@ -1,7 +1,8 @@
 """Fit a use case to the schema of its target (docs/concepts/conversions.md#fitting).
 
-Law: the schema decides. A value that it refuses becomes more general or text, and is named as lost. A field is filled
-only where the schema requires it. What cannot be fitted stays as it is, and the check at the target refuses it.
+Law: the schema decides. A value that it refuses becomes more general or text, and is named as lost.
+A field is filled only where the schema requires it. What cannot be fitted stays as it is, and the
+check at the target refuses it.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -23,7 +24,8 @@ from validators.patterns import matcher
 _TEXT_FIELDS: Final = ("freetext", "FREETEXT")
 _MEDICAL_NOTES: Final = "medicalNote"
 _MEDICAL_OWNERS: Final = ("patient", "decision")
-"""Text about these never goes to the general free text of a case, where nobody could tell whom it concerns."""
+"""Text about these never goes to the general free text of a case, where nobody could tell whom it
+concerns."""
 _Check = Callable[[Any], object]
 _IS_TEXT: Final = str.__instancecheck__
 _Holder = tuple[Element, Object]
@@ -31,7 +33,8 @@ _Holder = tuple[Element, Object]
 
 
 class Fill(Struct, frozen=True, forbid_unknown_fields=True):
-    """The value of a required field that the sender did not give. `fit.toml` explains the options."""
+    """The value of a required field that the sender did not give. `fit.toml` explains the
+    options."""
 
     value: str = ""
     label: str = ""
@@ -75,7 +78,8 @@ class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
     def generalise(self, field: str, code: str) -> Iterator[str]:
         """Yield the codes that say less than this one, the most exact first."""
         parent, _, last = code.rpartition(".")
-        if last.isdigit():  # the lists of facts and motives were renumbered, so only the nearest parent is certain
+        # The lists of facts and motives were renumbered, so only the nearest parent is certain.
+        if last.isdigit():
             yield f"{parent}.00"
             return
         while parent:
@@ -86,16 +90,25 @@ class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Fitting:
-    """Fits one use case, once. With `fills` it also adds the required fields; a later step may not require them."""
+    """Fits one use case, once. With `fills` it also adds the required fields; a later step may not
+    require them."""
 
-    def __init__(self, meanings: Meanings, names: Names, root: str, context: Context, fills: bool) -> None:
-        self._meanings, self._names, self._root, self._context, self._fills = meanings, names, root, context, fills
+    def __init__(
+        self, meanings: Meanings, names: Names, root: str, context: Context, fills: bool
+    ) -> None:
+        self._meanings = meanings
+        self._names = names
+        self._root = root
+        self._context = context
+        self._fills = fills
         self._holders: list[_Holder] = []
         """From the use case down to the object that is being fitted."""
         self._texts: dict[tuple[int, str], tuple[Element, list[str]]] = {}
-        """The texts for each element and field. They wait, since no object may grow while it is walked."""
+        """The texts for each element and field. They wait, since no object may grow while it is
+        walked."""
         self._others: dict[Way, str | None] = {}
-        """What `_find_other` has found: a list may have thousands of codes that the target lacks."""
+        """What `_find_other` has found: a list may have thousands of codes that the target
+        lacks."""
 
     def fit(self, model: Object) -> None:
         """Change `context.root` in place. Raises NotConvertible."""
@@ -140,13 +153,20 @@ class Fitting:
             return self._fit_list(value, node, way, is_required)
         if type(node) is Object and type(value) is dict:
             if not self._can_fit(value, node, way):
-                return value if is_required or self._find_place(way) is None else self._lose(value, way)
+                return (
+                    value
+                    if is_required or self._find_place(way) is None
+                    else self._lose(value, way)
+                )
             was_empty = not value
             self._fit_object(value, node, way)
             return value if value or was_empty or is_required or _find_text_field(node) else None
-        return value if is_required else self._lose(value, way)  # a list for a single value, or the like
+        # A list for a single value, or the like.
+        return value if is_required else self._lose(value, way)
 
-    def _fit_list(self, items: list[Any], node: Array, way: Way, is_required: bool) -> list[Any] | None:
+    def _fit_list(
+        self, items: list[Any], node: Array, way: Way, is_required: bool
+    ) -> list[Any] | None:
         fits = _compile_check(node.items, way[-1])
         kept = []
         for item in items[: node.max_items]:
@@ -163,9 +183,12 @@ class Fitting:
         """Return whether each required code of an object has a form in the target's models."""
         checks = _compile_field_checks(model)
         for name in model.required:
-            node, value = model.fields.get(name), element.get(name)
+            node = model.fields.get(name)
+            value = element.get(name)
             if type(node) is Text and type(value) is str and not checks[name](value):
-                if not self._find_general(value, node, name) and not self._find_other(node, (*way, name)):
+                if not self._find_general(value, node, name) and not self._find_other(
+                    node, (*way, name)
+                ):
                     return False
         return True
 
@@ -183,7 +206,10 @@ class Fitting:
         return becomes
 
     def _find_general(self, code: str, node: Text, field: str) -> str | None:
-        return next((each for each in self._meanings.generalise(field, code) if each in (node.codes or ())), None)
+        return next(
+            (each for each in self._meanings.generalise(field, code) if each in (node.codes or ())),
+            None,
+        )
 
     def _find_other(self, node: Text, way: Way) -> str | None:
         """Return the least committal code of a closed list, if it has one."""
@@ -193,13 +219,15 @@ class Fitting:
             self._others[way] = _find_first_listed(node, choices)
         return self._others[way]
 
-    # ---- what the target lacks -----------------------------------------------------------------------
+    # ---- what the target lacks -------------------------------------------------------------------
 
     def _lose(self, value: Any, way: Way) -> Any:
-        """Name a value as lost, write it as text, and return None. Raises NotConvertible if a vital one has no form."""
+        """Name a value as lost, write it as text, and return None. Raises NotConvertible if a vital
+        one has no form."""
         if value is None:
             return None
-        name, place = way[-1], self._find_place(way)
+        name = way[-1]
+        place = self._find_place(way)
         self._context.lost[".".join(way)] = None
         is_vital = self._meanings.is_vital(name, value)
         if is_vital and self._set_flag(way):
@@ -208,7 +236,8 @@ class Fitting:
             if value not in ("", [], {}):
                 element, into = place
                 if not into and len(way) == 1 and type(value) is dict:
-                    element = value  # a whole patient or decision becomes the note, which must name its patient
+                    # A whole patient or decision becomes the note, which must name its patient.
+                    element = value
                 _, texts = self._texts.setdefault((id(element), into), (element, []))
                 texts.append(render(label_of(way), name_code(self._names, name, value)))
         elif is_vital:
@@ -218,11 +247,14 @@ class Fitting:
     def _forget_filled(self, way: Way) -> None:
         """Take back what an earlier rule has told as filled in a field that the target lacks."""
         gone = ".".join((*way, ""))
-        self._context.filled = {name: None for name in self._context.filled if not f"{name}.".startswith(gone)}
+        self._context.filled = {
+            name: None for name in self._context.filled if not f"{name}.".startswith(gone)
+        }
 
     def _set_flag(self, way: Way) -> bool:
         """Set the flag that says the same as a vital value; return whether the target has one."""
-        (element, model), flag = self._holders[-1], self._meanings.flags.get(way[-1], "")
+        (element, model) = self._holders[-1]
+        flag = self._meanings.flags.get(way[-1], "")
         if flag not in model.fields:
             return False
         if element.get(flag) is False:
@@ -231,8 +263,9 @@ class Fitting:
         return True
 
     def _find_place(self, way: Way) -> tuple[Element, str] | None:
-        """Return the element and the field for a text: the nearest free text, else a medical note, else the free text
-        of the use case's main part. Return None if the model has none of these."""
+        """Return the element and the field for a text: the nearest free text, else a medical note,
+        else the free text of the use case's main part. Return None if the model has none of these.
+        """
         for element, model in reversed(self._holders[1:]):
             if into := _find_text_field(model):
                 return element, into
@@ -242,17 +275,23 @@ class Fitting:
             return self._holders[1][0], f"/{into}"
         if into and way[0] not in _MEDICAL_OWNERS:
             return body, into
-        if _MEDICAL_NOTES in model.fields:  # the note names the patient of the outermost part, if that has one
+        # The note names the patient of the outermost part, if that has one.
+        if _MEDICAL_NOTES in model.fields:
             return self._holders[:2][-1][0], ""
-        # The place's free text leaves with the case. What the fire service wrote (`note_owner`) is no secret to it.
+        # The place's free text leaves with the case. What the fire service wrote (`note_owner`) is
+        # no secret to it.
         if stays_in_case(self._root, way[0]) and not self._context.note_owner:
             return None
         for name, node in model.fields.items():
-            if type(node) is Object and type(body.get(name)) is dict and (into := _find_text_field(node)):
+            if (
+                type(node) is Object
+                and type(body.get(name)) is dict
+                and (into := _find_text_field(node))
+            ):
                 return body[name], into
         return None
 
-    # ---- what the target requires --------------------------------------------------------------------
+    # ---- what the target requires ----------------------------------------------------------------
 
     def _fill_object(self, element: Element, model: Object, way: Way) -> None:
         for name, node in model.fields.items():
@@ -262,24 +301,41 @@ class Fitting:
                     self._context.filled[".".join((*way, name))] = None
 
     def _make(self, node: Node, way: Way) -> Any:
-        """Return the least committal value of a required field, or None if each value would be a fact."""
-        fill, body = self._meanings.find_fill((self._root, *way)) or _NO_FILL, self._context.root
-        if fill.like and not _mentions(body, fill.unless) and (same := get(body, _split(fill.like))) is not None:
+        """Return the least committal value of a required field, or None if each value would be a
+        fact."""
+        fill = self._meanings.find_fill((self._root, *way)) or _NO_FILL
+        body = self._context.root
+        if (
+            fill.like
+            and not _mentions(body, fill.unless)
+            and (same := get(body, _split(fill.like))) is not None
+        ):
             if type(node) is not Text or _compile_check(node, way[-1])(same):
                 return same
         if type(node) is Object:
-            made = {name: self._make(node.fields[name], (*way, name)) for name in node.fields if name in node.required}
-            if "label" in made and (code := self._meanings.find_fill((*way, "code"))) and code.label:
+            made = {
+                name: self._make(node.fields[name], (*way, name))
+                for name in node.fields
+                if name in node.required
+            }
+            if (
+                "label" in made
+                and (code := self._meanings.find_fill((*way, "code")))
+                and code.label
+            ):
                 made["label"] = code.label
             return None if None in made.values() else made
         if type(node) is not Text:
             return None
         if node.codes is not None:
-            return self._find_other(node, way) or (fill.assumed if fill.assumed in node.codes else None)
+            return self._find_other(node, way) or (
+                fill.assumed if fill.assumed in node.codes else None
+            )
         if fill.value or fill.assumed:
             return self._context.expand(fill.value or fill.assumed)
         unknown = self._meanings.unknown[0]
-        is_id = way[-1] in KINDS or way[-1].lower().endswith("id")  # two unknown ids would be the same one
+        # Two unknown ids would be the same one.
+        is_id = way[-1] in KINDS or way[-1].lower().endswith("id")
         return unknown if not is_id and is_valid_text(unknown, node) else None
 
 
@@ -331,7 +387,8 @@ def _compile_check(node: Node, name: str) -> _Check:
     if isinstance(node, Object):
         return _compile_object_check(node)
     if isinstance(node, Array):
-        check, most = _compile_check(node.items, name), inf if node.max_items is None else node.max_items
+        check = _compile_check(node.items, name)
+        most = inf if node.max_items is None else node.max_items
         return lambda value: type(value) is list and len(value) <= most and all(map(check, value))
     if not isinstance(node, Text):
         return lambda value: isinstance(value, (int, float))

@@ -1,6 +1,8 @@
-"""Fold an id that the target's pattern refuses, and unfold it on its way back (docs/concepts/conversions.md#ids).
+"""Fold an id that the target's pattern refuses, and unfold it on its way back
+(docs/concepts/conversions.md#ids).
 
-Law: folding needs no state, and `unfold(fold(id)) == id`. So an answer about a folded id finds its case.
+Law: folding needs no state, and `unfold(fold(id)) == id`. So an answer about a folded id finds its
+case.
 """
 
 import re
@@ -34,13 +36,15 @@ _ESCAPED: Final = re.compile(r"_([0-9a-f]{1,5}|10[0-9a-f]{4})_")
 
 
 def fold(identifier: str, field: str, fits: Matcher | None, narrow: bool) -> str:
-    """Return the id as the target can carry it. A field without a pattern follows the fields that have one."""
+    """Return the id as the target can carry it. A field without a pattern follows the fields that
+    have one."""
     candidate = identifier
     if narrow and JOINT not in identifier:
         candidate = _join(identifier, field)
         if fits is None and KINDS[field] not in identifier:
             return identifier
-    elif narrow and unfold(identifier, field, narrow) != identifier:  # it would be taken for a folded one
+    elif narrow and unfold(identifier, field, narrow) != identifier:
+        # It would be taken for a folded one.
         return _wrap(identifier, field)
     return candidate if fits is None or fits(candidate) else _wrap(identifier, field)
 
@@ -52,13 +56,18 @@ def unfold(identifier: str, field: str, narrow: bool) -> str:
         original = _ESCAPED.sub(lambda found: chr(int(found[1], 16)), escaped)
         is_text = not any("\ud800" <= char <= "\udfff" for char in original)
         return original if is_text and _wrap(original, field) == identifier else identifier
-    if narrow and JOINT in identifier and _join(original := identifier.replace(JOINT, "."), field) == identifier:
+    if (
+        narrow
+        and JOINT in identifier
+        and _join(original := identifier.replace(JOINT, "."), field) == identifier
+    ):
         return original
     return identifier
 
 
 def _join(identifier: str, field: str) -> str:
-    """Join the words that v2 has no room for: it allows five in a case, else four before the kind and two behind."""
+    """Join the words that v2 has no room for: it allows five in a case, else four before the kind
+    and two behind."""
     if not (kind := KINDS[field]):
         return _limit_words(identifier, 5 if field == "caseId" else 4)
     head, mark, tail = identifier.rpartition(f".{kind}")
@@ -99,7 +108,9 @@ def list_ids(model: Object) -> tuple[Way, ...]:
 
 def compile_folding(model: Object, narrow: bool) -> tuple[Rule, ...]:
     """Return a rule for each id of a target's model."""
-    found = ((way, matcher(node.pattern) if node.pattern else None) for way, node in _find_ids(model, ()))
+    found = (
+        (way, matcher(node.pattern) if node.pattern else None) for way, node in _find_ids(model, ())
+    )
     return tuple(_compile_field(way, fits, narrow) for way, fits in found if fits or narrow)
 
 
@@ -113,7 +124,9 @@ def _find_ids(node: Node, way: Way) -> Iterator[tuple[Way, Text]]:
 
 
 def _compile_field(way: Way, fits: Matcher | None, narrow: bool) -> Rule:
-    parent, field, name = way[0] if len(way) > 1 else None, way[-1], ".".join(way)
+    parent = way[0] if len(way) > 1 else None
+    field = way[-1]
+    name = ".".join(way)
 
     def rule(body: Element, context: Context) -> None:
         holders: Any = body.get(parent) if parent else body

@@ -1,4 +1,5 @@
-"""Render a value as labelled French text, for a model that has no field for it (docs/concepts/conversions.md#text)."""
+"""Render a value as labelled French text, for a model that has no field for it
+(docs/concepts/conversions.md#text)."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -131,14 +132,32 @@ LABELS: Final[Mapping[str, str]] = {
     "label": "libellé",
     "code": "code",
     # These need no label.
-    **dict.fromkeys(("freetext", "complete", "detail", "details", "description", "point", "coord", "uri", "URI"), ""),
-    **dict.fromkeys(("administrativeFile", "strictFeatures", "nonStrictFeatures", "hypothesis"), ""),
+    **dict.fromkeys(
+        (
+            "freetext",
+            "complete",
+            "detail",
+            "details",
+            "description",
+            "point",
+            "coord",
+            "uri",
+            "URI",
+        ),
+        "",
+    ),
+    **dict.fromkeys(
+        ("administrativeFile", "strictFeatures", "nonStrictFeatures", "hypothesis"), ""
+    ),
     "additionalInformation": "",
 }
 """Field -> its label. A field that only an imported pack has keeps its name."""
 UNREADABLE: Final = frozenset(("derefURI", "digest", "sketch", "locID"))
-"""A file's encoded content, its checksum, a drawing, a technical id: they would bury the text that people need."""
-_VAGUE: Final = frozenset(("type", "name", "source", "channel", "datetime", "creation", "id", "value", "label"))
+"""A file's encoded content, its checksum, a drawing, a technical id: they would bury the text that
+people need."""
+_VAGUE: Final = frozenset(
+    ("type", "name", "source", "channel", "datetime", "creation", "id", "value", "label")
+)
 """The label of such a field says nothing without that of its object."""
 Names = Mapping[str, Mapping[str, str]]
 """Field -> code -> its French name."""
@@ -185,7 +204,12 @@ def _render_fields(fields: dict[str, Any], separator: str) -> list[str]:
         label = LABELS.get(name, name)
         if type(value) is str:
             text = value
-        elif (text := _render_value(value)) and label and separator == " " and type(value) in (dict, list):
+        elif (
+            (text := _render_value(value))
+            and label
+            and separator == " "
+            and type(value) in (dict, list)
+        ):
             text = f"[{text}]"
         if text:
             texts.append(f"{label}{separator}{text}" if label else text)

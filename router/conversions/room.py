@@ -1,6 +1,7 @@
 """The bound on all the messages that one message becomes (docs/concepts/conversions.md#size).
 
-Law: whatever repeats a sender's value takes its bytes from the room as it goes, so a conversion stops at the bound.
+Law: whatever repeats a sender's value takes its bytes from the room as it goes, so a conversion
+stops at the bound.
 """
 
 from typing import Final
@@ -17,7 +18,8 @@ class Room:
     __slots__ = ("_limit_bytes", "_taken_bytes")
 
     def __init__(self, max_message_bytes: int) -> None:
-        self._limit_bytes, self._taken_bytes = LARGEST_MESSAGES * max_message_bytes, 0
+        self._limit_bytes = LARGEST_MESSAGES * max_message_bytes
+        self._taken_bytes = 0
 
     def take(self, size_bytes: int) -> None:
         """Count these bytes. Raises NotConvertible if they do not fit."""

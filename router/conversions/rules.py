@@ -1,4 +1,5 @@
-"""Compile the rules of `schemas/conversions/` into functions (docs/reference/conversion-rules.md#rules)."""
+"""Compile the rules of `schemas/conversions/` into functions
+(docs/reference/conversion-rules.md#rules)."""
 
 import re
 import tomllib
@@ -38,7 +39,8 @@ class UseCaseRules(Struct, frozen=True, forbid_unknown_fields=True):
     vehicles: Literal["", "gather", "spread"] = ""
     rules: tuple[dict[str, Any], ...] = ()
     also_in: tuple[str, ...] = ()
-    """Apply the `rules` to the objects in these fields too: an RC-EDA's alerts repeat the fields of the case."""
+    """Apply the `rules` to the objects in these fields too: an RC-EDA's alerts repeat the fields of
+    the case."""
 
 
 class Rules(Struct, frozen=True):
@@ -54,14 +56,22 @@ class Rules(Struct, frozen=True):
 
 
 def load_rules(schemas: Path) -> Rules:
-    """Load the rules that ship with the model packs of this folder. Raises OSError, ValueError, PackError."""
+    """Load the rules that ship with the model packs of this folder. Raises OSError, ValueError,
+    PackError."""
     folder = schemas / "conversions"
-    texts = {path.name: tomllib.loads(path.read_text("utf-8")) for path in sorted(folder.glob("*.toml"))}
+    texts = {
+        path.name: tomllib.loads(path.read_text("utf-8")) for path in sorted(folder.glob("*.toml"))
+    }
     codes = msgspec.convert(texts.pop(CODES), dict[str, dict[str, str]])
     meanings = msgspec.convert(texts.pop(MEANINGS), Meanings)
-    steps = {name.removesuffix(".toml"): msgspec.convert(text, dict[str, UseCaseRules]) for name, text in texts.items()}
+    steps = {
+        name.removesuffix(".toml"): msgspec.convert(text, dict[str, UseCaseRules])
+        for name, text in texts.items()
+    }
     between = {name: load_pack(schemas / name).classes()[2] for name in _BETWEEN}
-    return Rules(steps, codes, meanings, _read_names(schemas / _BETWEEN[-1], between[_BETWEEN[-1]]), between)
+    return Rules(
+        steps, codes, meanings, _read_names(schemas / _BETWEEN[-1], between[_BETWEEN[-1]]), between
+    )
 
 
 def walk(lines: Sequence[Line], before: str = "") -> Iterator[tuple[str, Line]]:
@@ -76,7 +86,9 @@ def walk(lines: Sequence[Line], before: str = "") -> Iterator[tuple[str, Line]]:
 def _read_names(pack: Path, models: Models) -> Names:
     """Return the French names of the codes that a field of each name may have."""
     names: dict[str, dict[str, str]] = {}
-    for field, nomenclature in sorted({found for model in models.values() for found in _find_nomenclatures("", model)}):
+    for field, nomenclature in sorted(
+        {found for model in models.values() for found in _find_nomenclatures("", model)}
+    ):
         text = (pack / "nomenclatures" / f"{nomenclature}.json").read_bytes()
         codes = msgspec.json.decode(text, type=Nomenclature).codes
         names.setdefault(field, {}).update((each.code, each.label) for each in codes)
@@ -93,7 +105,8 @@ def _find_nomenclatures(field: str, node: Node) -> Iterator[tuple[str, str]]:
 
 
 class _Options:
-    """The options of one rule. The compiler pops each one that it uses, so those that remain are mistakes."""
+    """The options of one rule. The compiler pops each one that it uses, so those that remain are
+    mistakes."""
 
     def __init__(self, line: Line, before: str) -> None:
         self.rest = dict(line)
@@ -115,7 +128,8 @@ class Compiler:
     """Compiles the rules of one use case in one step. `model` is what the use case becomes."""
 
     def __init__(self, rules: Rules, model: Object | None) -> None:
-        self._rules, self._model = rules, model
+        self._rules = rules
+        self._model = model
 
     def compile(self, lines: Sequence[Line], before: str = "") -> tuple[Rule, ...]:
         """Compile rules for the element at the path `before`. Raises ValueError, KeyError."""
@@ -124,13 +138,18 @@ class Compiler:
             options = _Options(line, before)
             rule = _VERBS[options.verb](self, options)
             if options.rest:
-                raise ValueError(f"conversion rule {options.verb} {options.field.name}: unknown {list(options.rest)}")
+                raise ValueError(
+                    f"conversion rule {options.verb} {options.field.name}: "
+                    f"unknown {list(options.rest)}"
+                )
             if rule is not None:
                 compiled.append(rule)
         return tuple(compiled)
 
     def _note(self, options: _Options) -> Note:
-        return Note(options.pop("label"), options.pop("into", ""), self._rules.names, options.way[-1])
+        return Note(
+            options.pop("label"), options.pop("into", ""), self._rules.names, options.way[-1]
+        )
 
     def _rows(self, options: _Options) -> Mapping[str, str]:
         return self._rules.codes[options.pop("by")]
@@ -145,11 +164,18 @@ class Compiler:
             back.setdefault(becomes, code)
         coarser = frozenset(code for code, becomes in rows.items() if back[becomes] != code)
         closed = options.pop("closed", False)
-        codes = CodeMap(back, closed=closed) if options.pop("back", False) else CodeMap(rows, coarser, closed)
-        return verbs.map_code(options.field, codes, self._optional_note(options), options.pop("beside", None))
+        codes = (
+            CodeMap(back, closed=closed)
+            if options.pop("back", False)
+            else CodeMap(rows, coarser, closed)
+        )
+        return verbs.map_code(
+            options.field, codes, self._optional_note(options), options.pop("beside", None)
+        )
 
     def _move(self, options: _Options) -> Rule | None:
-        to, note = options.pop_field("to"), self._optional_note(options)
+        to = options.pop_field("to")
+        note = self._optional_note(options)
         stays = find_node(self._model, options.field.name) and not find_node(self._model, to.name)
         return None if stays else verbs.move(options.field, to, note)
 
@@ -160,11 +186,13 @@ class Compiler:
     def _read_back(self, options: _Options) -> Rule:
         form = options.pop("form", "[A-Z]+ ?")  # a code; one of v1 ends with a blank
         if isinstance(node := find_node(self._model, options.field.name), Text) and node.codes:
-            form = "|".join(map(re.escape, node.codes))  # "Pays : SUISSE" is a person's text, and stays one
+            # "Pays : SUISSE" is a person's text, and stays one.
+            form = "|".join(map(re.escape, node.codes))
         return verbs.read_back(options.field, options.pop("label"), options.pop_field("from"), form)
 
     def _to_text(self, options: _Options) -> Rule:
-        unless, one_each = options.pop("unless", None), options.pop("one_each", False)
+        unless = options.pop("unless", None)
+        one_each = options.pop("one_each", False)
         return verbs.to_text(options.field, self._note(options), unless, one_each)
 
 
@@ -174,9 +202,13 @@ _VERBS: Final[Mapping[str, Callable[[Compiler, _Options], Rule | None]]] = {
     "differ": Compiler._differ,
     "move": Compiler._move,
     "derive": lambda own, rule: verbs.derive(rule.way, rule.pop_field("to"), own._rows(rule)),
-    "flag": lambda own, rule: verbs.flag(rule.way, rule.pop_field("to"), own._rows(rule), own._note(rule)),
+    "flag": lambda own, rule: verbs.flag(
+        rule.way, rule.pop_field("to"), own._rows(rule), own._note(rule)
+    ),
     "read": Compiler._read_back,
-    "each": lambda own, rule: verbs.each(rule.way, own.compile(rule.pop("rules"), f"{rule.field.name}.")),
+    "each": lambda own, rule: verbs.each(
+        rule.way, own.compile(rule.pop("rules"), f"{rule.field.name}.")
+    ),
     "erase": lambda _, rule: verbs.erase(rule.field, rule.pop("label")),
     "drop": lambda _, rule: verbs.drop(rule.field),
     "entry": lambda _, rule: verbs.add_entry(rule.way, rule.pop("key"), rule.pop("label")),

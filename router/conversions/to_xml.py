@@ -23,10 +23,12 @@ _PATH_MAX_CHARACTERS: Final = 256
 def write_xml(
     text: bytes, pack: Pack, is_whole: bool = True, max_bytes: int = MAX_WRITTEN_BYTES
 ) -> tuple[bytes, tuple[str, ...]]:
-    """Write a message, or a bare use case, as XML; return it with the fields that had to change. Raises Unwritable.
+    """Write a message, or a bare use case, as XML; return it with the fields that had to change.
+    Raises Unwritable.
 
-    A vertical tab or a form feed becomes a line break, any other forbidden character U+FFFD. An empty list is left out.
-    The envelope never changes: it holds the ids by which the sender knows the message.
+    A vertical tab or a form feed becomes a line break, any other forbidden character U+FFFD. An
+    empty list is left out. The envelope never changes: it holds the ids by which the sender knows
+    the message.
     """
     write = pack.xml.write_message if is_whole else pack.xml.write_case
     try:
@@ -58,7 +60,8 @@ def _repair(value: Any, path: str, lost: dict[str, None]) -> Any:
         return [_repair(item, path, lost) for item in value]
     if not isinstance(value, dict):
         return value
-    fields, is_last_step = {}, path in _FREE_CONTENT or len(path) > _PATH_MAX_CHARACTERS
+    fields = {}
+    is_last_step = path in _FREE_CONTENT or len(path) > _PATH_MAX_CHARACTERS
     for name, inner in value.items():
         inner_path = path if is_last_step else f"{path}.{safe_name(name)}".lstrip(".")
         if inner == []:

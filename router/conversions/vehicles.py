@@ -1,9 +1,11 @@
-"""Convert messages about vehicles between the fire service (RC-RI) and the health force (RS-RI, RS-SR).
+"""Convert messages about vehicles between the fire service (RC-RI) and the health force (RS-RI,
+RS-SR).
 
-Law (docs/concepts/conversions.md#vehicles): the fire service reads a status only for the engagement that the sender
-gave it for.
-The sender is told of each vehicle that an RC-RI lacks, and of each status that it gave and the RC-RI does not have.
-An RC-RI needs no earlier message. An RS-SR does: it names neither the vehicle's type nor the case's other vehicles.
+Law (docs/concepts/conversions.md#vehicles): the fire service reads a status only for the engagement
+that the sender gave it for.
+The sender is told of each vehicle that an RC-RI lacks, and of each status that it gave and the
+RC-RI does not have. An RC-RI needs no earlier message. An RS-SR does: it names neither the
+vehicle's type nor the case's other vehicles.
 """
 
 from collections.abc import Collection, Sequence
@@ -32,7 +34,8 @@ NAMED_MAX_CHARACTERS: Final = 256
 
 
 class Vehicle(Struct, frozen=True, array_like=True):
-    """A vehicle's last engagement, without free text. Times are in epoch seconds, by the sender's clock.
+    """A vehicle's last engagement, without free text. Times are in epoch seconds, by the sender's
+    clock.
 
     Workers of two versions share the stream: add a field only at the end, and with a default.
     """
@@ -50,7 +53,8 @@ class Vehicle(Struct, frozen=True, array_like=True):
     """Empty if it was too long to remember."""
     medical_level: str | None = None
     changed_at: float = 0
-    """When the last message was sent that changed the status, cancelled one, or ended an engagement."""
+    """When the last message was sent that changed the status, cancelled one, or ended an
+    engagement."""
     began_at: float = 0
     """An RS-SR dated before this belongs to a former engagement. 0 if there was none."""
     is_date_credible: bool = False
@@ -75,35 +79,47 @@ class Gathered(Struct, frozen=True):
 
 
 class _Clock(Struct, frozen=True):
-    """When a message was sent, and the latest time that a right clock can show now. Both are in epoch seconds."""
+    """When a message was sent, and the latest time that a right clock can show now. Both are in
+    epoch seconds."""
 
     sent_at: float
     horizon: float
 
     def is_before(self, time: float, mark: float) -> bool:
-        """Return whether a time precedes a remembered one. No real time precedes that of a clock that was ahead."""
+        """Return whether a time precedes a remembered one. No real time precedes that of a clock
+        that was ahead."""
         return time < mark and not time <= self.horizon < mark
 
     def is_late(self, mark: float) -> bool:
-        """Return whether the message was sent before a remembered time, as a retried or replayed one may be."""
+        """Return whether the message was sent before a remembered time, as a retried or replayed
+        one may be."""
         return self.is_before(self.sent_at, mark)
 
 
 def spread(body: Element) -> list[tuple[str, Element]]:
-    """Return an RS-RI and one RS-SR for each of its vehicles. `body` is an RC-RI that has the fields of RS-RI."""
+    """Return an RS-RI and one RS-SR for each of its vehicles. `body` is an RC-RI that has the
+    fields of RS-RI."""
     statuses = [
-        {"caseId": body["caseId"], "resourceId": vehicle["resourceId"], "state": dict(vehicle["state"][0])}
+        {
+            "caseId": body["caseId"],
+            "resourceId": vehicle["resourceId"],
+            "state": dict(vehicle["state"][0]),
+        }
         for vehicle in body["resource"]
     ]
     return [("resourcesInfo", body), *(("resourcesStatus", status) for status in statuses)]
 
 
-def gather(body: Element, context: Context, known: Fleet, cancels: bool, now: float = inf) -> Gathered:
+def gather(
+    body: Element, context: Context, known: Fleet, cancels: bool, now: float = inf
+) -> Gathered:
     """Make an RC-RI of an RS-RI or an RS-SR that has the fields of RC-RI. Raises NotConvertible.
 
     `now` is the hub's time in epoch seconds. Without it, the sender's clock counts as right.
     """
-    case = _Case(known, context, _Clock(parse_date_time(context.sent), now + CLOCK_TOLERANCE_SECONDS))
+    case = _Case(
+        known, context, _Clock(parse_date_time(context.sent), now + CLOCK_TOLERANCE_SECONDS)
+    )
     if "resource" in body:
         told = (case.cancel_list if cancels else case.take_list)(body["resource"])
     else:
@@ -117,18 +133,26 @@ def gather(body: Element, context: Context, known: Fleet, cancels: bool, now: fl
     return Gathered({"caseId": body["caseId"], "resource": told}, fleet, tuple(case.passed_over))
 
 
-def leave_out(body: Element, context: Context, types: Collection[str] | None, passed_over: Sequence[str] = ()) -> str:
-    """Remove from an RC-RI each vehicle without a status, or whose type is not in `types` (None: any).
+def leave_out(
+    body: Element, context: Context, types: Collection[str] | None, passed_over: Sequence[str] = ()
+) -> str:
+    """Remove from an RC-RI each vehicle without a status, or whose type is not in `types` (None:
+    any).
 
-    Return the cause for the sender's report about these vehicles and those of `passed_over`, or "" if there is none.
+    Return the cause for the sender's report about these vehicles and those of `passed_over`, or ""
+    if there is none.
     """
-    kept, missing = [], []
+    kept = []
+    missing = []
     for element in body["resource"]:
         has_type = "vehicleType" in element and (types is None or element["vehicleType"] in types)
         if has_type and "state" in element:
             kept.append(element)
         else:
-            missing.append(f"{element['resourceId'][:NAMED_MAX_CHARACTERS]} ({'state' if has_type else 'vehicleType'})")
+            missing.append(
+                f"{element['resourceId'][:NAMED_MAX_CHARACTERS]} "
+                f"({'state' if has_type else 'vehicleType'})"
+            )
     body["resource"] = kept
     if missing:
         context.lost["resource"] = None
@@ -138,43 +162,59 @@ def leave_out(body: Element, context: Context, types: Collection[str] | None, pa
     else:
         return ""
     sentences += ["status_passed_over"] if passed_over else []
-    french, english = (" ".join(half) for half in zip(*(SENTENCES[name] for name in sentences), strict=True))
+    french, english = (
+        " ".join(half) for half in zip(*(SENTENCES[name] for name in sentences), strict=True)
+    )
     others = [identifier[:NAMED_MAX_CHARACTERS] for identifier in passed_over]
-    return Cause.of_sentences((french, english), {"vehicles": _enumerate(missing), "others": _enumerate(others)})
+    return Cause.of_sentences(
+        (french, english), {"vehicles": _enumerate(missing), "others": _enumerate(others)}
+    )
 
 
 class _Case:
-    """The vehicles of a case while one message changes them. Each public method returns the vehicles to tell."""
+    """The vehicles of a case while one message changes them. Each public method returns the
+    vehicles to tell."""
 
     def __init__(self, known: Fleet, context: Context, clock: _Clock) -> None:
-        self._context, self._clock = context, clock
+        self._context = context
+        self._clock = clock
         self.vehicles = {each.id: each for each in known.vehicles}
         self.listed_at = known.listed_at
         self.passed_over: dict[str, None] = {}
 
     def take_list(self, elements: list[Element]) -> list[Element]:
-        """Apply an RS-RI. A late one begins and ends no engagement, and the listed vehicles complete it."""
-        clock, known, is_late = self._clock, dict(self.vehicles), self._clock.is_late(self.listed_at)
+        """Apply an RS-RI. A late one begins and ends no engagement, and the listed vehicles
+        complete it."""
+        clock = self._clock
+        known = dict(self.vehicles)
+        is_late = self._clock.is_late(self.listed_at)
         if not is_late:
             self.listed_at = clock.sent_at
             self.vehicles |= {each.id: self._end(each) for each in known.values() if each.is_listed}
         told = {}
         # A vehicle may be listed once for each of its engagements: the record keeps the last.
-        order = sorted(enumerate(elements), key=lambda each: (_parse_date(each[1]), "state" not in each[1]))
+        order = sorted(
+            enumerate(elements), key=lambda each: (_parse_date(each[1]), "state" not in each[1])
+        )
         for place, element in order:
             vehicle = _read(element)
             before = known.get(vehicle.id)
-            if (twin := self.vehicles.get(vehicle.id)) is not None and _is_same_engagement(twin, vehicle):
+            if (twin := self.vehicles.get(vehicle.id)) is not None and _is_same_engagement(
+                twin, vehicle
+            ):
                 before = twin  # this list has the engagement twice
             if before is not None and _is_same_engagement(before, vehicle):
                 vehicle = before if is_late else _describe(before, vehicle)
-            elif before is not None and (is_late or (not before.is_listed and clock.is_late(before.changed_at))):
+            elif before is not None and (
+                is_late or (not before.is_listed and clock.is_late(before.changed_at))
+            ):
                 self.passed_over[vehicle.id] = None
                 continue
             elif vehicle.id in self.vehicles:
                 vehicle = self._begin_anew(vehicle, element.get("state", ()))
             if states := self._pop_states(element):
-                # One that is dated ahead would hide the real ones, of this list or of an earlier message.
+                # One that is dated ahead would hide the real ones, of this list or of an earlier
+                # message.
                 limit = clock.sent_at + CLOCK_TOLERANCE_SECONDS
                 real = [each for each in states if _parse_date(each) <= limit]
                 if real or not vehicle.is_date_credible:
@@ -188,16 +228,25 @@ class _Case:
 
     def cancel_list(self, elements: list[Element]) -> list[Element]:
         """End the engagements that a cancelled RS-RI names, unless a newer list has them."""
-        clock, known, told = self._clock, dict(self.vehicles), []
+        clock = self._clock
+        known = dict(self.vehicles)
+        told = []
         for element in elements:
-            vehicle, states = _read(element), self._pop_states(element)
-            before, state = known.get(vehicle.id, vehicle), states[-1] if states else None
-            is_former = _parse_date(element) < _parse_time(before.engaged_at) or _have_other_ids(before, vehicle)
-            if is_former and before.state not in states:  # else a later RC-RI would repeat the cancelled status
+            vehicle = _read(element)
+            states = self._pop_states(element)
+            before = known.get(vehicle.id, vehicle)
+            state = states[-1] if states else None
+            is_former = _parse_date(element) < _parse_time(before.engaged_at) or _have_other_ids(
+                before, vehicle
+            )
+            # Else a later RC-RI would repeat the cancelled status.
+            if is_former and before.state not in states:
                 told.append(_with_state(element, state))
                 continue
-            if state is None and before.state is not None:  # RC-RI cannot name a vehicle without one
-                element, state = element | {"datetime": before.engaged_at}, before.state
+            # RC-RI cannot name a vehicle without one.
+            if state is None and before.state is not None:
+                element = element | {"datetime": before.engaged_at}
+                state = before.state
             told.append(_with_state(element, state))
             if not clock.is_late(self.listed_at):
                 self.vehicles[vehicle.id] = self._end(before)
@@ -213,10 +262,15 @@ class _Case:
         return self._recall_listed()
 
     def cancel_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
-        """Apply a cancelled RS-SR. Its RC-RI has this vehicle alone, or it would cancel the others too."""
-        own, is_outdated = vehicle.state or {}, self._is_outdated(vehicle, state)
-        delay = _parse_date(state) - _parse_date(own)  # a Cancel may have the date of its own sending
-        if own.get("status") == state.get("status") and (delay == 0 or (delay > 0 and not is_outdated)):
+        """Apply a cancelled RS-SR. Its RC-RI has this vehicle alone, or it would cancel the others
+        too."""
+        own = vehicle.state or {}
+        is_outdated = self._is_outdated(vehicle, state)
+        # A Cancel may have the date of its own sending.
+        delay = _parse_date(state) - _parse_date(own)
+        if own.get("status") == state.get("status") and (
+            delay == 0 or (delay > 0 and not is_outdated)
+        ):
             self.vehicles[vehicle.id] = self._forget_status(vehicle)
         elif is_outdated:
             self.passed_over[vehicle.id] = None
@@ -226,30 +280,41 @@ class _Case:
         return [_with_state(self._recall(vehicle), state)]
 
     def _give(self, vehicle: Vehicle, state: Element) -> Vehicle:
-        """Return the vehicle with this status, or as it is if the message is late or the status older than its own."""
-        clock, date = self._clock, _parse_date(state)
+        """Return the vehicle with this status, or as it is if the message is late or the status
+        older than its own."""
+        clock = self._clock
+        date = _parse_date(state)
         is_older = vehicle.is_date_credible and date < _parse_date(vehicle.state or {})
         if state == vehicle.state or is_older or clock.is_late(vehicle.changed_at):
             return vehicle
         is_credible = date <= min(clock.sent_at, clock.horizon)
-        return structs.replace(vehicle, state=dict(state), changed_at=clock.sent_at, is_date_credible=is_credible)
+        return structs.replace(
+            vehicle, state=dict(state), changed_at=clock.sent_at, is_date_credible=is_credible
+        )
 
     def _check_told(self, vehicle: Vehicle, given: Element) -> None:
         if vehicle.state != given:
             self.passed_over[vehicle.id] = None
 
     def _is_outdated(self, vehicle: Vehicle, state: Element) -> bool:
-        """Return whether an RS-SR was sent before the vehicle's last change, or belongs to a former engagement."""
+        """Return whether an RS-SR was sent before the vehicle's last change, or belongs to a former
+        engagement."""
         clock = self._clock
-        return clock.is_late(vehicle.changed_at) or clock.is_before(_parse_date(state), vehicle.began_at)
+        return clock.is_late(vehicle.changed_at) or clock.is_before(
+            _parse_date(state), vehicle.began_at
+        )
 
     def _forget_status(self, vehicle: Vehicle) -> Vehicle:
-        changed_at = vehicle.changed_at if self._clock.is_late(vehicle.changed_at) else self._clock.sent_at
+        changed_at = (
+            vehicle.changed_at if self._clock.is_late(vehicle.changed_at) else self._clock.sent_at
+        )
         return structs.replace(vehicle, state=None, changed_at=changed_at, is_date_credible=False)
 
     def _begin_anew(self, vehicle: Vehicle, states: Sequence[Element]) -> Vehicle:
-        """Return an engagement that follows another one. A time that both have does not say when it began."""
-        engaged_at, sent_at = _parse_time(vehicle.engaged_at), self._clock.sent_at
+        """Return an engagement that follows another one. A time that both have does not say when it
+        began."""
+        engaged_at = _parse_time(vehicle.engaged_at)
+        sent_at = self._clock.sent_at
         is_own_time = engaged_at != _parse_time(self.vehicles[vehicle.id].engaged_at)
         began_at = min(sent_at, engaged_at if is_own_time else inf, *map(_parse_date, states))
         return structs.replace(vehicle, changed_at=sent_at, began_at=began_at)
@@ -285,7 +350,8 @@ class _Case:
 
 def _read(element: Element) -> Vehicle:
     """Return a vehicle of an RS-RI as a first engagement that has no status yet."""
-    mission, name = element.get("missionId") or element.get("operationId"), element.get("name") or None
+    mission = element.get("missionId") or element.get("operationId")
+    name = element.get("name") or None
     return Vehicle(
         element["resourceId"],
         element.get("datetime"),
@@ -293,7 +359,8 @@ def _read(element: Element) -> Vehicle:
         element.get("vehicleType"),
         is_listed=True,
         mission_hash=blake2b(mission.encode(), digest_size=6).hexdigest() if mission else "",
-        name="" if name and len(name) > NAME_MAX_CHARACTERS else name,  # a part of a name may be another vehicle's
+        # A part of a name may be another vehicle's.
+        name="" if name and len(name) > NAME_MAX_CHARACTERS else name,
         medical_level=get(element, ("team", "medicalLevel")),
     )
 
@@ -302,14 +369,23 @@ def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
     """Return a known engagement with the description that a newer list gives."""
     request_id, mission_hash = (new or old for old, new in _pair_ids(known, listed))
     known = structs.replace(known, request_id=request_id, mission_hash=mission_hash)
-    return structs.replace(known, type=listed.type, name=listed.name, medical_level=listed.medical_level)
+    return structs.replace(
+        known, type=listed.type, name=listed.name, medical_level=listed.medical_level
+    )
 
 
 def _is_same_engagement(known: Vehicle, listed: Vehicle) -> bool:
-    """Return whether a list goes on with an engagement. An id may come later, but not once the vehicle has finished."""
+    """Return whether a list goes on with an engagement. An id may come later, but not once the
+    vehicle has finished."""
     has_new_id = any(new and not old for old, new in _pair_ids(known, listed))
-    is_anew = _have_other_ids(known, listed) or (has_new_id and (known.state or {}).get("status") in FINAL_STATUSES)
-    return known.is_listed and _parse_time(known.engaged_at) == _parse_time(listed.engaged_at) and not is_anew
+    is_anew = _have_other_ids(known, listed) or (
+        has_new_id and (known.state or {}).get("status") in FINAL_STATUSES
+    )
+    return (
+        known.is_listed
+        and _parse_time(known.engaged_at) == _parse_time(listed.engaged_at)
+        and not is_anew
+    )
 
 
 def _have_other_ids(known: Vehicle, listed: Vehicle) -> bool:
@@ -321,7 +397,8 @@ def _pair_ids(known: Vehicle, listed: Vehicle) -> tuple[tuple[str | None, str | 
 
 
 def _with_state(element: Element, state: Element | None) -> Element:
-    """Return a vehicle with a copy of the status: later rules change the message in place, and not the record."""
+    """Return a vehicle with a copy of the status: later rules change the message in place, and not
+    the record."""
     return element if state is None else element | {"state": dict(state)}
 
 
@@ -338,11 +415,14 @@ def _parse_time(text: str | None) -> float:
 
 
 def _enumerate(names: Sequence[str]) -> str:
-    return ", ".join(names[:NAMED_MAX]) + (f" (+{len(names) - NAMED_MAX})" if len(names) > NAMED_MAX else "")
+    return ", ".join(names[:NAMED_MAX]) + (
+        f" (+{len(names) - NAMED_MAX})" if len(names) > NAMED_MAX else ""
+    )
 
 
 def _bound(fleet: Fleet) -> Fleet:
-    """Forget the vehicles that are no longer listed if the fleet is too large. Raises NotConvertible if it still is."""
+    """Forget the vehicles that are no longer listed if the fleet is too large. Raises
+    NotConvertible if it still is."""
     if len(msgspec.json.encode(fleet)) <= FLEET_MAX_BYTES:
         return fleet
     fleet = Fleet(tuple(each for each in fleet.vehicles if each.is_listed), fleet.listed_at)

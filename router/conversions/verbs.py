@@ -1,7 +1,8 @@
-"""The verbs of the rules (docs/reference/conversion-rules.md#rules). Each builds a function that changes one element.
+"""The verbs of the rules (docs/reference/conversion-rules.md#rules). Each builds a function that
+changes one element.
 
-Law: a rule that removes a value or makes it coarser names the field in `Context.lost`. A rule that makes up a value
-names the field in `Context.filled`.
+Law: a rule that removes a value or makes it coarser names the field in `Context.lost`. A rule that
+makes up a value names the field in `Context.filled`.
 """
 
 import re
@@ -17,14 +18,16 @@ _NUMBER: Final = re.compile(r"-?\d{1,15}(\.\d{1,15})?", re.ASCII).fullmatch
 
 
 class Field(Struct, frozen=True):
-    """`way` leads to a field from the rule's element. `name` is its path from the use case, for `lost` and `filled`."""
+    """`way` leads to a field from the rule's element. `name` is its path from the use case, for
+    `lost` and `filled`."""
 
     way: Way
     name: str
 
 
 class Note(Struct, frozen=True):
-    """How a value becomes text: its label, the field that takes the text, and the French names of its codes."""
+    """How a value becomes text: its label, the field that takes the text, and the French names of
+    its codes."""
 
     label: str
     into: str = ""
@@ -32,11 +35,14 @@ class Note(Struct, frozen=True):
     field: str = ""
 
     def write(self, value: Any, element: Element, context: Context) -> None:
-        context.write_note(element, self.into, render(self.label, name_code(self.names, self.field, value)))
+        context.write_note(
+            element, self.into, render(self.label, name_code(self.names, self.field, value))
+        )
 
 
 class CodeMap(Struct, frozen=True):
-    """`coarser` are the codes that say more than what they become. `closed`: a code without a row is removed."""
+    """`coarser` are the codes that say more than what they become. `closed`: a code without a row
+    is removed."""
 
     rows: Mapping[str, str]
     coarser: frozenset[str] = frozenset()
@@ -45,7 +51,10 @@ class CodeMap(Struct, frozen=True):
 
 def map_code(field: Field, codes: CodeMap, note: Note | None, beside: str | None) -> Rule:
     """Replace a code. `beside` is a neighbour field whose value tells equal codes apart."""
-    parents, leaf, rows, closed = field.way[:-1], field.way[-1], codes.rows, codes.closed
+    parents = field.way[:-1]
+    leaf = field.way[-1]
+    rows = codes.rows
+    closed = codes.closed
 
     def rule(element: Element, context: Context) -> None:
         holder: Any = element
@@ -71,8 +80,10 @@ def map_code(field: Field, codes: CodeMap, note: Note | None, beside: str | None
 
 
 def move(field: Field, to: Field, note: Note | None) -> Rule:
-    """Move a value to another field. A value that it replaces there is lost, or becomes the note."""
-    way, to_way = field.way, to.way
+    """Move a value to another field. A value that it replaces there is lost, or becomes the
+    note."""
+    way = field.way
+    to_way = to.way
 
     def rule(element: Element, context: Context) -> None:
         value = take(element, way)
@@ -100,9 +111,12 @@ def drop(field: Field) -> Rule:
 
 
 def to_text(field: Field, note: Note, unless: Any, one_each: bool) -> Rule:
-    """Replace a field by text, or each element of a list by its own text. The value `unless` needs no text,
-    except where the sender's own text has a line with this label, which `read_back` would take for the hub's."""
-    way, into = field.way, tuple(note.into.split("."))
+    """Replace a field by text, or each element of a list by its own text. The value `unless` needs
+    no text, except where the sender's own text has a line with this label, which `read_back` would
+    take for the hub's.
+    """
+    way = field.way
+    into = tuple(note.into.split("."))
 
     def rule(element: Element, context: Context) -> None:
         if (value := take(element, way)) is None:
@@ -119,10 +133,12 @@ def to_text(field: Field, note: Note, unless: Any, one_each: bool) -> Rule:
 
 
 def differ(field: Field, like: Way, note: Note, rows: Mapping[str, str] | None) -> Rule:
-    """Remove a value that repeats the one at `like`, or that follows from it by `rows`. Make text of what differs."""
+    """Remove a value that repeats the one at `like`, or that follows from it by `rows`. Make text
+    of what differs."""
 
     def rule(element: Element, context: Context) -> None:
-        value, other = get(element, field.way), get(element, like)
+        value = get(element, field.way)
+        other = get(element, like)
         if value is None:
             return
         own: Any = None if value == (other if rows is None else _follow(other, rows)) else value
@@ -139,11 +155,15 @@ def differ(field: Field, like: Way, note: Note, rows: Mapping[str, str] | None) 
 
 
 def read_back(field: Field, label: str, source: Field, form: str) -> Rule:
-    """Give a field the value that an earlier conversion wrote as text, and take that line out. The last one counts.
+    """Give a field the value that an earlier conversion wrote as text, and take that line out. The
+    last one counts.
 
     The value matches the pattern `form`. It stands alone, or in brackets behind its French name.
     """
-    line = re.compile(rf"^{re.escape(label)} : (?:.{{1,80}} \((?=.{{1,80}}\)$))?({form})\)?$", re.MULTILINE | re.ASCII)
+    line = re.compile(
+        rf"^{re.escape(label)} : (?:.{{1,80}} \((?=.{{1,80}}\)$))?({form})\)?$",
+        re.MULTILINE | re.ASCII,
+    )
 
     def rule(element: Element, context: Context) -> None:
         found = get(element, source.way)
@@ -242,7 +262,8 @@ def add_entry(way: Way, key: str, label: str) -> Rule:
 
 
 def join(field: Field) -> Rule:
-    """Join several notes into one, each on its own line with its time: some recipients show only the first note."""
+    """Join several notes into one, each on its own line with its time: some recipients show only
+    the first note."""
 
     def rule(element: Element, context: Context) -> None:
         notes = get(element, field.way)
@@ -273,7 +294,8 @@ def restore_id(way: Way) -> Rule:
 
 def reshape(field: Field, wanted: str) -> Rule:
     """Change the form of a value: a list or its first element, a number or its text."""
-    way, form = field.way, _FORMS[wanted]
+    way = field.way
+    form = _FORMS[wanted]
 
     def rule(element: Element, context: Context) -> None:
         if (value := get(element, way)) is None:

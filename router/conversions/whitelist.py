@@ -33,7 +33,9 @@ def _project(element: Element, shape: Shape, before: str, context: Context) -> N
     for field, value in element.items():
         inner = shape.get(field, _NOTHING)
         if inner is None:
-            if type(value) in _PLAIN or (type(value) is list and _PLAIN.issuperset(map(type, value))):
+            if type(value) in _PLAIN or (
+                type(value) is list and _PLAIN.issuperset(map(type, value))
+            ):
                 continue
         elif type(value) is dict and inner:
             _project(value, inner, f"{before}{field}.", context)

@@ -1,12 +1,13 @@
 """Which worker reads which queue (docs/delivery.md#assignment).
 
-Law: this is computed from names alone, so all workers that see the same names agree without a coordinator. Each queue
-has an owner and a stand-by. The stand-by is the worker that owns the queue if the owner dies, so a death moves a queue
-once. A worker gives a queue up only to an owner that is already subscribed.
+Law: this is computed from names alone, so all workers that see the same names agree without a
+coordinator. Each queue has an owner and a stand-by. The stand-by is the worker that owns the queue
+if the owner dies, so a death moves a queue once. A worker gives a queue up only to an owner that is
+already subscribed.
 
-Owners are chosen by rendezvous hashing with equal loads: of all pairs of queue and worker the heaviest first, skipping
-workers that have their share. Plain rendezvous hashing leaves a worker of four without any of eight queues in one case
-of ten.
+Owners are chosen by rendezvous hashing with equal loads: of all pairs of queue and worker the
+heaviest first, skipping workers that have their share. Plain rendezvous hashing leaves a worker of
+four without any of eight queues in one case of ten.
 """
 
 from collections.abc import Collection, Mapping, Sequence, Set
@@ -37,7 +38,8 @@ def worker_of(tag: str) -> str | None:
 
 
 class QueueConsumers(Struct, frozen=True):
-    """The workers that are subscribed to a queue, and the one that the broker delivers to. Up to some seconds old."""
+    """The workers that are subscribed to a queue, and the one that the broker delivers to. Up to
+    some seconds old."""
 
     workers: frozenset[str] = frozenset()
     active: str | None = None
@@ -47,14 +49,16 @@ NOBODY: Final = QueueConsumers()
 
 
 class Readers(Struct, frozen=True):
-    """The workers that should be subscribed to a queue. `standby` is None where there is only one worker."""
+    """The workers that should be subscribed to a queue. `standby` is None where there is only one
+    worker."""
 
     owner: str
     standby: str | None
 
 
 def readers(queues: Sequence[str], workers: Collection[str], salt: str) -> dict[str, Readers]:
-    """Assign an owner and a stand-by to each queue. The loads of the `workers` (at least one) differ by one at most.
+    """Assign an owner and a stand-by to each queue. The loads of the `workers` (at least one)
+    differ by one at most.
 
     `salt` is the vhost: otherwise the same workers would have one queue more in each vhost.
     """
@@ -72,8 +76,11 @@ def readers(queues: Sequence[str], workers: Collection[str], salt: str) -> dict[
     return {queue: Readers(owner, without[owner].get(queue)) for queue, owner in owners.items()}
 
 
-def _owners(queues: int, workers: Collection[str], pairs: Sequence[tuple[bytes, str, str]]) -> dict[str, str]:
-    """Assign queues greedily by weight. Each worker gets an even share, and some get one of the queues left over."""
+def _owners(
+    queues: int, workers: Collection[str], pairs: Sequence[tuple[bytes, str, str]]
+) -> dict[str, str]:
+    """Assign queues greedily by weight. Each worker gets an even share, and some get one of the
+    queues left over."""
     if not workers:
         return {}
     share, left_over = divmod(queues, len(workers))
@@ -110,12 +117,15 @@ class Move(Enum):
 
 
 UNHURRIED: Final = frozenset((Move.STAND_IN, Move.HAND_OVER, Move.GIVE_UP))
-"""Moves that need two identical readings, so that a half-finished membership change moves no queue."""
+"""Moves that need two identical readings, so that a half-finished membership change moves no
+queue."""
 
 
 def move(me: str, wanted: Readers, now: QueueConsumers, held: bool) -> Move | None:
-    """Return what worker `me` must do about a queue, or None. `held` means that it is subscribed to the queue."""
-    mine, second = wanted.owner == me, wanted.standby == me
+    """Return what worker `me` must do about a queue, or None. `held` means that it is subscribed to
+    the queue."""
+    mine = wanted.owner == me
+    second = wanted.standby == me
     if held:
         if mine:
             return None
@@ -130,38 +140,49 @@ def move(me: str, wanted: Readers, now: QueueConsumers, held: bool) -> Move | No
         return Move.OWN
     if not second:
         return None
-    # Behind the owner, so that the owner is the next in line. Before the owner only where the queue has no consumer.
+    # Behind the owner, so that the owner is the next in line. Before the owner only where the queue
+    # has no consumer.
     if wanted.owner in now.workers:
         return Move.STAND_BY
     return None if now.workers else Move.STAND_IN
 
 
 AWAY_SECONDS: Final = 10.0
-"""After readings have failed for this long, a worker assumes that it is alone. After this long without a consumer,
-a queue is consumed by any worker that notices."""
+"""After readings have failed for this long, a worker assumes that it is alone. After this long
+without a consumer, a queue is consumed by any worker that notices.
+"""
 YOUNG_SECONDS: Final = 10.0
-"""For this long after its start a worker assumes that its siblings are running: they start together, and the broker may
-list new consumers 5 s late."""
+"""For this long after its start a worker assumes that its siblings are running: they start
+together, and the broker may list new consumers 5 s late.
+"""
 EAGER_SECONDS: Final = 15.0
 """After a change of workers or queues, a worker lists the consumers each second for this long."""
 RESTLESS_INTERVAL_SECONDS: Final = 5.0
-"""The interval between two listings after that, while some queue is not with its owner and its stand-by."""
+"""The interval between two listings after that, while some queue is not with its owner and its
+stand-by."""
 LISTING_SECONDS_PER_QUEUE: Final = 0.001
-"""A listing costs the broker about half of this for each client. All workers together list no more often than this
-allows, so that they never take more than half a core (docs/how-to/scale.md#limits)."""
+"""A listing costs the broker about half of this for each client. All workers together list no more
+often than this allows, so that they never take more than half a core (docs/how-to/scale.md#limits).
+"""
 CALM_INTERVAL_SECONDS: Final = 60.0
-"""Otherwise all workers together list the consumers once in this time, because a listing is costly for the broker."""
+"""Otherwise all workers together list the consumers once in this time, because a listing is costly
+for the broker."""
 
 
 class Assignment:
     """Decides which queues of a vhost one worker consumes, from readings of the broker's consumers.
 
-    Each of `groups` is spread over the workers separately. `siblings` are the workers of the same supervisor, including
-    this one. Times are monotonic seconds.
+    Each of `groups` is spread over the workers separately. `siblings` are the workers of the same
+    supervisor, including this one. Times are monotonic seconds.
     """
 
-    def __init__(self, me: str, siblings: Set[str], groups: Sequence[Sequence[str]], salt: str) -> None:
-        self.me, self._siblings, self._groups, self._salt = me, siblings, groups, salt
+    def __init__(
+        self, me: str, siblings: Set[str], groups: Sequence[Sequence[str]], salt: str
+    ) -> None:
+        self.me = me
+        self._siblings = siblings
+        self._groups = groups
+        self._salt = salt
         self._workers: frozenset[str] = frozenset()
         self._readers: dict[str, Readers] = {}
         self.begin(0.0)
@@ -179,13 +200,18 @@ class Assignment:
     def needs_listing(self, now: float) -> bool:
         """Return whether the consumers should be listed now. Call it once a second."""
         if not self._workers:
-            return True  # the queues have changed, and a new client's messages wait for this listing
+            # The queues have changed, and a new client's messages wait for this listing.
+            return True
         queues = sum(map(len, self._groups))
         if now - self._listed_at < LISTING_SECONDS_PER_QUEUE * queues * len(self._workers):
             return False
         if self._failing_since is not None or now - self._changed_at < EAGER_SECONDS:
             return True
-        interval_seconds = CALM_INTERVAL_SECONDS * len(self._workers) if self.is_calm else RESTLESS_INTERVAL_SECONDS
+        interval_seconds = (
+            CALM_INTERVAL_SECONDS * len(self._workers)
+            if self.is_calm
+            else RESTLESS_INTERVAL_SECONDS
+        )
         return now - self._read_at >= interval_seconds
 
     def begin(self, now: float) -> None:
@@ -195,31 +221,46 @@ class Assignment:
         """When the last listing ended, even if it failed."""
         self._failing_since: float | None = None
         self.is_calm = False
-        """Whether the last reading shows every queue, also those of other workers, with its owner and its stand-by."""
+        """Whether the last reading shows every queue, also those of other workers, with its owner
+        and its stand-by."""
         self._seen: frozenset[str] = frozenset()
         self._asked: dict[str, Move] = {}
         self._deserted: dict[str, float] = {}
         """Since when a queue has had no consumer."""
         self._handed_over: dict[str, float] = {}
-        """When each queue was handed over, while readings still show it as this worker's. Readings can be stale, so the
-        queue is not handed over again for a while."""
+        """When each queue was handed over, while readings still show it as this worker's. Readings
+        can be stale, so the queue is not handed over again for a while.
+        """
         self.settled = False
-        """Whether the last reading shows each queue with its reader, as far as this worker can tell."""
+        """Whether the last reading shows each queue with its reader, as far as this worker can
+        tell."""
 
-    def moves(self, seen: Mapping[str, QueueConsumers] | None, held: Set[str], now: float) -> dict[str, Move]:
-        """Return the moves to make now, by queue. `seen` is None if the reading failed; `held` are the subscriptions.
+    def moves(
+        self, seen: Mapping[str, QueueConsumers] | None, held: Set[str], now: float
+    ) -> dict[str, Move]:
+        """Return the moves to make now, by queue. `seen` is None if the reading failed; `held` are
+        the subscriptions.
 
-        A failed reading changes nothing. After 10 s without one the worker subscribes to all other queues too.
+        A failed reading changes nothing. After 10 s without one the worker subscribes to all other
+        queues too.
         """
         self._listed_at = now
         if seen is not None:
-            self._read_at, self._failing_since = now, None
+            self._read_at = now
+            self._failing_since = None
             self._seen = frozenset().union(*(each.workers for each in seen.values()))
         elif self._failing_since is None:
-            self._failing_since = max(self._read_at, now - 1.0)  # readings are a second apart while they matter
+            # Readings are a second apart while they matter.
+            self._failing_since = max(self._read_at, now - 1.0)
         if self._failing_since is not None and now - self._failing_since >= AWAY_SECONDS:
-            self._asked, self.settled = {}, True
-            return {queue: Move.STAND_IN for group in self._groups for queue in group if queue not in held}
+            self._asked = {}
+            self.settled = True
+            return {
+                queue: Move.STAND_IN
+                for group in self._groups
+                for queue in group
+                if queue not in held
+            }
         wanted = self._wanted(now)
         listed = _with_owner_active(seen or {}, wanted)
         asked = {
@@ -228,8 +269,15 @@ class Assignment:
             if (found := move(self.me, each, listed.get(queue, NOBODY), queue in held)) is not None
         }
         if seen is not None:
-            self._deserted = {queue: self._deserted.get(queue, now) for queue in wanted.keys() - seen.keys() - held}
-            asked = {queue: Move.STAND_IN for queue, at in self._deserted.items() if now - at >= AWAY_SECONDS} | asked
+            self._deserted = {
+                queue: self._deserted.get(queue, now)
+                for queue in wanted.keys() - seen.keys() - held
+            }
+            asked = {
+                queue: Move.STAND_IN
+                for queue, at in self._deserted.items()
+                if now - at >= AWAY_SECONDS
+            } | asked
             self._handed_over = {
                 queue: at
                 for queue, at in self._handed_over.items()
@@ -238,7 +286,8 @@ class Assignment:
         due = {
             queue: found
             for queue, found in asked.items()
-            if found not in UNHURRIED or (self._asked.get(queue) is found and queue not in self._handed_over)
+            if found not in UNHURRIED
+            or (self._asked.get(queue) is found and queue not in self._handed_over)
         }
         alone = self._workers == {self.me}
         mine = (queue for queue, each in wanted.items() if each.owner == self.me)
@@ -250,8 +299,11 @@ class Assignment:
                 and all(listed.get(queue, NOBODY).active == self.me for queue in mine)
             )
         )
-        self.is_calm = not asked and all(_is_as(each, listed.get(queue, NOBODY)) for queue, each in wanted.items())
-        # Keep earlier requests after a failed reading: with a sick node in the cluster, every other one may fail.
+        self.is_calm = not asked and all(
+            _is_as(each, listed.get(queue, NOBODY)) for queue, each in wanted.items()
+        )
+        # Keep earlier requests after a failed reading: with a sick node in the cluster, every other
+        # one may fail.
         self._asked = asked if seen is not None else self._asked | asked
         return due
 
@@ -287,8 +339,10 @@ def _is_as(wanted: Readers, now: QueueConsumers) -> bool:
 def _with_owner_active(
     seen: Mapping[str, QueueConsumers], wanted: Mapping[str, Readers]
 ) -> Mapping[str, QueueConsumers]:
-    """Name the owner as the active consumer of `dispatch.unknown`, where the broker delivers to all consumers."""
-    now, readers = seen.get(UNKNOWN_QUEUE), wanted.get(UNKNOWN_QUEUE)
+    """Name the owner as the active consumer of `dispatch.unknown`, where the broker delivers to all
+    consumers."""
+    now = seen.get(UNKNOWN_QUEUE)
+    readers = wanted.get(UNKNOWN_QUEUE)
     if now is None or readers is None or readers.owner not in now.workers:
         return seen
     return {**seen, UNKNOWN_QUEUE: QueueConsumers(now.workers, readers.owner)}

@@ -1,7 +1,8 @@
 """How many clients one cluster can carry (docs/how-to/scale.md#limits). Pure.
 
-A change that adds clients gets a warning near a limit, and is refused beyond one that the broker enforces.
-The directory keeps some space free for other changes, so that a full hub can still block and remove clients.
+A change that adds clients gets a warning near a limit, and is refused beyond one that the broker
+enforces. The directory keeps some space free for other changes, so that a full hub can still block
+and remove clients.
 """
 
 from collections import Counter
@@ -14,36 +15,48 @@ from router.core.directory.version import Content, Version, content_of
 from router.settings.strict import SettingsFault
 
 TESTED_MAX_CLIENTS: Final = 1000
-"""The largest hub that has been measured. A client counts once for each vhost in which it has queues."""
+"""The largest hub that has been measured. A client counts once for each vhost in which it has
+queues."""
 VHOST_MAX_CLIENTS: Final = 2000
-"""A worker may need a channel for each client of a vhost, and RabbitMQ gives a connection 2 047 (`channel_max`)."""
+"""A worker may need a channel for each client of a vhost, and RabbitMQ gives a connection 2 047
+(`channel_max`)."""
 DIRECTORY_WARNING_RATIO: Final = 0.8
 DIRECTORY_FULL_RATIO: Final = 0.95
 """No client is added beyond this part of the largest message. Blocks and removals need the rest."""
 GUIDE: Final = "see docs/how-to/scale.md"
 
 
-def capacity_warnings(version: Version, before: Version | None, max_message_bytes: int) -> Iterator[str]:
+def capacity_warnings(
+    version: Version, before: Version | None, max_message_bytes: int
+) -> Iterator[str]:
     """Yield a line for each limit that a version with more clients comes close to."""
     clients = _clients_by_vhost(version.content).total()
     if clients <= _clients_by_vhost(content_of(before)).total():
         return
     if clients > TESTED_MAX_CLIENTS:
         yield (
-            f"warning: the vhosts have {clients} clients in all. Beyond {TESTED_MAX_CLIENTS} the broker's management"
+            f"warning: the vhosts have {clients} clients in all. "
+            f"Beyond {TESTED_MAX_CLIENTS} the broker's management"
             f" API may become too slow for health and overdue notices; {GUIDE}"
         )
     used_ratio = _size_bytes(version) / max_message_bytes
     if used_ratio >= DIRECTORY_WARNING_RATIO:
-        yield f"warning: the directory has {used_ratio:.0%} of the largest size that the broker stores; {GUIDE}"
+        yield (
+            f"warning: the directory has {used_ratio:.0%} of the largest size that the broker "
+            f"stores; {GUIDE}"
+        )
 
 
-def capacity_faults(version: Version, before: Version | None, max_message_bytes: int) -> Iterator[SettingsFault]:
+def capacity_faults(
+    version: Version, before: Version | None, max_message_bytes: int
+) -> Iterator[SettingsFault]:
     """Yield a fault for each limit of the broker that a version would exceed."""
     clients_before = _clients_by_vhost(content_of(before))
     for vhost, clients in _clients_by_vhost(version.content).items():
         if clients > max(VHOST_MAX_CLIENTS, clients_before[vhost]):
-            yield SettingsFault(f"vhost {vhost}", f"would have {clients} clients", f"{VHOST_MAX_CLIENTS}; {GUIDE}")
+            yield SettingsFault(
+                f"vhost {vhost}", f"would have {clients} clients", f"{VHOST_MAX_CLIENTS}; {GUIDE}"
+            )
     size_bytes = _size_bytes(version)
     adds_clients = _clients_by_vhost(version.content).total() > clients_before.total()
     max_bytes = int(DIRECTORY_FULL_RATIO * max_message_bytes) if adds_clients else max_message_bytes

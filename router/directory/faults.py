@@ -19,75 +19,109 @@ from validators.java_classes import CLASSES
 def directory_faults(
     config: Config, content: Content, former: Sequence[Former], in_force: Content | None = None
 ) -> Iterable[object]:
-    """Yield every fault of a completed content. Former clients count too, because nobody may get their names yet.
+    """Yield every fault of a completed content. Former clients count too, because nobody may get
+    their names yet.
 
-    A client that was kept on its last vhost of a perimeter receives nothing there. That is no fault while it is so in
-    the content `in_force`, or no command could run until it has read its inboxes.
+    A client that was kept on its last vhost of a perimeter receives nothing there. That is no fault
+    while it is so in the content `in_force`, or no command could run until it has read its inboxes.
     """
     ids = {client.id for client in content.clients}
-    removed = {each.client.id: replace(each.client, speaks_for=()) for each in former if each.client.id not in ids}
+    removed = {
+        each.client.id: replace(each.client, speaks_for=())
+        for each in former
+        if each.client.id not in ids
+    }
     for name, count in Counter(map(name_of, content.tables)).items():
         if count > 1:
             yield SettingsFault(name, "is listed more than once", "one table")
     yield from _vhost_faults(config, content)
     yield from faults_of((*content.clients, *removed.values()), config.ids)
-    yield from _reused_keys(content, (*(each.client for each in former), *(in_force or Content()).clients))
+    yield from _reused_keys(
+        content, (*(each.client for each in former), *(in_force or Content()).clients)
+    )
     known = set(_all_route_faults(in_force or Content()))
     yield from (fault for fault in _all_route_faults(content) if fault not in known)
     yield from _link_faults(content)
     yield from policy_faults(content.sharing, content.clients, config.hub.id)
 
 
-def kept_faults(in_force: Content, wanted: Content, kept: Iterable[Client]) -> Iterable[SettingsFault]:
-    """Yield why clients that `wanted` removes cannot be kept beside it. They would go on sending and receiving, so the
-    rules that restrict them must stay, and nobody else may speak for their parties."""
-    ids, allowed = {client.id for client in wanted.clients}, "this change once it has read them; or --force"
+def kept_faults(
+    in_force: Content, wanted: Content, kept: Iterable[Client]
+) -> Iterable[SettingsFault]:
+    """Yield why clients that `wanted` removes cannot be kept beside it. They would go on sending
+    and receiving, so the rules that restrict them must stay, and nobody else may speak for their
+    parties.
+    """
+    ids = {client.id for client in wanted.clients}
+    allowed = "this change once it has read them; or --force"
     spoken_for = {party: client.id for client in wanted.clients for party in client.speaks_for}
     for client in dict.fromkeys(each for each in kept if each.id not in ids):
         place = f"client {client.id}"
         for rule in sorted(_rules_against(client, in_force) - _rules_against(client, wanted)):
-            yield SettingsFault(place, f"has unread messages and would stay, without the rule {rule}", allowed)
-        for other in dict.fromkeys(spoken_for[party] for party in client.speaks_for if party in spoken_for):
-            yield SettingsFault(place, f"has unread messages and would stay, with the parties of {other}", allowed)
+            yield SettingsFault(
+                place, f"has unread messages and would stay, without the rule {rule}", allowed
+            )
+        for other in dict.fromkeys(
+            spoken_for[party] for party in client.speaks_for if party in spoken_for
+        ):
+            yield SettingsFault(
+                place, f"has unread messages and would stay, with the parties of {other}", allowed
+            )
 
 
-def declined_faults(clients: Iterable[Client], in_packs: Collection[str]) -> Iterable[SettingsFault]:
-    """Yield a fault for each declined use case that neither the hub's packs nor the national models have: misspelt, it
-    would be delivered."""
+def declined_faults(
+    clients: Iterable[Client], in_packs: Collection[str]
+) -> Iterable[SettingsFault]:
+    """Yield a fault for each declined use case that neither the hub's packs nor the national models
+    have: misspelt, it would be delivered.
+    """
     known = set(in_packs).union(*CLASSES.values())
     for client in clients:
         for use_case in (each for each in client.declines if each not in known):
-            yield SettingsFault(f"client {client.id}", f"declines the unknown {use_case!r}", "names such as RS-DR")
+            yield SettingsFault(
+                f"client {client.id}", f"declines the unknown {use_case!r}", "names such as RS-DR"
+            )
 
 
 def _rules_against(client: Client, content: Content) -> set[str]:
     """Return the names of the refusing rules that name a client, or one of its groups."""
     own = {client.id, *(GROUP + group for group in client.groups)}
     refusing = (rule for rule in content.sharing.rule if not rule.allow)
-    return {rule.name for rule in refusing if own & {*(rule.senders or ()), *(rule.recipients or ())}}
+    return {
+        rule.name for rule in refusing if own & {*(rule.senders or ()), *(rule.recipients or ())}
+    }
 
 
 def _reused_keys(content: Content, earlier: Iterable[Client]) -> Iterable[SettingsFault]:
-    """Yield a fault for each id or key under which messages of another client may still be on their way."""
+    """Yield a fault for each id or key under which messages of another client may still be on their
+    way."""
     had = {(name, each.id) for each in earlier for name in (each.id, each.key_name)}
     now = {name: client.id for client in content.clients for name in (client.id, client.key_name)}
     for name, other in sorted(had):
         if now.get(name, other) != other:
             problem = f"takes {name!r}, which is or lately was the id or key of {other}"
             yield SettingsFault(
-                f"client {now[name]}", problem, "another key; or this one, a day after the other left it"
+                f"client {now[name]}",
+                problem,
+                "another key; or this one, a day after the other left it",
             )
 
 
 def _vhost_faults(config: Config, content: Content) -> Iterable[SettingsFault]:
     if not content.vhosts:
-        yield SettingsFault("vhost", "the directory has none", "a [[vhost]] table with name, pack and perimeter")
+        yield SettingsFault(
+            "vhost", "the directory has none", "a [[vhost]] table with name, pack and perimeter"
+        )
     known = perimeters_by_name(content.perimeters)
     for vhost in content.vhosts:
         if vhost.name == config.hub.vhost:
             yield SettingsFault(name_of(vhost), "is the hub's own (hub.vhost)", "another name")
         if vhost.perimeter not in known:
-            problem = f"has the unknown perimeter {vhost.perimeter!r}" if vhost.perimeter else "names no perimeter"
+            problem = (
+                f"has the unknown perimeter {vhost.perimeter!r}"
+                if vhost.perimeter
+                else "names no perimeter"
+            )
             yield SettingsFault(name_of(vhost), problem, ", ".join(known))
 
 
@@ -98,7 +132,8 @@ def _all_route_faults(content: Content) -> Iterable[SettingsFault]:
 
 def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[SettingsFault]:
     """Yield what leaves open where a client receives in one of its perimeters."""
-    place, vhosts = f"client {client.id}", ", ".join(perimeters)
+    place = f"client {client.id}"
+    vhosts = ", ".join(perimeters)
     if not client.vhosts:
         yield SettingsFault(place, "names no vhosts", vhosts)
     for name in client.vhosts:
@@ -106,15 +141,28 @@ def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[Settin
             yield SettingsFault(place, f"is on an unknown vhost {name!r}", vhosts)
     for name in client.receives:
         if name not in client.vhosts:
-            yield SettingsFault(place, f"receives on {name!r}, which is not in its vhosts", ", ".join(client.vhosts))
-    receives = [name for name in dict.fromkeys(client.receives or client.vhosts) if name in perimeters]
+            yield SettingsFault(
+                place, f"receives on {name!r}, which is not in its vhosts", ", ".join(client.vhosts)
+            )
+    receives = [
+        name for name in dict.fromkeys(client.receives or client.vhosts) if name in perimeters
+    ]
     served = served_perimeters(receives, perimeters)
-    for perimeter in dict.fromkeys(perimeters[name] for name in client.vhosts if name in perimeters):
+    for perimeter in dict.fromkeys(
+        perimeters[name] for name in client.vhosts if name in perimeters
+    ):
         there = [name for name in receives if perimeters[name] == perimeter]
         if perimeter not in served:
-            yield SettingsFault(place, f"receives {perimeter} on no vhost", "`receives` with a vhost of each perimeter")
+            yield SettingsFault(
+                place,
+                f"receives {perimeter} on no vhost",
+                "`receives` with a vhost of each perimeter",
+            )
         elif len(there) > 1 and not client.receives:
-            problem = f"may connect to {' and '.join(there)}, and does not say where it receives {perimeter}"
+            problem = (
+                f"may connect to {' and '.join(there)}, "
+                f"and does not say where it receives {perimeter}"
+            )
             yield SettingsFault(place, problem, "`receives` with one or several of them")
 
 
@@ -124,25 +172,38 @@ def _link_faults(content: Content) -> Iterable[SettingsFault]:
         client = known.get(link.client)
         if content.vhost(link.vhost) is None:
             yield SettingsFault(
-                name_of(link), "names an unknown vhost", ", ".join(each.name for each in content.vhosts)
+                name_of(link),
+                "names an unknown vhost",
+                ", ".join(each.name for each in content.vhosts),
             )
         elif client is None or not client.is_on(link.vhost):
-            yield SettingsFault(name_of(link), "no such client is on this vhost", "a client with speaks_for")
+            yield SettingsFault(
+                name_of(link), "no such client is on this vhost", "a client with speaks_for"
+            )
         elif not client.speaks_for:
-            yield SettingsFault(name_of(link), "its client speaks for nobody", 'speaks_for, such as ["fr.fire"]')
+            yield SettingsFault(
+                name_of(link), "its client speaks for nobody", 'speaks_for, such as ["fr.fire"]'
+            )
         else:
             yield from _far_faults(link, client)
 
 
 def _far_faults(link: PartnerLink, client: Client) -> Iterable[SettingsFault]:
     """Yield what is wrong with the queues and the key that a link names at the partner's."""
-    place, queues = name_of(link), link.far_queues
+    place = name_of(link)
+    queues = link.far_queues
     if link.far_key and not link.sends:
-        yield SettingsFault(place, "has far_key, but only fetches", "the client's `key` for what is fetched")
+        yield SettingsFault(
+            place, "has far_key, but only fetches", "the client's `key` for what is fetched"
+        )
     if queues and not link.fetches:
         yield SettingsFault(place, "has far_queues, but only sends", 'way = "fetch" or "both"')
     elif len(set(queues)) < len(queues):
         yield SettingsFault(place, "has a queue twice in far_queues", "each queue once")
     elif queues and client.naming is not Naming.FLAT and len(queues) != len(KINDS):
         allowed = f'naming = "flat" for the client, or three queues in the order {", ".join(KINDS)}'
-        yield SettingsFault(place, "has far_queues with several kinds, but its client has a key for each kind", allowed)
+        yield SettingsFault(
+            place,
+            "has far_queues with several kinds, but its client has a key for each kind",
+            allowed,
+        )

@@ -1,7 +1,8 @@
-"""The directory's file: vhosts, links, clients and the sharing policy (docs/reference/configuration.md#clientstoml).
+"""The directory's file: vhosts, links, clients and the sharing policy
+(docs/reference/configuration.md#clientstoml).
 
-Operators edit the file and `hubex topology apply` reads it. The directory in force is on the broker. Errors list every
-fault, not only the first.
+Operators edit the file and `hubex topology apply` reads it. The directory in force is on the
+broker. Errors list every fault, not only the first.
 """
 
 import tomllib
@@ -23,12 +24,14 @@ from router.settings.strict import SettingsError, SettingsFault, read_struct
 
 
 class DirectoryFileError(SettingsError):
-    """The clients directory, or a file to import, cannot be used. `faults` has SettingsFault, DirectoryFault and
-    SharingFault."""
+    """The clients directory, or a file to import, cannot be used. `faults` has SettingsFault,
+    DirectoryFault and SharingFault.
+    """
 
 
 class DirectoryFile(Struct, frozen=True):
-    """The file's content. `version`, written by commands, is the directory version that the file last agreed with."""
+    """The file's content. `version`, written by commands, is the directory version that the file
+    last agreed with."""
 
     version: int = 0
     content: Content = Content()
@@ -39,7 +42,8 @@ class _Table(Content, frozen=True, forbid_unknown_fields=True):
 
 
 def read_directory_file(path: Path, ids: IdRules | None = USUAL_IDS) -> DirectoryFile:
-    """Read the file, and check its clients and policy unless `ids` is None. Raises DirectoryFileError."""
+    """Read the file, and check its clients and policy unless `ids` is None. Raises
+    DirectoryFileError."""
     faults: list[SettingsFault] = []
     file = _parse(read_toml(path, DirectoryFileError), faults)
     if file is None:
@@ -55,7 +59,8 @@ def _parse(table: dict[str, Any], faults: list[SettingsFault]) -> DirectoryFile 
 
 
 def listed_content(config: Config) -> Content:
-    """Return the content of this machine's file; an empty one if it has none. Raises DirectoryFileError."""
+    """Return the content of this machine's file; an empty one if it has none. Raises
+    DirectoryFileError."""
     path = config.directory.file
     return read_directory_file(path, config.ids).content if path.exists() else Content()
 
@@ -65,8 +70,11 @@ def read_directory(path: Path, ids: IdRules = USUAL_IDS) -> tuple[Client, ...]:
     return read_directory_file(path, ids).content.clients
 
 
-def write_directory(path: Path, clients: Sequence[Client], ids: IdRules = USUAL_IDS, **others: Any) -> None:
-    """Replace the file's clients, and the `others` fields of its content. Raises as `write_directory_file`."""
+def write_directory(
+    path: Path, clients: Sequence[Client], ids: IdRules = USUAL_IDS, **others: Any
+) -> None:
+    """Replace the file's clients, and the `others` fields of its content. Raises as
+    `write_directory_file`."""
     before = read_directory_file(path, ids) if path.exists() else DirectoryFile()
     content = replace(before.content, clients=tuple(clients), **others)
     write_directory_file(path, replace(before, content=content), ids)
@@ -75,23 +83,29 @@ def write_directory(path: Path, clients: Sequence[Client], ids: IdRules = USUAL_
 def write_directory_file(path: Path, file: DirectoryFile, ids: IdRules = USUAL_IDS) -> None:
     """Change the file to this content. Comments and unchanged lines stay as they are.
 
-    Raises OSError, and DirectoryFileError when the file is written in a form that a command cannot edit. Then nothing
-    changed.
+    Raises OSError, and DirectoryFileError when the file is written in a form that a command cannot
+    edit. Then nothing changed.
     """
     try:
         text = path.read_text(encoding="utf-8-sig")
     except FileNotFoundError:
         text = ""
     except UnicodeDecodeError:
-        raise DirectoryFileError(SettingsFault(str(path), "is not UTF-8", "a readable TOML file in UTF-8")) from None
+        raise DirectoryFileError(
+            SettingsFault(str(path), "is not UTF-8", "a readable TOML file in UTF-8")
+        ) from None
     before = _read_back(text)
     if before == file and text:
         return
-    written = edit_text(text, before.content, file.content, file.version) if before is not None else text
+    written = (
+        edit_text(text, before.content, file.content, file.version) if before is not None else text
+    )
     if before is None or _read_back(written) != file:
         raise DirectoryFileError(
             SettingsFault(
-                str(path), "cannot be changed by a command", "a table for each entry, and one line for each key"
+                str(path),
+                "cannot be changed by a command",
+                "a table for each entry, and one line for each key",
             )
         )
     _check(file.content, ids, str(path))
@@ -106,5 +120,8 @@ def _read_back(text: str) -> DirectoryFile | None:
 
 
 def _check(content: Content, ids: IdRules, source: str) -> None:
-    if wrong := (*faults_of(content.clients, ids), *policy_faults(content.sharing, content.clients, ids.hub_id)):
+    if wrong := (
+        *faults_of(content.clients, ids),
+        *policy_faults(content.sharing, content.clients, ids.hub_id),
+    ):
         raise DirectoryFileError(*wrong, source=source)

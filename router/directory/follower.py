@@ -1,7 +1,9 @@
-"""Follows the directory for one worker: loads the model packs that it names, and makes the rules of each version.
+"""Follows the directory for one worker: loads the model packs that it names, and makes the rules of
+each version.
 
-A new version is in force at once, with the packs that are loaded. A vhost whose pack is missing is left out, and
-`faults` says so: messages for its clients are retried (docs/delivery.md#the-directory).
+A new version is in force at once, with the packs that are loaded. A vhost whose pack is missing is
+left out, and `faults` says so: messages for its clients are retried
+(docs/delivery.md#the-directory).
 """
 
 import asyncio
@@ -20,8 +22,8 @@ from validators import Pack
 class DirectoryFollower:
     """Keeps a worker's rules up to date. Use it on the event loop's thread only.
 
-    It calls `replace(rules)` with the rules of all vhosts that the worker can serve, `changed()` when `version` or
-    `faults` may have changed, and `notice(level, name, text)` for the log.
+    It calls `replace(rules)` with the rules of all vhosts that the worker can serve, `changed()`
+    when `version` or `faults` may have changed, and `notice(level, name, text)` for the log.
     """
 
     def __init__(
@@ -31,7 +33,10 @@ class DirectoryFollower:
         changed: Callable[[], None],
         notice: Callable[[Level, str, str], None],
     ) -> None:
-        self._config, self._replace, self._changed, self._notice = config, replace, changed, notice
+        self._config = config
+        self._replace = replace
+        self._changed = changed
+        self._notice = notice
         self._files = Packs(config.packs.folder)
         self._packs: dict[str, Pack] = {}
         self._serving: dict[str, Pack] = {}
@@ -50,11 +55,15 @@ class DirectoryFollower:
         yield from filter(None, (self._unread, self._refused))
         for vhost in content_of(self.version).vhosts:
             if vhost.pack not in self._packs:
-                yield f"vhost {vhost.name} lacks its pack: {self._pack_faults.get(vhost.pack, 'it is loading')}"
+                yield (
+                    f"vhost {vhost.name} lacks its pack: "
+                    f"{self._pack_faults.get(vhost.pack, 'it is loading')}"
+                )
 
     def take(self, version: Version) -> None:
         """Put a version in force. Before the first one, its packs are loaded."""
-        self._newest, self._unread = version, ""
+        self._newest = version
+        self._unread = ""
         if self.version is not None and version != self.version:
             self._use(version)
         self._due.set()
@@ -80,8 +89,13 @@ class DirectoryFollower:
             self._due.clear()
             if (version := self._newest) is None:
                 continue
-            wanted = {vhost.pack: version.pack_digests.get(vhost.pack, "") for vhost in version.content.vhosts}
-            due = {name: digest for name, digest in wanted.items() if self._digests.get(name) != digest}
+            wanted = {
+                vhost.pack: version.pack_digests.get(vhost.pack, "")
+                for vhost in version.content.vhosts
+            }
+            due = {
+                name: digest for name, digest in wanted.items() if self._digests.get(name) != digest
+            }
             for name, digest in due.items():
                 await self._load(name, digest)
             if (due or self.version is None) and self._newest is not None:
@@ -89,7 +103,8 @@ class DirectoryFollower:
                 self._changed()
 
     async def _load(self, name: str, applied_digest: str) -> None:
-        """Read a pack in a thread, because that takes 0.3 s. If its files cannot be used, the loaded pack stays."""
+        """Read a pack in a thread, because that takes 0.3 s. If its files cannot be used, the
+        loaded pack stays."""
         self._digests[name] = applied_digest
         try:
             digest, self._packs[name] = await asyncio.to_thread(self._files.load, name)
@@ -99,23 +114,39 @@ class DirectoryFollower:
             return
         if digest != applied_digest:
             text = f"model pack {name!r} differs from the one that was applied"
-            self._notice("warning", "pack_differs", f"{text}: install the same, or run `hubex topology apply`")
+            self._notice(
+                "warning",
+                "pack_differs",
+                f"{text}: install the same, or run `hubex topology apply`",
+            )
 
     def _use(self, version: Version) -> None:
         """Replace the rules. If the version cannot be used, the old rules stay."""
         # A vhost that is given another pack keeps its own until that one is loaded.
         packs = self._serving | {
-            each.name: self._packs[each.pack] for each in version.content.vhosts if each.pack in self._packs
+            each.name: self._packs[each.pack]
+            for each in version.content.vhosts
+            if each.pack in self._packs
         }
         try:
             rules = rules_of(self._config, version, packs)
         except Exception as error:  # anything but DirectoryError is our bug
-            why = str(error) if isinstance(error, DirectoryError) else f"internal error: {type(error).__name__}"
+            why = (
+                str(error)
+                if isinstance(error, DirectoryError)
+                else f"internal error: {type(error).__name__}"
+            )
             self._refused = f"version {version.number} cannot be used: {why}"
             self._notice("error", "directory_refused", why)
             return
-        before, self.version, self._refused = self.version, version, ""
+        before = self.version
+        self.version = version
+        self._refused = ""
         self._serving = {name: each.pack for name, each in rules.items()}
         self._replace(rules)
         changed = ", ".join(changes(content_of(before), version.content)) or "the model packs"
-        self._notice("info", "directory_used", f"version {version.number} of the directory, by {version.by}: {changed}")
+        self._notice(
+            "info",
+            "directory_used",
+            f"version {version.number} of the directory, by {version.by}: {changed}",
+        )

@@ -1,7 +1,7 @@
 """Merges a file with what others changed in the directory since the file's version. Pure.
 
-No edit of either side is dropped, and nothing is guessed: what cannot be merged for certain is a conflict
-(docs/how-to/edit-the-directory.md#several-operators).
+No edit of either side is dropped, and nothing is guessed: what cannot be merged for certain is a
+conflict (docs/how-to/edit-the-directory.md#several-operators).
 """
 
 import contextlib
@@ -16,14 +16,25 @@ from msgspec import Struct
 from msgspec.structs import fields, replace
 
 from router.core.directory.sharing import Policy, SharingRule
-from router.core.directory.version import SHARING, Change, Content, Entry, Version, completed, content_of, name_of
+from router.core.directory.version import (
+    SHARING,
+    Change,
+    Content,
+    Entry,
+    Version,
+    completed,
+    content_of,
+    name_of,
+)
 
 _UNKNOWN: Final[Any] = object()
-"""Stands for a value of the base that nobody knows. It equals neither side, so each difference is a conflict."""
+"""Stands for a value of the base that nobody knows. It equals neither side, so each difference is a
+conflict."""
 
 
 class Conflict(Struct, frozen=True):
-    """A place where the file and the hub differ, and neither can be chosen. `key` is "" for a whole entry."""
+    """A place where the file and the hub differ, and neither can be chosen. `key` is "" for a whole
+    entry."""
 
     entry: str
     key: str
@@ -40,31 +51,40 @@ class Conflict(Struct, frozen=True):
 
 
 class Merged(Struct, frozen=True):
-    """The file with the changes of others. `content` must not be used while there are `conflicts`."""
+    """The file with the changes of others. `content` must not be used while there are
+    `conflicts`."""
 
     content: Content
     conflicts: tuple[Conflict, ...]
 
 
 def merge(base: Version | None, mine: Content, theirs: Version) -> Merged:
-    """Merge a file that was made from version `base`. With None that version is gone: each difference is a conflict."""
+    """Merge a file that was made from version `base`. With None that version is gone: each
+    difference is a conflict."""
     mine = completed(mine, base or theirs)
     unknown = dict.fromkeys(mine.entries() | theirs.content.entries(), _UNKNOWN)
     return _Merge(theirs).of(base.content.entries() if base else unknown, mine)
 
 
 def merge_new(mine: Content, theirs: Version) -> Merged:
-    """Merge a file that was never applied. It removes nothing, and may differ in no entry that the hub has known."""
-    mine, empty = completed(mine, theirs), content_of(None).entries()
+    """Merge a file that was never applied. It removes nothing, and may differ in no entry that the
+    hub has known."""
+    mine = completed(mine, theirs)
+    empty = content_of(None).entries()
     known = {change.name for change in theirs.changes}
-    said = (name for name, entry in mine.entries().items() if name in known and entry != empty.get(name))
+    said = (
+        name for name, entry in mine.entries().items() if name in known and entry != empty.get(name)
+    )
     return _Merge(theirs).of(empty | dict.fromkeys(said, _UNKNOWN), mine)
 
 
 def listed_twice(content: Content) -> list[str]:
-    """Return the names of the entries and rules that a file has more than once. A merge would keep only one of them."""
+    """Return the names of the entries and rules that a file has more than once. A merge would keep
+    only one of them."""
     entries: tuple[Entry, ...] = (*content.tables, *content.clients)
-    counts = Counter((*map(name_of, entries), *(f"rule {rule.name}" for rule in content.sharing.rule)))
+    counts = Counter(
+        (*map(name_of, entries), *(f"rule {rule.name}" for rule in content.sharing.rule))
+    )
     return [name for name, count in counts.items() if count > 1]
 
 
@@ -77,9 +97,15 @@ class _Merge:
         self._conflicts: list[Conflict] = []
 
     def of(self, base: Mapping[str, Entry], mine: Content) -> Merged:
-        own, theirs = mine.entries(), self._theirs
-        chosen = [self._entry(name, base.get(name), own.get(name), theirs.get(name)) for name in own | theirs]
-        return Merged(Content.of(entry for entry in chosen if entry is not None), tuple(self._conflicts))
+        own = mine.entries()
+        theirs = self._theirs
+        chosen = [
+            self._entry(name, base.get(name), own.get(name), theirs.get(name))
+            for name in own | theirs
+        ]
+        return Merged(
+            Content.of(entry for entry in chosen if entry is not None), tuple(self._conflicts)
+        )
 
     def _entry(self, name: str, base: Any, mine: Any, theirs: Any) -> Any:
         """Merge an entry key by key, if both sides have it."""
@@ -103,10 +129,13 @@ class _Merge:
         return mine
 
     def _conflict(self, name: str, key: str, mine: object, theirs: object) -> None:
-        self._conflicts.append(Conflict(name, key, _shown(mine), _shown(theirs), self._changes.get(name)))
+        self._conflicts.append(
+            Conflict(name, key, _shown(mine), _shown(theirs), self._changes.get(name))
+        )
 
     def _rules(self, *sides: tuple[SharingRule, ...]) -> tuple[SharingRule, ...]:
-        """Merge the rules of base, file and hub. A rule is one statement, so its keys are not merged one by one."""
+        """Merge the rules of base, file and hub. A rule is one statement, so its keys are not
+        merged one by one."""
         base, mine, theirs = ({rule.name: rule for rule in side} for side in sides)
         chosen = (
             self._value(SHARING, f"rule {name}", base.get(name), mine.get(name), theirs.get(name))
@@ -119,9 +148,13 @@ class _Merge:
         return tuple(rules[name] for name in order or rules)
 
 
-def _order(rules: Mapping[str, SharingRule], base: list[str], mine: list[str], theirs: list[str]) -> list[str] | None:
-    """Return the order of the merged rules that keeps what each side decided; None if there is none, or if it is open
-    which of an allowing and a refusing rule comes first. The first rule that fits a message decides."""
+def _order(
+    rules: Mapping[str, SharingRule], base: list[str], mine: list[str], theirs: list[str]
+) -> list[str] | None:
+    """Return the order of the merged rules that keeps what each side decided; None if there is
+    none, or if it is open which of an allowing and a refusing rule comes first. The first rule that
+    fits a message decides.
+    """
     earlier: dict[str, set[str]] = {name: set() for name in rules}
     for pair in combinations(rules, 2):
         said = _placed(pair, mine) | _placed(pair, theirs)
@@ -131,7 +164,9 @@ def _order(rules: Mapping[str, SharingRule], base: list[str], mine: list[str], t
         order = list(TopologicalSorter(earlier).static_order())
         for name in order:
             earlier[name] = earlier[name].union(*(earlier[each] for each in earlier[name]))
-        opposed = (pair for pair in combinations(order, 2) if rules[pair[0]].allow != rules[pair[1]].allow)
+        opposed = (
+            pair for pair in combinations(order, 2) if rules[pair[0]].allow != rules[pair[1]].allow
+        )
         if all(first in earlier[second] for first, second in opposed):
             return order
     return None
@@ -143,4 +178,8 @@ def _placed(pair: tuple[str, str], side: list[str]) -> set[tuple[str, ...]]:
 
 
 def _shown(value: object) -> str:
-    return "none" if value is None else msgspec.json.format(msgspec.json.encode(value), indent=0).decode()
+    return (
+        "none"
+        if value is None
+        else msgspec.json.format(msgspec.json.encode(value), indent=0).decode()
+    )

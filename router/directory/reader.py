@@ -1,9 +1,11 @@
-"""Reads the directory: the stream `hub.directory` in the hub's own vhost (docs/delivery.md#the-directory).
+"""Reads the directory: the stream `hub.directory` in the hub's own vhost
+(docs/delivery.md#the-directory).
 
-The last version is in force. It stays in force while the broker is away, and when a newer one cannot be read.
+The last version is in force. It stays in force while the broker is away, and when a newer one
+cannot be read.
 
-A power cut can take the last versions from the stream. So a reader first looks at the synced copy of the last confirmed
-version, and takes none that is older (docs/delivery.md#power-cuts).
+A power cut can take the last versions from the stream. So a reader first looks at the synced copy
+of the last confirmed version, and takes none that is older (docs/delivery.md#power-cuts).
 """
 
 import asyncio
@@ -29,26 +31,32 @@ PREFETCH: Final = 16
 """A stream delivers nothing to a consumer without a prefetch limit."""
 MISSING: Final = "the broker has no directory: run `hubex topology apply`"
 UNREADABLE: Final = (
-    "its last version cannot be read: use the newer release of hubex that wrote it; if there is none, see"
+    "its last version cannot be read: use the newer release of hubex that wrote it; "
+    "if there is none, see"
     " docs/how-to/back-up.md"
 )
 ANSWER_SECONDS: Final = 30.0
-"""A stream without a majority of its replicas answers nothing; an election takes less than a second."""
+"""A stream without a majority of its replicas answers nothing; an election takes less than a
+second."""
 COPY_POLL_SECONDS: Final = 0.05
 COPY_POLLS: Final = 60
 """The copy looks empty while another reader has its message, which takes milliseconds."""
 
 
 def decode(body: bytes) -> Version:
-    """Decode a version of the directory, which release 2.0 may have written. Raises msgspec.DecodeError."""
-    return msgspec.convert(upgraded_version(msgspec.json.decode(body, type=dict[str, Any])), Version)
+    """Decode a version of the directory, which release 2.0 may have written. Raises
+    msgspec.DecodeError."""
+    return msgspec.convert(
+        upgraded_version(msgspec.json.decode(body, type=dict[str, Any])), Version
+    )
 
 
 async def copied_version(channel: AbstractChannel) -> Version | None:
-    """Read the copy of the last confirmed version, then close the channel. Return None if the broker has no copy, as in
-    a hub that has not been upgraded from release 2.0.
+    """Read the copy of the last confirmed version, then close the channel. Return None if the
+    broker has no copy, as in a hub that has not been upgraded from release 2.0.
 
-    Raises aiormq's errors, TimeoutError, and BrokerError if the version is unreadable or another reader keeps it.
+    Raises aiormq's errors, TimeoutError, and BrokerError if the version is unreadable or another
+    reader keeps it.
     """
     try:
         body = await _peek(channel)
@@ -96,8 +104,11 @@ def _decode_or_raise(body: bytes) -> Version:
         raise BrokerError(UNREADABLE) from None
 
 
-async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None], offset: str = "last") -> None:
-    """Call `take` with each version from the "last" or "first" one on, as they come. Raises what aiormq does."""
+async def subscribe(
+    channel: AbstractChannel, take: Callable[[bytes], None], offset: str = "last"
+) -> None:
+    """Call `take` with each version from the "last" or "first" one on, as they come. Raises what
+    aiormq does."""
 
     async def taken(message: DeliveredMessage) -> None:
         take(message.body)
@@ -112,7 +123,8 @@ async def subscribe(channel: AbstractChannel, take: Callable[[bytes], None], off
 async def last_version(channel: AbstractChannel) -> Version:
     """Read the last version in the stream, then close the channel.
 
-    Raises aiormq's errors, TimeoutError if nothing arrives in 30 s, and BrokerError if the version is unreadable.
+    Raises aiormq's errors, TimeoutError if nothing arrives in 30 s, and BrokerError if the version
+    is unreadable.
     """
     bodies: list[bytes] = []
     came = asyncio.Event()
@@ -123,7 +135,8 @@ async def last_version(channel: AbstractChannel) -> Version:
 
     await subscribe(channel, take)
     await asyncio.wait_for(came.wait(), ANSWER_SECONDS)
-    # A channel works in order: after this answer, newer versions of the same batch have arrived too.
+    # A channel works in order: after this answer, newer versions of the same batch have arrived
+    # too.
     await channel.basic_qos(prefetch_count=1, timeout=RPC_TIMEOUT_SECONDS)
     await channel.close()
     return _decode_or_raise(bodies[-1])
@@ -147,8 +160,9 @@ async def earlier_version(channel: AbstractChannel, number: int, last: Version) 
 
 
 class DirectoryLink(PersistentLink):
-    """Calls `take` with each version, beginning with the last one, and `failed` with the reason when newer ones cannot
-    be read."""
+    """Calls `take` with each version, beginning with the last one, and `failed` with the reason
+    when newer ones cannot be read.
+    """
 
     pause_max_seconds = 2.0
     """Short, because messages are routed by an older version meanwhile."""
@@ -161,16 +175,20 @@ class DirectoryLink(PersistentLink):
         failed: Callable[[str], None],
     ) -> None:
         super().__init__(url, tls)
-        self._take, self._tell_failure = take, failed
+        self._take = take
+        self._tell_failure = failed
         self._lowest_number = 0
-        """The number of the version in the copy. An older version in the stream is left over from a power cut."""
+        """The number of the version in the copy. An older version in the stream is left over from a
+        power cut."""
         self._stream_is_current = False
-        """Whether the stream has delivered a version on this connection that makes the copy unnecessary."""
+        """Whether the stream has delivered a version on this connection that makes the copy
+        unnecessary."""
 
     async def _opened(self, link: Link) -> AbstractChannel:
         async with broker_errors():
             copied = await copied_version(await link.plain_channel())
-        self._lowest_number, self._stream_is_current = copied.number if copied else 0, False
+        self._lowest_number = copied.number if copied else 0
+        self._stream_is_current = False
         channel = await link.plain_channel()
         channel.on_consumer_cancel_callbacks.add(lambda _: self._lost.set())
         async with broker_errors():
@@ -189,7 +207,8 @@ class DirectoryLink(PersistentLink):
         try:
             version = decode(body)
         except msgspec.DecodeError:
-            self._stream_is_current = True  # falling back to the copy would hide the unreadable version
+            # Falling back to the copy would hide the unreadable version.
+            self._stream_is_current = True
             self._tell_failure(UNREADABLE)
             return
         if version.number >= self._lowest_number:

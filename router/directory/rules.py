@@ -16,18 +16,30 @@ from validators import Pack
 
 
 def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dict[str, Rules]:
-    """Return the rules of each vhost that has a pack in `packs`; both by vhost. Raises DirectoryError."""
-    content, directories = version.content, version.directories(config.hub.id)
+    """Return the rules of each vhost that has a pack in `packs`; both by vhost. Raises
+    DirectoryError."""
+    content = version.content
+    directories = version.directories(config.hub.id)
     usable = {vhost.name: packs[vhost.name] for vhost in content.vhosts if vhost.name in packs}
-    sides = {name: Side(pack.manifest.generation, directories[name].perimeter.name) for name, pack in usable.items()}
-    # What a removed client sent is judged by the groups that it had; all others by those that they have now.
-    judged = {client.id: client for client in (*(each.client for each in version.former), *content.clients)}
+    sides = {
+        name: Side(pack.manifest.generation, directories[name].perimeter.name)
+        for name, pack in usable.items()
+    }
+    # What a removed client sent is judged by the groups that it had; all others by those that they
+    # have now.
+    judged = {
+        client.id: client
+        for client in (*(each.client for each in version.former), *content.clients)
+    }
     sharing = Sharing(content.sharing, judged.values())
 
     def other_vhosts(source: str) -> dict[str, OtherVhost]:
         return {
             name: OtherVhost(
-                name, directories[name], pack, _conversion(sides[source], sides[name], pack, usable[source])
+                name,
+                directories[name],
+                pack,
+                _conversion(sides[source], sides[name], pack, usable[source]),
             )
             for name, pack in usable.items()
             if name != source

@@ -1,7 +1,8 @@
-"""Edits the text of the directory's file table by table, so that comments and unchanged lines stay as they are.
+"""Edits the text of the directory's file table by table, so that comments and unchanged lines stay
+as they are.
 
-A comment right above a table belongs to that table. (TOML libraries that keep comments give it to the table before, and
-delete it with that one.) The caller must read the result back and compare.
+A comment right above a table belongs to that table. (TOML libraries that keep comments give it to
+the table before, and delete it with that one.) The caller must read the result back and compare.
 """
 
 import json
@@ -29,7 +30,8 @@ _KEYS: Final = {
     "client": ("id",),
     "listing": ("id",),
 }
-"""The lists of tables in the order in which they are written, and the keys that identify a table."""
+"""The lists of tables in the order in which they are written, and the keys that identify a
+table."""
 
 
 def edit_text(text: str, before: Content, after: Content, version: int) -> str:
@@ -39,7 +41,9 @@ def edit_text(text: str, before: Content, after: Content, version: int) -> str:
         return text
     head, old, others = _parts(text)
     tables = []
-    for field in sorted((each for each in fields(Content) if each.encode_name in _KEYS), key=_place):
+    for field in sorted(
+        (each for each in fields(Content) if each.encode_name in _KEYS), key=_place
+    ):
         kind = field.encode_name
         for entry in getattr(after, field.name):
             piece = old.get((kind, *(getattr(entry, key) for key in _KEYS[kind])))
@@ -48,7 +52,10 @@ def edit_text(text: str, before: Content, after: Content, version: int) -> str:
             elif entry not in getattr(before, field.name):  # else it stands in an inline list
                 tables.append(_table(kind, entry))
     if before.sharing != after.sharing:
-        others = [next((old for old in others if _says_same(old, new)), new) for new in _policy_tables(after.sharing)]
+        others = [
+            next((old for old in others if _says_same(old, new)), new)
+            for new in _policy_tables(after.sharing)
+        ]
     return "\n".join(part.strip("\n") + "\n" for part in (head, *tables, *others) if part.strip())
 
 
@@ -57,8 +64,10 @@ def _place(field: FieldInfo) -> int:
 
 
 def _with_version(text: str, version: int) -> str:
-    """Set the key `version` above all tables. It is not added to a file that was never applied (version 0)."""
-    head, line = _parts(text)[0], f"version = {version}"
+    """Set the key `version` above all tables. It is not added to a file that was never applied
+    (version 0)."""
+    head = _parts(text)[0]
+    line = f"version = {version}"
     changed, count = re.subn(r"(?m)^[ \t]*version[ \t]*=[ \t]*[0-9_]+", line, head)
     if count:
         return changed + text[len(head) :]
@@ -66,7 +75,8 @@ def _with_version(text: str, version: int) -> str:
 
 
 def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:
-    """Split the text: what is above the first table, the tables of `_KEYS` by kind and keys, and all other tables."""
+    """Split the text: what is above the first table, the tables of `_KEYS` by kind and keys, and
+    all other tables."""
     lines = text.splitlines(keepends=True)
     starts = [_with_comments(lines, at) for at, line in enumerate(lines) if _HEADER.match(line)]
     listed: dict[tuple[str, ...], str] = {}
@@ -80,7 +90,8 @@ def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:
 
 
 def _with_comments(lines: list[str], at: int) -> int:
-    """Return the index where a table's leading comment starts. A comment at the top of the file is not the table's."""
+    """Return the index where a table's leading comment starts. A comment at the top of the file is
+    not the table's."""
     first = at
     while first and lines[first - 1].lstrip().startswith("#"):
         first -= 1
@@ -104,14 +115,25 @@ def _kept(piece: str, kind: str, entry: Struct) -> str:
         value = getattr(entry, field.name)
         if _plain(value) == said.get(field.name, _plain(field.default)):
             continue
-        at = next((at for at, line in enumerate(lines) if re.match(rf"\s*{field.name}\s*=", line)), len(lines))
+        at = next(
+            (at for at, line in enumerate(lines) if re.match(rf"\s*{field.name}\s*=", line)),
+            len(lines),
+        )
         lines[at : at + 1] = [_line(field, value)] if _is_said(field, value) else []
     return "\n".join(lines) + "\n"
 
 
 def _table(kind: str, entry: Struct) -> str:
     said = ((field, getattr(entry, field.name)) for field in fields(entry))
-    return "\n".join((f"[[{kind}]]", *(_line(field, value) for field, value in said if _is_said(field, value)))) + "\n"
+    return (
+        "\n".join(
+            (
+                f"[[{kind}]]",
+                *(_line(field, value) for field, value in said if _is_said(field, value)),
+            )
+        )
+        + "\n"
+    )
 
 
 def _is_said(field: FieldInfo, value: Any) -> bool:
@@ -152,6 +174,11 @@ def _policy_tables(policy: Policy) -> Iterator[str]:
     for rule in policy.rule:
         said = ((field.encode_name, getattr(rule, field.name)) for field in fields(rule))
         yield (
-            "\n".join(("[[sharing.rule]]", *(f"{key} = {_literal(value)}" for key, value in said if value is not None)))
+            "\n".join(
+                (
+                    "[[sharing.rule]]",
+                    *(f"{key} = {_literal(value)}" for key, value in said if value is not None),
+                )
+            )
             + "\n"
         )

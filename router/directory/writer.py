@@ -1,7 +1,7 @@
 """Reads and writes the directory for commands, and counts the messages in queues.
 
-One command writes at a time. Its connection holds the exclusive queue `hub.directory.lock`, which the broker frees with
-the connection, however the command ends.
+One command writes at a time. Its connection holds the exclusive queue `hub.directory.lock`, which
+the broker frees with the connection, however the command ends.
 """
 
 import asyncio
@@ -20,7 +20,13 @@ from router.broker.connection import RPC_TIMEOUT_SECONDS, Link, broker_errors, i
 from router.broker.management import ManagementError
 from router.broker.objects import Queue
 from router.core.directory.version import Version
-from router.directory.reader import ANSWER_SECONDS, copied_version, earlier_version, last_version, newer_of
+from router.directory.reader import (
+    ANSWER_SECONDS,
+    copied_version,
+    earlier_version,
+    last_version,
+    newer_of,
+)
 from router.errors import BrokerError
 from router.names import DIRECTORY, DIRECTORY_COPY, DIRECTORY_LOCK
 from router.settings.config import Config
@@ -43,25 +49,31 @@ class QueueCounts(Struct, frozen=True):
 
 
 class Writer:
-    """A context manager. From `lock` to its end no other command changes the directory. Methods block, and
-    raise ManagementError; the command may then be run again."""
+    """A context manager. From `lock` to its end no other command changes the directory. Methods
+    block, and raise ManagementError; the command may then be run again.
+    """
 
     def __init__(self, config: Config, say: Callable[[str], None], *, alone: bool = True) -> None:
         """Prepare to write, or with `alone` False only to read, without the lock.
 
         Raises ConfigError if the administrator has no certificate to log in with.
         """
-        self._config, self._say = config, say
-        self._tls, self._secret = management_context(config), config.management.secret()
+        self._config = config
+        self._say = say
+        self._tls = management_context(config)
+        self._secret = config.management.secret()
         self._alone = alone
         self.is_locked = False
         """Whether `lock` has returned."""
         self.lacks_last_version = False
-        """Whether `read` found the version in force only in the stream or only in its copy. `write` mends that."""
+        """Whether `read` found the version in force only in the stream or only in its copy. `write`
+        mends that."""
         self._links: dict[str, Link] = {}
         self._channels: dict[str, AbstractChannel] = {}
         self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever, name="hubex-directory", daemon=True)
+        self._thread = threading.Thread(
+            target=self._loop.run_forever, name="hubex-directory", daemon=True
+        )
 
     def __enter__(self) -> Self:
         self._thread.start()
@@ -76,36 +88,40 @@ class Writer:
         self.is_locked = True
 
     def read(self) -> Version | None:
-        """Return the version in force, or None. An empty stream, as after a restore of the broker's definitions, takes
-        30 s to detect."""
+        """Return the version in force, or None. An empty stream, as after a restore of the broker's
+        definitions, takes 30 s to detect.
+        """
         streamed = self._do(self._last(self._config.hub.vhost))
         copied = self._do(self._copied(self._config.hub.vhost))
         self.lacks_last_version = streamed != copied
         return newer_of(streamed, copied)
 
     def read_earlier(self, number: int, last: Version) -> Version | None:
-        """Return the version with this number, or None if the stream does not have it before `last`."""
+        """Return the version with this number, or None if the stream does not have it before
+        `last`."""
         if number == last.number:
             return last
         return self._do(self._earlier(self._config.hub.vhost, number))
 
     def write(self, version: Version) -> None:
-        """Write a version; return when a majority of the nodes has it in the stream, and its copy on disk."""
+        """Write a version; return when a majority of the nodes has it in the stream, and its copy
+        on disk."""
         body = msgspec.json.encode(version)
         for queue in (DIRECTORY, DIRECTORY_COPY):
             self._do(self._publish(self._config.hub.vhost, queue, body))
         self.lacks_last_version = False
 
     def check(self) -> None:
-        """Raise ManagementError when the lock is lost, because the broker has ended its connection."""
+        """Raise ManagementError when the lock is lost, because the broker has ended its
+        connection."""
         if self.is_locked:
             self.depth(self._config.hub.vhost, DIRECTORY_LOCK)
 
     def declare(self, vhost: str, queue: Queue) -> None:
         """Create a queue.
 
-        The management API abandons this work when its caller is interrupted, and leaves a queue that exists and never
-        runs. Over AMQP the broker finishes it.
+        The management API abandons this work when its caller is interrupted, and leaves a queue
+        that exists and never runs. Over AMQP the broker finishes it.
         """
         self._do(self._declare(vhost, queue))
 
@@ -117,7 +133,8 @@ class Writer:
         return self._do(self._depth(vhost, queue))
 
     def reject_all(self, vhost: str, queue: str) -> int:
-        """Reject all messages of an inbox, so that the router reports them to their senders. Returns their number."""
+        """Reject all messages of an inbox, so that the router reports them to their senders.
+        Returns their number."""
         return self._do(self._reject_all(vhost, queue))
 
     # ---- on the loop of the thread ---------------------------------------------------------------
@@ -126,7 +143,11 @@ class Writer:
         try:
             return asyncio.run_coroutine_threadsafe(work, self._loop).result()
         except BrokerError as error:
-            what = "the broker does not answer" if isinstance(error.__cause__, TimeoutError) else error.what
+            what = (
+                "the broker does not answer"
+                if isinstance(error.__cause__, TimeoutError)
+                else error.what
+            )
             raise ManagementError(f"the directory: {what}") from None
 
     def _end(self) -> None:
@@ -141,8 +162,12 @@ class Writer:
     async def _join(self, vhost: str, *, lock: bool = False) -> None:
         link = self._links.get(vhost)
         if link is None:
-            url = own_url(self._config.broker, vhost, self._config.management.user, self._secret, NAME)
-            link = self._links[vhost] = Link(url, 0, lambda _: None, ignore, lambda _: None, self._tls)
+            url = own_url(
+                self._config.broker, vhost, self._config.management.user, self._secret, NAME
+            )
+            link = self._links[vhost] = Link(
+                url, 0, lambda _: None, ignore, lambda _: None, self._tls
+            )
             await link.open()
         started = time.monotonic()
         said = False
@@ -160,7 +185,9 @@ class Writer:
         channel = await link.plain_channel()
         async with broker_errors():
             try:
-                await channel.queue_declare(DIRECTORY_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS)
+                await channel.queue_declare(
+                    DIRECTORY_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS
+                )
             except ChannelLockedResource:
                 return False
         return True
@@ -194,10 +221,14 @@ class Writer:
     async def _publish(self, vhost: str, queue: str, body: bytes) -> None:
         most = self._config.delivery.max_message_bytes
         if len(body) > most:
-            raise BrokerError(f"it has {len(body)} bytes, and the broker takes no message above {most}")
+            raise BrokerError(
+                f"it has {len(body)} bytes, and the broker takes no message above {most}"
+            )
         properties = Basic.Properties(content_type="application/json", delivery_mode=2)
         async with broker_errors(), asyncio.timeout(ANSWER_SECONDS):
-            await self._channels[vhost].basic_publish(body, routing_key=queue, mandatory=True, properties=properties)
+            await self._channels[vhost].basic_publish(
+                body, routing_key=queue, mandatory=True, properties=properties
+            )
 
     async def _channel(self, vhost: str) -> AbstractChannel:
         """Return the channel of a vhost, connecting to it on first use."""
@@ -208,13 +239,17 @@ class Writer:
     async def _declare(self, vhost: str, queue: Queue) -> None:
         channel = await self._channel(vhost)
         async with broker_errors():
-            await channel.queue_declare(queue.name, durable=True, arguments=queue.arguments, timeout=DECLARE_SECONDS)
+            await channel.queue_declare(
+                queue.name, durable=True, arguments=queue.arguments, timeout=DECLARE_SECONDS
+            )
 
     async def _depth(self, vhost: str, queue: str) -> QueueCounts | None:
         channel = await self._channel(vhost)
         async with broker_errors():
             try:
-                found = await channel.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
+                found = await channel.queue_declare(
+                    queue, passive=True, timeout=RPC_TIMEOUT_SECONDS
+                )
             except ChannelNotFoundEntity:
                 self._channels[vhost] = await self._links[vhost].plain_channel()
                 return None
@@ -224,10 +259,14 @@ class Writer:
         channel = await self._channel(vhost)
         count = 0
         async with broker_errors():
-            while isinstance(got := (await channel.basic_get(queue, timeout=ANSWER_SECONDS)).delivery, Basic.GetOk):
+            while isinstance(
+                got := (await channel.basic_get(queue, timeout=ANSWER_SECONDS)).delivery,
+                Basic.GetOk,
+            ):
                 assert got.delivery_tag is not None
                 await channel.basic_reject(got.delivery_tag, requeue=False)
                 count += 1
-            # Rejections have no answer. A channel works in order, so after this answer they are done.
+            # Rejections have no answer. A channel works in order, so after this answer they are
+            # done.
             await channel.basic_qos(prefetch_count=0, timeout=RPC_TIMEOUT_SECONDS)
         return count

@@ -1,7 +1,9 @@
-"""The audit log: who changed what, and who read a payload. One JSON object a line, appended, never rewritten.
+"""The audit log: who changed what, and who read a payload. One JSON object a line, appended, never
+rewritten.
 
-The line is on the disk before the action; when it cannot be written, the action is not done. A line has ids, names and
-the changes, never a payload value or a secret. A copy goes to `log.audit_target`, from where it is shipped.
+The line is on the disk before the action; when it cannot be written, the action is not done. A line
+has ids, names and the changes, never a payload value or a secret. A copy goes to
+`log.audit_target`, from where it is shipped.
 """
 
 import os
@@ -36,34 +38,45 @@ class Audit:
 
     def __init__(self, path: Path, person: Person | None = None, target: str = "") -> None:
         """Write in the name of `person`, or else of whoever runs this command."""
-        self._path, self._person, self._target = path, person or command_person(), target
+        self._path = path
+        self._person = person or command_person()
+        self._target = target
 
     @classmethod
     def of(cls, config: Config, person: Person | None = None) -> Self:
         return cls(config.directory.file.parent / FILE_NAME, person, config.log.audit_target)
 
     def note(self, action: str, **facts: AuditFact) -> None:
-        """Append a line and wait until it is on the disk. Raises AuditError; then the caller must not do the action."""
-        at, person = datetime.now(UTC), self._person
+        """Append a line and wait until it is on the disk. Raises AuditError; then the caller must
+        not do the action."""
+        at = datetime.now(UTC)
+        person = self._person
         known = {"user_source": person.source.value, "account": account()}
         if person.stated:
             known["stated_user"] = person.stated
         try:
             self._append(
-                msgspec.json.encode({"at": at, "user": person.name, **known, "action": action, **facts}) + b"\n"
+                msgspec.json.encode(
+                    {"at": at, "user": person.name, **known, "action": action, **facts}
+                )
+                + b"\n"
             )
         except OSError as error:
-            raise AuditError(f"the audit file {self._path} cannot be written ({error.strerror})") from None
+            raise AuditError(
+                f"the audit file {self._path} cannot be written ({error.strerror})"
+            ) from None
         if self._target:
             self._ship(b"".join(_log_lines(at, person, action, known | facts)))
 
     def read(self, action: str, shape: type[_Entry]) -> list[_Entry]:
-        """Return the lines of one action, the oldest first. Raises AuditError, also when one of them is damaged."""
+        """Return the lines of one action, the oldest first. Raises AuditError, also when one of
+        them is damaged."""
         # Inside a value the quotes would be escaped, so only the field itself matches.
         wanted = b'"action":' + msgspec.json.encode(action)
         try:
             with self._path.open("rb") as lines:
-                # A full disk leaves half a line, whose action was not done, and the next line follows it directly.
+                # A full disk leaves half a line, whose action was not done, and the next line
+                # follows it directly.
                 whole = (line[line.rfind(b'{"at":') :] for line in lines if line.endswith(b"\n"))
                 return [msgspec.json.decode(line, type=shape) for line in whole if wanted in line]
         except (OSError, msgspec.DecodeError) as error:
@@ -78,7 +91,9 @@ class Audit:
         if error is not None:
             complain_on_stderr(f"the audit line is not shipped: {self._target} ({error.strerror})")
         if self._person == UNKNOWN:
-            complain_on_stderr(f"the audit log cannot name you: set {OPERATOR_VARIABLE} to your name")
+            complain_on_stderr(
+                f"the audit log cannot name you: set {OPERATOR_VARIABLE} to your name"
+            )
 
     def _append(self, line: bytes) -> None:
         file = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, _MODE)
@@ -92,13 +107,21 @@ class Audit:
             raise OSError(28, "the disk is full")
 
 
-def _log_lines(at: datetime, person: Person, action: str, facts: Mapping[str, AuditFact]) -> Iterator[bytes]:
-    """Yield an entry as lines of the hub's log: several if its lists are long, because shippers cut long lines."""
+def _log_lines(
+    at: datetime, person: Person, action: str, facts: Mapping[str, AuditFact]
+) -> Iterator[bytes]:
+    """Yield an entry as lines of the hub's log: several if its lists are long, because shippers cut
+    long lines."""
     lists = {name: value for name, value in facts.items() if not isinstance(value, str | bool)}
     starts = range(0, max([1, *map(len, lists.values())]), _ITEMS_IN_A_LINE)
     for number, start in enumerate(starts, 1):
-        labels = {**facts, **{name: items[start : start + _ITEMS_IN_A_LINE] for name, items in lists.items()}}
+        labels = {
+            **facts,
+            **{name: items[start : start + _ITEMS_IN_A_LINE] for name, items in lists.items()},
+        }
         if len(starts) > 1:
             labels["part"] = f"{number}/{len(starts)}"
-        event = AuditEvent(at, text=f"{person.name}: {action}", action=action, user=person.name, facts=labels)
+        event = AuditEvent(
+            at, text=f"{person.name}: {action}", action=action, user=person.name, facts=labels
+        )
         yield msgspec.json.encode(event)[:-1] + constants(None)

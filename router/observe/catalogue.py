@@ -1,8 +1,9 @@
-"""Every metric of the hub. What /metrics shows and the table in the documentation are both made from this list.
+"""Every metric of the hub. What /metrics shows and the table in the documentation are both made
+from this list.
 
-Names have their unit. Label values come from the code, the configuration, the directory or the packs, never from a
-message, so that no input can create a series. That is why their number needs no limit, which would hide series from
-the alerts.
+Names have their unit. Label values come from the code, the configuration, the directory or the
+packs, never from a message, so that no input can create a series. That is why their number needs no
+limit, which would hide series from the alerts.
 """
 
 from enum import StrEnum
@@ -18,7 +19,8 @@ class MetricType(StrEnum):
 
 
 class Home(StrEnum):
-    """The process that has the metric: a worker (added up over all workers), the supervisor, or `hubex watch`."""
+    """The process that has the metric: a worker (added up over all workers), the supervisor, or
+    `hubex watch`."""
 
     WORKER = "worker"
     SUPERVISOR = "supervisor"
@@ -41,198 +43,394 @@ LATENCY_BOUNDS_SECONDS: Final = (
 )  # fmt: skip
 """Upper bounds of the buckets of every latency histogram."""
 
-_C, _G, _H, _SUPERVISOR, _WATCH = (
-    MetricType.COUNTER,
-    MetricType.GAUGE,
-    MetricType.HISTOGRAM,
-    Home.SUPERVISOR,
-    Home.WATCH,
-)
+_C = MetricType.COUNTER
+_G = MetricType.GAUGE
+_H = MetricType.HISTOGRAM
+_SUPERVISOR = Home.SUPERVISOR
+_WATCH = Home.WATCH
 
 METRICS: Final = (
     # Inputs: each delivery that a worker decides is received once and ends in one of the following.
-    Metric("hubex_messages_received_total", _C, ("vhost",), "Deliveries taken, a retried one each time anew"),
-    Metric("hubex_messages_forwarded_total", _C, ("vhost",), "Messages confirmed into an inbox"),
-    Metric("hubex_messages_refused_total", _C, ("vhost", "code"), "Messages refused, by their error code"),
     Metric(
-        "hubex_sharing_refusals_total", _C, ("vhost", "rule"),
+        "hubex_messages_received_total",
+        _C,
+        ("vhost",),
+        "Deliveries taken, a retried one each time anew",
+    ),
+    Metric("hubex_messages_forwarded_total", _C, ("vhost",), "Messages confirmed into an inbox"),
+    Metric(
+        "hubex_messages_refused_total",
+        _C,
+        ("vhost", "code"),
+        "Messages refused, by their error code",
+    ),
+    Metric(
+        "hubex_sharing_refusals_total",
+        _C,
+        ("vhost", "rule"),
         "Messages refused 501 by a rule of the sharing policy, or as exercise traffic (exercise)",
     ),
     Metric("hubex_messages_retried_total", _C, ("vhost", "rung"), "Inputs put into a retry queue"),
     Metric("hubex_messages_parked_total", _C, ("vhost", "reason"), "Inputs parked"),
-    Metric("hubex_messages_discarded_total", _C, ("vhost", "reason"), "Inputs settled without an output"),
-    Metric("hubex_messages_expired_total", _C, ("vhost",), "Parked messages that reached their end"),
+    Metric(
+        "hubex_messages_discarded_total",
+        _C,
+        ("vhost", "reason"),
+        "Inputs settled without an output",
+    ),
+    Metric(
+        "hubex_messages_expired_total", _C, ("vhost",), "Parked messages that reached their end"
+    ),
     Metric("hubex_possible_duplicates_total", _C, ("vhost",), "Outputs marked possible duplicate"),
     Metric(
-        "hubex_messages_converted_total", _C, ("vhost", "to"),
+        "hubex_messages_converted_total",
+        _C,
+        ("vhost", "to"),
         "Messages forwarded in another format (json, xml) or in other models (v1 15-15 > v3 15-18)",
     ),
     Metric(
-        "hubex_nomenclature_warnings_total", _C, ("vhost", "field", "list"),
+        "hubex_nomenclature_warnings_total",
+        _C,
+        ("vhost", "field", "list"),
         "Codes outside their nomenclature in forwarded messages, which are no fault",
     ),
     # By whom, of what, where to: labels of the directory, the pack and the broker's queues.
     Metric(
-        "hubex_unreported_total", _C, ("vhost", "sender"),
-        "Error reports and overdue notices that were recorded, because their client could not get them. Those"
+        "hubex_unreported_total",
+        _C,
+        ("vhost", "sender"),
+        "Error reports and overdue notices that were recorded, "
+        "because their client could not get them. Those"
         " about messages that their recipient declines do not count",
     ),
     Metric(
-        "hubex_sender_messages_total", _C, ("vhost", "sender", "editor", "outcome"),
-        "Inputs settled, by the client whose key they came with and what became of them (forwarded, refused,"
+        "hubex_sender_messages_total",
+        _C,
+        ("vhost", "sender", "editor", "outcome"),
+        "Inputs settled, by the client whose key they came with and what became of them "
+        "(forwarded, refused,"
         " declined, over_quota, dead_letter, retried, parked, discarded, expired)",
     ),
     Metric(
-        "hubex_sender_bytes_total", _C, ("vhost", "sender"),
-        "Bodies taken from a client's dispatch queue, without valid answers (acknowledgements and error reports)"
+        "hubex_sender_bytes_total",
+        _C,
+        ("vhost", "sender"),
+        "Bodies taken from a client's dispatch queue, "
+        "without valid answers (acknowledgements and error reports)"
         " of up to 64 KiB",
     ),
     Metric(
-        "hubex_quota_used_ratio", _G, ("vhost", "sender", "queue"),
-        "How much of its quota a sender uses in a retry queue, in parking, or in an inbox that is not being read;"
-        " refusals begin at 1", merge="max",
+        "hubex_quota_used_ratio",
+        _G,
+        ("vhost", "sender", "queue"),
+        "How much of its quota a sender uses in a retry queue, in parking, "
+        "or in an inbox that is not being read;"
+        " refusals begin at 1",
+        merge="max",
     ),
     Metric(
-        "hubex_use_case_messages_total", _C, ("vhost", "use_case", "outcome"),
+        "hubex_use_case_messages_total",
+        _C,
+        ("vhost", "use_case", "outcome"),
         "Inputs settled, by use case and what became of them",
     ),
     Metric(
-        "hubex_muted", _G, ("sender", "name"),
-        "1 for each login and inbox (`name`) of a test client or a blocked one: no alert pages for it", merge="max",
+        "hubex_muted",
+        _G,
+        ("sender", "name"),
+        "1 for each login and inbox (`name`) of a test client or a blocked one: "
+        "no alert pages for it",
+        merge="max",
     ),
     Metric(
-        "hubex_dead_letters_total", _C, ("vhost", "queue"),
+        "hubex_dead_letters_total",
+        _C,
+        ("vhost", "queue"),
         "Messages that an inbox gave up: expired there, or rejected by its client",
     ),
     # Outputs.
     Metric(
-        "hubex_publishes_total", _C, ("vhost", "kind", "outcome"),
+        "hubex_publishes_total",
+        _C,
+        ("vhost", "kind", "outcome"),
         "Publishes by what they were (forward, report, notice, relay, record, retry, park) and what"
         " became of them (confirmed, returned, nacked, silent, failed)",
     ),
-    Metric("hubex_delivery_seconds", _H, ("vhost",), "From the delivery to the last confirm of its outputs"),
     Metric(
-        "hubex_queue_wait_seconds", _H, ("vhost",),
-        "From the publish to the decision, for messages with an AMQP timestamp (whole seconds, their client's clock)",
+        "hubex_delivery_seconds",
+        _H,
+        ("vhost",),
+        "From the delivery to the last confirm of its outputs",
+    ),
+    Metric(
+        "hubex_queue_wait_seconds",
+        _H,
+        ("vhost",),
+        "From the publish to the decision, for messages with an AMQP timestamp (whole seconds, "
+        "their client's clock)",
     ),
     Metric("hubex_decide_seconds", _H, ("vhost",), "From the delivery to the end of its decision"),
     Metric("hubex_confirm_seconds", _H, ("vhost",), "From a publish to its confirm"),
     # What is held.
     Metric("hubex_unsettled_inputs", _G, ("vhost",), "Deliveries taken and not yet settled"),
     Metric("hubex_unconfirmed_outputs", _G, ("vhost",), "Publishes not yet confirmed"),
-    Metric("hubex_undecided_bytes", _G, ("vhost",), "Bytes read from the broker and not yet decided"),
     Metric(
-        "hubex_held_messages", _G, ("vhost",),
-        "Messages that wait in their queues: in strict order, of unknown clients, or taken by none other",
+        "hubex_undecided_bytes", _G, ("vhost",), "Bytes read from the broker and not yet decided"
     ),
     Metric(
-        "hubex_stalled_queues", _G, ("vhost",),
-        "Queues in which all messages up to the prefetch are held, except those of test clients and blocked ones",
+        "hubex_held_messages",
+        _G,
+        ("vhost",),
+        "Messages that wait in their queues: in strict order, of unknown clients, "
+        "or taken by none other",
+    ),
+    Metric(
+        "hubex_stalled_queues",
+        _G,
+        ("vhost",),
+        "Queues in which all messages up to the prefetch are held, "
+        "except those of test clients and blocked ones",
     ),
     Metric("hubex_suspect_inboxes", _G, ("vhost",), "Inboxes whose confirms failed to come"),
-    Metric("hubex_queues_owned", _G, ("vhost",), "Queues that a worker owns, stand-bys not counted"),
+    Metric(
+        "hubex_queues_owned", _G, ("vhost",), "Queues that a worker owns, stand-bys not counted"
+    ),
     Metric("hubex_hand_overs_total", _C, ("vhost",), "Queues handed over, drained, to their owner"),
     Metric(
-        "hubex_queue_subscribers", _G, ("vhost", "queue"), "Workers subscribed to a queue, stand-bys included",
+        "hubex_queue_subscribers",
+        _G,
+        ("vhost", "queue"),
+        "Workers subscribed to a queue, stand-bys included",
     ),
-    Metric("hubex_pack_info", _G, ("vhost", "pack", "version"), "1 a worker, labelled with its model pack"),
+    Metric(
+        "hubex_pack_info",
+        _G,
+        ("vhost", "pack", "version"),
+        "1 a worker, labelled with its model pack",
+    ),
     # Connections.
     Metric(
-        "hubex_connections", _G, ("vhost", "role", "state"),
+        "hubex_connections",
+        _G,
+        ("vhost", "role", "state"),
         "Connections by role (consume, publish) and state (open, blocked, down)",
     ),
-    Metric("hubex_connection_failures_total", _C, ("vhost", "role"), "Connections lost while in use"),
     Metric(
-        "hubex_broker_failures_total", _C, ("vhost", "failure"),
-        "What broke between the hub and the broker (blocked, consumer_cancelled, channel_closed, undeliverable,"
-        " deliveries_stopped, connection_lost, heartbeat_missed, silent, not_stored), once for each session or queue"
+        "hubex_connection_failures_total", _C, ("vhost", "role"), "Connections lost while in use"
+    ),
+    Metric(
+        "hubex_broker_failures_total",
+        _C,
+        ("vhost", "failure"),
+        "What broke between the hub and the broker (blocked, consumer_cancelled, channel_closed, "
+        "undeliverable,"
+        " deliveries_stopped, connection_lost, heartbeat_missed, silent, not_stored), "
+        "once for each session or queue"
         " that it hit",
     ),
-    Metric("hubex_blocked_seconds_total", _C, ("vhost",), "Time a publishing connection was blocked"),
+    Metric(
+        "hubex_blocked_seconds_total", _C, ("vhost",), "Time a publishing connection was blocked"
+    ),
     # The events for `hubex watch` (hub.events).
     Metric("hubex_events_published_total", _C, (), "Events that the broker stored for the watch"),
-    Metric("hubex_events_dropped_total", _C, (), "Events that a worker dropped because the broker did not take them"),
+    Metric(
+        "hubex_events_dropped_total",
+        _C,
+        (),
+        "Events that a worker dropped because the broker did not take them",
+    ),
     # The workers themselves.
     Metric("hubex_loop_lag_seconds", _G, (), "Lateness of the latest event loop", merge="max"),
     Metric("hubex_log_lines_lost_total", _C, (), "Log lines that a worker could not write"),
     Metric(
-        "hubex_log_written_seconds", _G, (), "When a worker last wrote a log line, seconds since 1970", merge="max",
+        "hubex_log_written_seconds",
+        _G,
+        (),
+        "When a worker last wrote a log line, seconds since 1970",
+        merge="max",
     ),
-    Metric("hubex_health", _G, ("kind", "name"), "Each part of `hubex health`: 0 UP, 1 DEGRADED, 2 DOWN", _SUPERVISOR),
     Metric(
-        "hubex_health_reason_info", _G, ("kind", "name", "why"),
-        "1 for each part that is not UP, labelled with its reason", _SUPERVISOR,
+        "hubex_health",
+        _G,
+        ("kind", "name"),
+        "Each part of `hubex health`: 0 UP, 1 DEGRADED, 2 DOWN",
+        _SUPERVISOR,
+    ),
+    Metric(
+        "hubex_health_reason_info",
+        _G,
+        ("kind", "name", "why"),
+        "1 for each part that is not UP, labelled with its reason",
+        _SUPERVISOR,
     ),
     Metric("hubex_workers_wanted", _G, (), "Workers configured", _SUPERVISOR),
     Metric("hubex_workers_live", _G, (), "Workers running whose event loop beats", _SUPERVISOR),
     Metric("hubex_workers_ready", _G, (), "Workers that report ready", _SUPERVISOR),
     Metric(
-        "hubex_worker_restarts_total", _C, ("worker", "cause"),
-        "Restarts by cause (exit, signal, hang)", _SUPERVISOR,
+        "hubex_worker_restarts_total",
+        _C,
+        ("worker", "cause"),
+        "Restarts by cause (exit, signal, hang)",
+        _SUPERVISOR,
     ),
-    Metric("hubex_heartbeat_age_seconds", _G, ("worker",), "Time since the last heartbeat", _SUPERVISOR),
-    Metric("hubex_resident_bytes", _G, ("process",), "Resident memory of each process", _SUPERVISOR),
-    Metric("hubex_cpu_seconds_total", _C, ("process",), "User and system time of each process", _SUPERVISOR),
     Metric(
-        "hubex_certificate_expires_seconds", _G, ("use", "name"),
-        "When a certificate ends, seconds since 1970: of a user (client), a node (server, cluster) or an authority."
+        "hubex_heartbeat_age_seconds", _G, ("worker",), "Time since the last heartbeat", _SUPERVISOR
+    ),
+    Metric(
+        "hubex_resident_bytes", _G, ("process",), "Resident memory of each process", _SUPERVISOR
+    ),
+    Metric(
+        "hubex_cpu_seconds_total",
+        _C,
+        ("process",),
+        "User and system time of each process",
+        _SUPERVISOR,
+    ),
+    Metric(
+        "hubex_certificate_expires_seconds",
+        _G,
+        ("use", "name"),
+        "When a certificate ends, seconds since 1970: of a user (client), a node (server, "
+        "cluster) or an authority."
         " For nodes and the hub's own users, the first end in the chain",
         _SUPERVISOR,
     ),
     Metric(
-        "hubex_revocation_list_ends_seconds", _G, ("name",),
-        "When a revocation list in force ends, on the node where it does first, seconds since 1970", _SUPERVISOR,
+        "hubex_revocation_list_ends_seconds",
+        _G,
+        ("name",),
+        "When a revocation list in force ends, on the node where it does first, seconds since 1970",
+        _SUPERVISOR,
     ),
     Metric(
-        "hubex_revocation_fetch_failed", _G, ("node",),
-        "1 when the last `hubex pki fetch` could not renew one of a node's lists, else 0", _SUPERVISOR,
+        "hubex_revocation_fetch_failed",
+        _G,
+        ("node",),
+        "1 when the last `hubex pki fetch` could not renew one of a node's lists, else 0",
+        _SUPERVISOR,
     ),
     Metric(
-        "hubex_guard_closed_seconds", _G, ("node", "client"),
-        "When the guard last disconnected a client that held too much memory or disk, seconds since 1970;"
-        " for 5 minutes", _SUPERVISOR,
+        "hubex_guard_closed_seconds",
+        _G,
+        ("node", "client"),
+        "When the guard last disconnected a client that held too much memory or disk, "
+        "seconds since 1970;"
+        " for 5 minutes",
+        _SUPERVISOR,
     ),
     Metric(
-        "hubex_stuck_dead_letters", _G, ("vhost",),
+        "hubex_stuck_dead_letters",
+        _G,
+        ("vhost",),
         "Dead letters that the broker cannot bring to the hub (`messages_dlx`)",
         _SUPERVISOR,
     ),
-    Metric("hubex_supervisor_log_lines_lost_total", _C, (), "Log lines the supervisor lost", _SUPERVISOR),
+    Metric(
+        "hubex_supervisor_log_lines_lost_total",
+        _C,
+        (),
+        "Log lines the supervisor lost",
+        _SUPERVISOR,
+    ),
     Metric("hubex_build_info", _G, ("version",), "1, labelled with the hub's version", _SUPERVISOR),
     # `hubex watch`, on its own page.
     Metric(
-        "hubex_client_waiting", _G, ("client", "vhost", "reason", "phone", "test"),
-        "The verdict on each client that is not served: how many messages wait for it", _WATCH,
+        "hubex_client_waiting",
+        _G,
+        ("client", "vhost", "reason", "phone", "test"),
+        "The verdict on each client that is not served: how many messages wait for it",
+        _WATCH,
     ),
     Metric("hubex_watch_active", _G, (), "1 for the watch that sends the notices", _WATCH),
-    Metric("hubex_watch_behind_seconds", _G, (), "How far the watch is behind the events, at least", _WATCH),
-    Metric("hubex_watch_notices_total", _C, ("reason",), "Notices and reports of loss that it asked for", _WATCH),
+    Metric(
+        "hubex_watch_behind_seconds",
+        _G,
+        (),
+        "How far the watch is behind the events, at least",
+        _WATCH,
+    ),
+    Metric(
+        "hubex_watch_notices_total",
+        _C,
+        ("reason",),
+        "Notices and reports of loss that it asked for",
+        _WATCH,
+    ),
     Metric("hubex_watch_events_total", _C, (), "Events heard", _WATCH),
-    Metric("hubex_watch_spans_lost_total", _C, (), "Spans that the collector of `otlp.url` did not take", _WATCH),
-    Metric("hubex_watch_events_kept", _G, (), "Events that the watch keeps, of 24 hours at most", _WATCH),
-    Metric("hubex_watch_events_early_total", _C, (), "Events that went for room before their 24 hours", _WATCH),
+    Metric(
+        "hubex_watch_spans_lost_total",
+        _C,
+        (),
+        "Spans that the collector of `otlp.url` did not take",
+        _WATCH,
+    ),
+    Metric(
+        "hubex_watch_events_kept",
+        _G,
+        (),
+        "Events that the watch keeps, of 24 hours at most",
+        _WATCH,
+    ),
+    Metric(
+        "hubex_watch_events_early_total",
+        _C,
+        (),
+        "Events that went for room before their 24 hours",
+        _WATCH,
+    ),
     Metric("hubex_watch_unreadable_total", _C, (), "Batches that were no events", _WATCH),
     Metric(
-        "hubex_watch_forgotten_total", _C, (),
-        "Waiting messages that it gave up for room, or did not track because their client floods", _WATCH,
-    ),
-    Metric("hubex_watch_acknowledgement_seconds", _H, ("vhost",), "From the inbox to the acknowledgement", _WATCH),
-    Metric("hubex_watch_day_connected_seconds", _G, ("client",), "Time connected in the last day", _WATCH),
-    Metric("hubex_watch_day_observed_seconds", _G, ("client",), "Time of it in which the watch could tell", _WATCH),
-    Metric(
-        "hubex_watch_day_messages", _G, ("client", "direction"),
-        "Messages delivered in the last day, sent or received, without acknowledgements and reports", _WATCH,
+        "hubex_watch_forgotten_total",
+        _C,
+        (),
+        "Waiting messages that it gave up for room, or did not track because their client floods",
+        _WATCH,
     ),
     Metric(
-        "hubex_watch_day_refusals", _G, ("client", "cause"),
-        "Its messages refused in the last day, by error code, `policy` for the sharing policy, or `quota`;"
+        "hubex_watch_acknowledgement_seconds",
+        _H,
+        ("vhost",),
+        "From the inbox to the acknowledgement",
+        _WATCH,
+    ),
+    Metric(
+        "hubex_watch_day_connected_seconds",
+        _G,
+        ("client",),
+        "Time connected in the last day",
+        _WATCH,
+    ),
+    Metric(
+        "hubex_watch_day_observed_seconds",
+        _G,
+        ("client",),
+        "Time of it in which the watch could tell",
+        _WATCH,
+    ),
+    Metric(
+        "hubex_watch_day_messages",
+        _G,
+        ("client", "direction"),
+        "Messages delivered in the last day, sent or received, "
+        "without acknowledgements and reports",
+        _WATCH,
+    ),
+    Metric(
+        "hubex_watch_day_refusals",
+        _G,
+        ("client", "cause"),
+        "Its messages refused in the last day, by error code, `policy` for the sharing policy, "
+        "or `quota`;"
         " `unread_answers` counts the answers to it that were refused for quota",
         _WATCH,
     ),
     Metric(
-        "hubex_watch_day_acknowledgement_seconds", _G, ("client", "percentile"),
-        "Time that it took to acknowledge in the last day: median (50) and 95, within 5 %", _WATCH,
+        "hubex_watch_day_acknowledgement_seconds",
+        _G,
+        ("client", "percentile"),
+        "Time that it took to acknowledge in the last day: median (50) and 95, within 5 %",
+        _WATCH,
     ),
-)  # fmt: skip
+)
 
 BY_NAME: Final = {metric.name: metric for metric in METRICS}

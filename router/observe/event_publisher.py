@@ -1,9 +1,11 @@
 """Publishes a worker's events to `hub.events` in the hub's own vhost, on a connection of its own.
 
-The broker slows a publisher down by not reading its socket. With a separate connection that stops only the events,
-never a message. The routing key of a batch is `<stream>:<number>:<complete>:<sent>`. The stream's name is the worker's
-id, a dot, and a part that is new for each process. The other two are milliseconds of the worker's monotonic clock: up
-to when this batch completes its events (0: not known; negative: the worker has stopped), and when it was sent.
+The broker slows a publisher down by not reading its socket. With a separate connection that stops
+only the events, never a message. The routing key of a batch is
+`<stream>:<number>:<complete>:<sent>`. The stream's name is the worker's id, a dot, and a part that
+is new for each process. The other two are milliseconds of the worker's monotonic clock: up to when
+this batch completes its events (0: not known; negative: the worker has stopped), and when it was
+sent.
 """
 
 import asyncio
@@ -28,14 +30,17 @@ _PROPERTIES: Final = b"\x90\x00\x14application/x-ndjson\x02"
 
 
 class EventLink(PersistentLink):
-    """The connection of a stream. It does not log that the broker is away, because the sessions do."""
+    """The connection of a stream. It does not log that the broker is away, because the sessions
+    do."""
 
     max_body_bytes = 2 * BATCH_MAX_BYTES
     """A batch comes back if the stream is missing."""
     tick_seconds = 0.25
     pause_max_seconds = 2.0
 
-    def __init__(self, url: URL, stream: EventStream, worker: str, tls: Callable[[], ssl.SSLContext | None]) -> None:
+    def __init__(
+        self, url: URL, stream: EventStream, worker: str, tls: Callable[[], ssl.SSLContext | None]
+    ) -> None:
         super().__init__(url, tls)
         self._stream = stream
         self._name = f"{worker}.{secrets.token_hex(8)}"
@@ -44,11 +49,13 @@ class EventLink(PersistentLink):
 
     @property
     def unanswered_seconds(self) -> float:
-        """For how long the broker has been silent about a batch, on a connection that is still open."""
+        """For how long the broker has been silent about a batch, on a connection that is still
+        open."""
         return time.monotonic() - self._written_at if self._stream.is_sending else 0.0
 
     async def drain(self) -> None:
-        """Wait until the broker has confirmed the events so far and the stream's end, but at most `DRAIN_SECONDS`."""
+        """Wait until the broker has confirmed the events so far and the stream's end, but at most
+        `DRAIN_SECONDS`."""
         deadline = time.monotonic() + DRAIN_SECONDS
         await self._wait_for_confirms(deadline)
         self._stream.end()
@@ -62,7 +69,8 @@ class EventLink(PersistentLink):
         channel = await link.channel(confirms=True)
 
         def write(number: int, body: bytes) -> None:
-            self._was_returned, self._written_at = False, time.monotonic()
+            self._was_returned = False
+            self._written_at = time.monotonic()
             key = f"{self._name}:{number}:{int(self._stream.complete_until * 1000)}:{int(time.monotonic() * 1000)}"
             pieces = [writer.publish_method(channel.number, EVENTS, key, mandatory=True)]
             writer.content(channel.number, _PROPERTIES, body, link.max_frame_bytes, pieces)

@@ -1,7 +1,8 @@
 """The events of the hub: `MessageEvent` for a step of a message, `Notice` for an operational fact.
 
-Each is one line of JSON in the log, and `hubex watch` gets the same line. Keys are flat ("event.action") and follow the
-Elastic Common Schema, or begin with `hubex.` where it has no name. Readers depend on them: add fields, never rename.
+Each is one line of JSON in the log, and `hubex watch` gets the same line. Keys are flat
+("event.action") and follow the Elastic Common Schema, or begin with `hubex.` where it has no name.
+Readers depend on them: add fields, never rename.
 
 No event has a body or a value of the payload, except the ids, the parties and the use case.
 """
@@ -49,7 +50,8 @@ def field_name(attribute: str) -> str:
 
 
 def always(value: str) -> Any:
-    """Return a default that is always written: `omit_defaults` leaves out plain defaults, not those of a factory."""
+    """Return a default that is always written: `omit_defaults` leaves out plain defaults, not those
+    of a factory."""
     return msgspec.field(default_factory=lambda: value)
 
 
@@ -73,8 +75,9 @@ Fact = str | int | float | bool
 
 
 class Event(msgspec.Struct, rename=field_name, omit_defaults=True, gc=False):
-    """The fields of every line. `at` is UTC, `text` is for people and `action` for programs. Lines of the supervisor
-    have no `worker`."""
+    """The fields of every line. `at` is UTC, `text` is for people and `action` for programs. Lines
+    of the supervisor have no `worker`.
+    """
 
     at: datetime
     level: Level = always("info")
@@ -86,7 +89,8 @@ class Event(msgspec.Struct, rename=field_name, omit_defaults=True, gc=False):
 
 
 class Action:
-    """The values of `action` in a `MessageEvent`. Each delivery is `RECEIVED`, then has one of the other outcomes.
+    """The values of `action` in a `MessageEvent`. Each delivery is `RECEIVED`, then has one of the
+    other outcomes.
 
     A message that is forwarded at its first attempt has only `FORWARDED` (`MessageEvent.steps`).
     """
@@ -99,11 +103,13 @@ class Action:
     DISCARDED: Final = "discarded"
     EXPIRED: Final = "expired"
     UNREPORTED: Final = "unreported"
-    """No outcome of a delivery: an overdue notice was recorded instead of sent. Its message keeps its state."""
+    """No outcome of a delivery: an overdue notice was recorded instead of sent. Its message keeps
+    its state."""
     NOTICED: Final = "noticed"
     """The same for a notice that was sent. `reason` is the verdict on the recipient."""
     LOST: Final = "lost"
-    """The broker has lost its data, and the sender was told to send the message again (or that was recorded)."""
+    """The broker has lost its data, and the sender was told to send the message again (or that was
+    recorded)."""
 
 
 ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
@@ -116,13 +122,21 @@ ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
     Action.EXPIRED: ("warning", "parked message expired", "failure"),
     Action.UNREPORTED: ("warning", "message overdue, its sender not told", "failure"),
     Action.NOTICED: ("info", "message overdue, its sender told", ""),
-    Action.LOST: ("error", "message unacknowledged when the broker lost its data, its sender told", "failure"),
+    Action.LOST: (
+        "error",
+        "message unacknowledged when the broker lost its data, its sender told",
+        "failure",
+    ),
 }
 """The level, text and ECS outcome of each action."""
-LEFT_OUT_TEXT: Final = "message confirmed in its inbox, without the parts that JSON has no place for"
+LEFT_OUT_TEXT: Final = (
+    "message confirmed in its inbox, without the parts that JSON has no place for"
+)
 """The text for a message whose EDXL-DE envelope has elements that the models do not know."""
 UNTOLD_TEXTS: Final = {
-    Action.FORWARDED: "message confirmed in its inbox without a vehicle or a status, its sender not told",
+    Action.FORWARDED: (
+        "message confirmed in its inbox without a vehicle or a status, its sender not told"
+    ),
     Action.REFUSED: "message refused, its sender not told",
     Action.PARKED: "message parked, its sender not told",
     Action.DISCARDED: "error report recorded, its recipient not told",
@@ -142,8 +156,8 @@ _FIELDS_OF_RECEIVED: Final = (
 class MessageEvent(Event):
     """One step of one message. A field at its default is left out of the line.
 
-    An outcome has the time of its `received` event, and `duration_ns` runs from the delivery to the last confirm. So
-    an event always has a later time than the event that caused it.
+    An outcome has the time of its `received` event, and `duration_ns` runs from the delivery to the
+    last confirm. So an event always has a later time than the event that caused it.
 
     The recorder passes the fields up to `life_ms` by position, for speed: keep their order.
     """
@@ -161,7 +175,8 @@ class MessageEvent(Event):
     client: str = ""
     """The publisher: the sender, or the partner hub that speaks for it."""
     queue: str = ""
-    """Where a received message came from; for an outcome, where the message or its error report went."""
+    """Where a received message came from; for an outcome, where the message or its error report
+    went."""
     body_sha256: str = ""
     """Of the body as it came. `forwarded` has it only if no `received` event was written."""
     body_bytes: int = 0
@@ -185,9 +200,11 @@ class MessageEvent(Event):
     """The number of codes outside their nomenclature."""
     ack_refused: bool = False
     ack_step: str = ""
-    """What an acknowledgement says of the message that it references: RECU, ERREUR, INTEGRE, CONSULTE or SUPPRIME."""
+    """What an acknowledgement says of the message that it references: RECU, ERREUR, INTEGRE,
+    CONSULTE or SUPPRIME."""
     inbox_vhost: str = ""
-    """The recipient's vhost, if it is another one. The answer and a dead letter are logged there."""
+    """The recipient's vhost, if it is another one. The answer and a dead letter are logged
+    there."""
     traceparent: str = ""
     """The sender's W3C trace context, if it is well-formed."""
     life_ms: int = 0
@@ -195,10 +212,12 @@ class MessageEvent(Event):
     status_code: int = 0
     """The code of the error report to its sender."""
     reason: str = ""
-    """The name of that code, the broker's reason for a dead letter, why it was retried, parked or discarded, or
-    the verdict in a notice."""
+    """The name of that code, the broker's reason for a dead letter, why it was retried, parked or
+    discarded, or the verdict in a notice.
+    """
     cause: str = ""
-    """The report's `errorCause`, shortened, and without anything that the sender wrote (`router.cause`)."""
+    """The report's `errorCause`, shortened, and without anything that the sender wrote
+    (`router.cause`)."""
     rule: str = ""
     """The rule of the sharing policy that refused it."""
     dead_in: str = ""
@@ -206,11 +225,13 @@ class MessageEvent(Event):
     over_quota: bool = False
     """It was refused because its client has too much unread in the recipient's inbox."""
     unreported: str = ""
-    """Why the error report about it, or the one that it is, was recorded instead of sent: a value of `UndeliverableReason`."""
+    """Why the error report about it, or the one that it is, was recorded instead of sent: a value
+    of `UndeliverableReason`."""
     unreported_to: str = ""
     """The client that did not get this report."""
     more_references: tuple[Reference, ...] = ()
-    """In the outcome of an envelope with several answers, those after the first: [id, refused, step, code]."""
+    """In the outcome of an envelope with several answers, those after the first: [id, refused,
+    step, code]."""
     host: str = ""
     """Set only in events that were read back: the log appends it to each line."""
 
@@ -218,7 +239,9 @@ class MessageEvent(Event):
     def ids(self) -> set[str]:
         """The ids by which a search finds this event."""
         answered = (each.about for each in self.more_references)
-        return {self.distribution_id, self.message_id, self.case_id, self.references, *answered} - {""}
+        return {self.distribution_id, self.message_id, self.case_id, self.references, *answered} - {
+            ""
+        }
 
     def steps(self) -> list["MessageEvent"]:
         """Return the event, preceded by the `received` event that it stands for, if any."""
@@ -228,12 +251,15 @@ class MessageEvent(Event):
         return [message_event(Action.RECEIVED, queue=dispatch_queue(self.client), **shared), self]
 
     def per_reference(self) -> list["MessageEvent"]:
-        """Return the event once for each message that it answers, as if its envelope had that answer alone."""
+        """Return the event once for each message that it answers, as if its envelope had that
+        answer alone."""
         if not self.more_references:
             return [self]
         first = msgspec.structs.replace(self, more_references=())
         others = (
-            msgspec.structs.replace(first, references=each.about, ack_refused=each.refused, ack_step=each.step)
+            msgspec.structs.replace(
+                first, references=each.about, ack_refused=each.refused, ack_step=each.step
+            )
             for each in self.more_references
         )
         return [first, *others]
@@ -242,7 +268,9 @@ class MessageEvent(Event):
 def message_event(action: str, **fields: Any) -> MessageEvent:
     """Return an event with the level, text and outcome of its action."""
     level, text, outcome = ACTIONS[action]
-    return MessageEvent(**{"level": level, "text": text, "action": action, "outcome": outcome, **fields})
+    return MessageEvent(
+        **{"level": level, "text": text, "action": action, "outcome": outcome, **fields}
+    )
 
 
 _DECODER: Final = msgspec.json.Decoder(MessageEvent)
@@ -259,7 +287,8 @@ def read_line(text: bytes) -> MessageEvent | None:
 
 
 class Notice(Event):
-    """An operational fact. `action` never changes, `text` may. Neither `text` nor `facts` has a value of a payload."""
+    """An operational fact. `action` never changes, `text` may. Neither `text` nor `facts` has a
+    value of a payload."""
 
     dataset: str = always(NOTICES)
     facts: dict[str, Fact] = {}

@@ -1,8 +1,8 @@
 """The event log: a thread of its own writes the events as JSON lines.
 
-Logging never raises, uses a limited number of bytes, and blocks the event loop only in `write_now`. Lines that do not
-fit (a slow reader) or cannot be written (a full disk) are dropped and counted in `lost_lines`. Standard error says so,
-and the log itself once it works again.
+Logging never raises, uses a limited number of bytes, and blocks the event loop only in `write_now`.
+Lines that do not fit (a slow reader) or cannot be written (a full disk) are dropped and counted in
+`lost_lines`. Standard error says so, and the log itself once it works again.
 """
 
 import os
@@ -20,16 +20,19 @@ from router.observe.sink import Sink
 
 BACKLOG_BYTES = 8 * 1024 * 1024
 CHUNK_BYTES = 2 * 1024 * 1024  # of one write
-GATHER_SECONDS = 0.02  # lines wait so long, so that many batches need one write and one thread switch
-WRITE_NOW_SECONDS = 1.0  # a write takes less than a millisecond: a target that needs so long is stuck
+# Lines wait so long, so that many batches need one write and one thread switch.
+GATHER_SECONDS = 0.02
+# A write takes less than a millisecond: a target that needs so long is stuck.
+WRITE_NOW_SECONDS = 1.0
 FIRST_BACKOFF_SECONDS = 0.1
 LONGEST_BACKOFF_SECONDS = 5.0
 COMPLAIN_EVERY_SECONDS = 60.0
 LOSS_OVER_SECONDS = 1.0  # a loss is over when no line was lost for so long
 SWITCH_SECONDS = 0.0005
-"""The interpreter's switch interval, for the whole process. With Python's default of 5 ms a busy event loop kept the
-writer thread waiting for up to a second, and 60 % of the lines were lost at 30 000 messages/s; with 1 ms or less none
-were, at no measurable cost."""
+"""The interpreter's switch interval, for the whole process. With Python's default of 5 ms a busy
+event loop kept the writer thread waiting for up to a second, and 60 % of the lines were lost at
+30 000 messages/s; with 1 ms or less none were, at no measurable cost.
+"""
 ROTATION_CHECK_SECONDS = 1.0
 
 
@@ -47,9 +50,10 @@ def _ignore(_: Sequence[bytes]) -> None: ...
 class EventLog:
     """The log lines of one process, to standard output ("-") or appended to a file.
 
-    Any thread may call `event(struct)`; the struct may not change afterwards. One thread, that of the event loop, calls
-    `flush` and `write_now`. `tee` gets the lines about messages at each flush, and may neither block nor raise. Memory:
-    `backlog_bytes`, and the events since the last flush.
+    Any thread may call `event(struct)`; the struct may not change afterwards. One thread, that of
+    the event loop, calls `flush` and `write_now`. `tee` gets the lines about messages at each
+    flush, and may neither block nor raise. Memory: `backlog_bytes`, and the events since the last
+    flush.
     """
 
     def __init__(
@@ -62,7 +66,8 @@ class EventLog:
         complain: Callable[[str], None] = complain_on_stderr,
         tee: Callable[[Sequence[bytes]], None] = _ignore,
     ) -> None:
-        self._worker, self._tee = worker, tee
+        self._worker = worker
+        self._tee = tee
         self._backlog_bytes = backlog_bytes
         self._gather_seconds = gather_seconds
         self._encoder = msgspec.json.Encoder()
@@ -70,7 +75,8 @@ class EventLog:
         self._pending: list[Event] = []
         self.event: Callable[[Event], None] = self._pending.append  # called for each message
         # Each of these counters is written by one thread only, so no lock is needed.
-        self._chunks: deque[tuple[bytes, int]] = deque()  # (data, line count): counting newlines is slow
+        # (data, line count): counting newlines is slow.
+        self._chunks: deque[tuple[bytes, int]] = deque()
         self._handed_bytes = self._handed_lines = 0
         self._done_bytes = self._done_lines = 0
         self._overflow_lines = 0
@@ -106,8 +112,15 @@ class EventLog:
         pending = self._pending.copy()
         del self._pending[: len(pending)]  # another thread may have added to them meanwhile
         lines = self._encoded(pending)
-        self._tee([line for line, event in zip(lines, pending, strict=True) if line and type(event) is MessageEvent])
-        chunk, count = b"".join(lines), len(lines) - lines.count(b"")
+        self._tee(
+            [
+                line
+                for line, event in zip(lines, pending, strict=True)
+                if line and type(event) is MessageEvent
+            ]
+        )
+        chunk = b"".join(lines)
+        count = len(lines) - lines.count(b"")
         if self._closed or self._handed_bytes - self._done_bytes + len(chunk) > self._backlog_bytes:
             self._overflow_lines += len(lines)
         else:
@@ -121,18 +134,22 @@ class EventLog:
     def write_now(self) -> None:
         """Flush, and wait until the target has all lines, for `WRITE_NOW_SECONDS` at most.
 
-        A broken log must not stop the messages. So this does not wait for a target that fails, nor for one that once
-        took too long, until it has caught up."""
+        A broken log must not stop the messages. So this does not wait for a target that fails, nor
+        for one that once took too long, until it has caught up.
+        """
         self._is_stuck = self._is_stuck and self.backlog_size_bytes > 0
         self.flush()
         if not (self._is_stuck or self._is_failing):
             self._hurry.set()
             with self._wrote:
-                self._is_stuck = not self._wrote.wait_for(lambda: not self.backlog_size_bytes, WRITE_NOW_SECONDS)
+                self._is_stuck = not self._wrote.wait_for(
+                    lambda: not self.backlog_size_bytes, WRITE_NOW_SECONDS
+                )
 
     def close(self, deadline_seconds: float = 2.0) -> bool:
-        """Write what is left. Blocks for `deadline_seconds` at most; false when the target was still blocking then, and
-        the rest counts as lost. Later events are lost too."""
+        """Write what is left. Blocks for `deadline_seconds` at most; false when the target was
+        still blocking then, and the rest counts as lost. Later events are lost too.
+        """
         self.flush()
         self._closed = True
         self._stop.set()
@@ -148,7 +165,8 @@ class EventLog:
         """Return the line of each event; an empty one if the event cannot be encoded."""
         try:
             # JSON has no raw newlines, so each `}` before a newline ends a line.
-            heads, end = self._encoder.encode_lines(events).split(b"}\n"), self._line_end
+            heads = self._encoder.encode_lines(events).split(b"}\n")
+            end = self._line_end
             return [head + end for head in heads[:-1]]
         except Exception:  # one bad event: encode each by itself, so that the others are kept
             return [self._mended(event) for event in events]
@@ -196,7 +214,8 @@ class EventLog:
         self._wake.clear()
 
     def _write_some(self) -> OSError | None:
-        """Write up to CHUNK_BYTES of the backlog. Lines that cannot be written are lost and counted."""
+        """Write up to CHUNK_BYTES of the backlog. Lines that cannot be written are lost and
+        counted."""
         chunks: list[bytes] = []
         size_bytes = lines = 0
         while self._chunks and size_bytes < CHUNK_BYTES:
@@ -254,14 +273,17 @@ class _Losses:
         self._lost_at = time.monotonic()
         if not self.losing:
             self.losing = True
-            cause = "the reader is too slow" if failure is None else failure.strerror or str(failure)
+            cause = (
+                "the reader is too slow" if failure is None else failure.strerror or str(failure)
+            )
             self._complained = self._lost_at >= self._complain_at
             if self._complained:
                 self._complain_at = self._lost_at + COMPLAIN_EVERY_SECONDS
                 self._complain(f"{self._subject}: {cause}; lines are being lost")
 
     def over(self) -> int:
-        """Return the number of lost lines if a loss has just ended, else 0. Call it after a successful write."""
+        """Return the number of lost lines if a loss has just ended, else 0. Call it after a
+        successful write."""
         if not self.losing or time.monotonic() < self._lost_at + LOSS_OVER_SECONDS:
             return 0
         self.losing = False

@@ -1,6 +1,8 @@
-"""Metrics of messages by sender, use case and inbox, and their latencies. The others are counted in `recorder.py`.
+"""Metrics of messages by sender, use case and inbox, and their latencies. The others are counted in
+`recorder.py`.
 
-A sender that is not in the directory is counted as `other`. The cost for each message is a look-up and a few additions.
+A sender that is not in the directory is counted as `other`. The cost for each message is a look-up
+and a few additions.
 """
 
 import time
@@ -15,7 +17,10 @@ from router.core.routing.delivery import Delivery
 from router.names import ACK, ENTRANCE, MESSAGE, REASON_PARKED_EXPIRED
 from router.observe.metrics import OTHER, Cell, Counts
 
-FORWARDED, REFUSED, DEAD_LETTER, OVER_QUOTA = "forwarded", "refused", "dead_letter", "over_quota"
+FORWARDED = "forwarded"
+REFUSED = "refused"
+DEAD_LETTER = "dead_letter"
+OVER_QUOTA = "over_quota"
 DECLINED = "declined"
 _OUTCOMES: Final = {
     Forward: FORWARDED,
@@ -35,7 +40,8 @@ LONGEST_WAIT_SECONDS: Final = 86_400.0
 
 
 def outcome_of(decision: Decision) -> str:
-    """Return the `outcome` label of a decision: the action of its event, `dead_letter`, `declined` or `over_quota`."""
+    """Return the `outcome` label of a decision: the action of its event, `dead_letter`, `declined`
+    or `over_quota`."""
     if isinstance(decision, Refuse) and decision.is_declined:
         return DECLINED
     if isinstance(decision, Refuse) and decision.is_over_quota:
@@ -51,7 +57,8 @@ class MessageMetrics:
     """The message metrics of one vhost in one worker. `know` sets the clients."""
 
     def __init__(self, counts: Counts, vhost: str, clients: Iterable[Client]) -> None:
-        self._counts, self._vhost = counts, vhost
+        self._counts = counts
+        self._vhost = vhost
         self._forwards: dict[tuple[str, str, str], tuple[Cell, Cell]] = {}
         self._wait = counts.latency("hubex_queue_wait_seconds", vhost)
         self._decide = counts.latency("hubex_decide_seconds", vhost)
@@ -63,8 +70,9 @@ class MessageMetrics:
         self.know(clients)
 
     def know(self, everybody: Iterable[Client]) -> None:
-        """Set the clients of the whole hub. The series of those on this vhost begin at 0, because `increase` ignores
-        the first value of a series."""
+        """Set the clients of the whole hub. The series of those on this vhost begin at 0, because
+        `increase` ignores the first value of a series.
+        """
         everybody = tuple(everybody)
         clients = [client for client in everybody if client.is_on(self._vhost)]
         self._by_id = {client.id: client for client in everybody}
@@ -73,10 +81,13 @@ class MessageMetrics:
         self._dead = {
             inbox: self._counts.cell("hubex_dead_letters_total", self._vhost, inbox)
             for client in clients
-            for inbox in (client.inbox(MESSAGE), client.inbox(ACK))  # dead error reports are not counted
+            # Dead error reports are not counted.
+            for inbox in (client.inbox(MESSAGE), client.inbox(ACK))
         }
         self._bytes = {
-            client.dispatch_queue: self._counts.cell("hubex_sender_bytes_total", self._vhost, client.id)
+            client.dispatch_queue: self._counts.cell(
+                "hubex_sender_bytes_total", self._vhost, client.id
+            )
             for client in clients
         }
         for client in clients:
@@ -85,8 +96,14 @@ class MessageMetrics:
         self._mute(everybody)
 
     def _mute(self, everybody: tuple[Client, ...]) -> None:
-        """Export the names for which nobody is paged (docs/alerts.md#who-is-paged). A shared login may still page."""
-        paging = {login for client in everybody if not (client.test or client.blocked) for login in client.users}
+        """Export the names for which nobody is paged (docs/alerts.md#who-is-paged). A shared login
+        may still page."""
+        paging = {
+            login
+            for client in everybody
+            if not (client.test or client.blocked)
+            for login in client.users
+        }
         for cell in self._muted:
             cell.n = 0
         self._muted = [
@@ -99,23 +116,31 @@ class MessageMetrics:
             cell.n = 1
 
     def received(self, delivery: Delivery, wall: float) -> None:
-        """Measure a delivery's wait in its queue and the time to decide it. `wall` is epoch seconds."""
+        """Measure a delivery's wait in its queue and the time to decide it. `wall` is epoch
+        seconds."""
         self._decide.observe(time.monotonic() - delivery.received_at)
-        sent_bytes, decision = self._bytes.get(delivery.queue), delivery.decision
+        sent_bytes = self._bytes.get(delivery.queue)
+        decision = delivery.decision
         if sent_bytes is not None:
-            # Ordinary answers do not count, or a client that acknowledges a flood would look like a flooder itself.
+            # Ordinary answers do not count, or a client that acknowledges a flood would look like a
+            # flooder itself.
             is_valid_answer = decision.facts.kind in ABOUT_ANOTHER and type(decision) is not Refuse
             if not is_valid_answer or len(delivery.body) > ANSWER_MAX_BYTES:
                 sent_bytes.n += len(delivery.body)
         properties = delivery.properties
-        if properties is not None and properties.timestamp_seconds and delivery.exchange == ENTRANCE:
+        if (
+            properties is not None
+            and properties.timestamp_seconds
+            and delivery.exchange == ENTRANCE
+        ):
             waited = wall - properties.timestamp_seconds
             if abs(waited) < LONGEST_WAIT_SECONDS:
                 self._wait.observe(waited if waited > 0.0 else 0.0)
 
     def forwarded(self, decision: Forward | Relay) -> None:
         """Count a message that was confirmed in its inbox."""
-        client, facts = decision.client, decision.facts
+        client = decision.client
+        facts = decision.facts
         way = (client.id, client.editor, facts.use_case)
         cells = self._forwards.get(way)
         if cells is None:
@@ -128,13 +153,15 @@ class MessageMetrics:
         use_case.n += 1
 
     def ended(self, decision: Decision) -> None:
-        """Count an input that was settled without being forwarded. Its client may be on another vhost."""
+        """Count an input that was settled without being forwarded. Its client may be on another
+        vhost."""
         outcome = outcome_of(decision)
         self._sender(self._by_id.get(decision.client_id), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1
 
     def unreported(self, client_id: str) -> Cell:
-        """Count a report that a client did not get, and return its counter. The client may be on another vhost."""
+        """Count a report that a client did not get, and return its counter. The client may be on
+        another vhost."""
         name = client_id if client_id in self._by_id else OTHER
         cell = self._counts.cell("hubex_unreported_total", self._vhost, name)
         cell.n += 1
@@ -142,7 +169,9 @@ class MessageMetrics:
 
     def dead_letter(self, inbox: str) -> None:
         """Count a message that expired or was rejected in an inbox."""
-        cell = self._dead.get(inbox) or self._counts.cell("hubex_dead_letters_total", self._vhost, OTHER)
+        cell = self._dead.get(inbox) or self._counts.cell(
+            "hubex_dead_letters_total", self._vhost, OTHER
+        )
         cell.n += 1
 
     def _sender(self, client: Client | None, outcome: str) -> Cell:
@@ -150,4 +179,6 @@ class MessageMetrics:
         return self._counts.cell("hubex_sender_messages_total", self._vhost, *labels, outcome)
 
     def _use_case(self, use_case: str, outcome: str) -> Cell:
-        return self._counts.cell("hubex_use_case_messages_total", self._vhost, use_case or OTHER, outcome)
+        return self._counts.cell(
+            "hubex_use_case_messages_total", self._vhost, use_case or OTHER, outcome
+        )

@@ -1,7 +1,8 @@
-"""The metrics of one worker, as plain numbers. Their changes go to the supervisor, which adds up all workers.
+"""The metrics of one worker, as plain numbers. Their changes go to the supervisor, which adds up
+all workers.
 
-For each message the data path only adds to an attribute or appends to a list. There is no I/O here, and changes that
-cannot be sent yet take no more memory the longer they wait.
+For each message the data path only adds to an attribute or appends to a list. There is no I/O here,
+and changes that cannot be sent yet take no more memory the longer they wait.
 """
 
 from bisect import bisect_right
@@ -15,14 +16,16 @@ from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, Home, Metr
 
 FLUSH_SECONDS: Final = 0.2
 MOST_CHANGES: Final = 250
-"""The most changes in one message to the supervisor, about 20 KB. A heartbeat waits for one message at most."""
+"""The most changes in one message to the supervisor, about 20 KB. A heartbeat waits for one message
+at most."""
 OTHER: Final = "other"
 
 Series = tuple[str, ...]
 """A metric's name and the values of its labels."""
 Values = tuple[float, ...]
-"""One value for a counter or gauge. For a histogram the cumulative bucket counts, the total count, and the sum in
-seconds."""
+"""One value for a counter or gauge. For a histogram the cumulative bucket counts, the total count,
+and the sum in seconds.
+"""
 _NOTHING_OBSERVED: Final = (0.0,) * (len(LATENCY_BOUNDS_SECONDS) + 2)
 
 
@@ -46,8 +49,9 @@ class Cell:
 
 
 class Latencies:
-    """One series of a latency histogram. `observe` takes seconds and only keeps them: sorting them into buckets all at
-    once costs a tenth."""
+    """One series of a latency histogram. `observe` takes seconds and only keeps them: sorting them
+    into buckets all at once costs a tenth.
+    """
 
     __slots__ = ("_seconds", "gained", "observe")
 
@@ -63,15 +67,17 @@ class Latencies:
         if seconds:
             seconds.sort()
             up_to = (bisect_right(seconds, bound) for bound in LATENCY_BOUNDS_SECONDS)
-            self.gained = tuple(map(add, self.gained or _NOTHING_OBSERVED, (*up_to, len(seconds), sum(seconds))))
+            self.gained = tuple(
+                map(add, self.gained or _NOTHING_OBSERVED, (*up_to, len(seconds), sum(seconds)))
+            )
             seconds.clear()
 
 
 class Counts:
     """All series of one process. Belongs to one thread.
 
-    Get cells at the start and keep them; the same series has the same cell. Raises ValueError for a metric that is not
-    in the catalogue, or a wrong number of labels.
+    Get cells at the start and keep them; the same series has the same cell. Raises ValueError for a
+    metric that is not in the catalogue, or a wrong number of labels.
     """
 
     def __init__(self) -> None:
@@ -98,28 +104,37 @@ class Counts:
         return found
 
     def changes(self) -> Iterator[Sequence[Change]]:
-        """Yield the changes, at most MOST_CHANGES at a time. Those that are not taken come with the next call.
+        """Yield the changes, at most MOST_CHANGES at a time. Those that are not taken come with the
+        next call.
 
-        Call this every FLUSH_SECONDS even when nothing can be sent, because until then each latency is kept."""
+        Call this every FLUSH_SECONDS even when nothing can be sent, because until then each latency
+        is kept.
+        """
         for latencies in self._latencies.values():
             latencies.sum_up()
-        if not self._changed:  # finish the last round first, or busy series would keep the others waiting
+        # Finish the last round first, or busy series would keep the others waiting.
+        if not self._changed:
             self._changed = [series for series, cell in self._cells.items() if cell.n != cell.sent]
-            self._changed += [series for series, latencies in self._latencies.items() if latencies.gained]
+            self._changed += [
+                series for series, latencies in self._latencies.items() if latencies.gained
+            ]
         return self._parts()
 
     def _parts(self) -> Iterator[Sequence[Change]]:
         while self._changed:
-            part, self._changed = self._changed[:MOST_CHANGES], self._changed[MOST_CHANGES:]
+            part = self._changed[:MOST_CHANGES]
+            self._changed = self._changed[MOST_CHANGES:]
             yield [Change(series, self._take(series)) for series in part]
 
     def _take(self, series: Series) -> Values:
         latencies = self._latencies.get(series)
         if latencies is not None:
-            gained, latencies.gained = latencies.gained, ()
+            gained = latencies.gained
+            latencies.gained = ()
             return gained
         cell = self._cells[series]
-        before, cell.sent = cell.sent or 0, cell.n
+        before = cell.sent or 0
+        cell.sent = cell.n
         return (cell.n if BY_NAME[series[0]].kind is MetricType.GAUGE else cell.n - before,)
 
 
@@ -128,4 +143,6 @@ def _check(name: str, labels: tuple[str, ...], *kinds: MetricType) -> None:
     if metric is None or metric.kind not in kinds or metric.home is not Home.WORKER:
         raise ValueError(f"{name} is not a {' or '.join(kinds)} of the workers in the catalogue")
     if len(labels) != len(metric.labels):
-        raise ValueError(f"{name} has the labels {', '.join(metric.labels) or 'none'}; {len(labels)} given")
+        raise ValueError(
+            f"{name} has the labels {', '.join(metric.labels) or 'none'}; {len(labels)} given"
+        )

@@ -1,4 +1,5 @@
-"""Who acts, and how the hub knows it. docs/reference/logs.md#audit-log says what each source is worth."""
+"""Who acts, and how the hub knows it. docs/reference/logs.md#audit-log says what each source is
+worth."""
 
 import os
 import pwd
@@ -40,8 +41,11 @@ UNKNOWN: Final = Person("unknown", NameOrigin.NONE)
 
 
 def command_person(environ: Mapping[str, str] = os.environ) -> Person:
-    """Return who runs this command, by the source that is hardest to forge. Root and a service's account are nobody."""
-    stated = environ.get(OPERATOR_VARIABLE, "").strip()[:_NAME_MAX].encode(errors="replace").decode()
+    """Return who runs this command, by the source that is hardest to forge. Root and a service's
+    account are nobody."""
+    stated = (
+        environ.get(OPERATOR_VARIABLE, "").strip()[:_NAME_MAX].encode(errors="replace").decode()
+    )
     sudo_user = environ.get("SUDO_USER", "")[:_NAME_MAX].encode(errors="replace").decode()
     for name, source in (
         (_login_name(), NameOrigin.LOGIN),
@@ -67,8 +71,10 @@ def _account_name(uid: int) -> str:
 
 
 def _login_name() -> str:
-    """Return the account that logged in to this session: the kernel keeps it through sudo and su."""
-    # KeyError: a container may inherit the number from whoever started its runtime, and has no such account.
+    """Return the account that logged in to this session: the kernel keeps it through sudo and
+    su."""
+    # KeyError: a container may inherit the number from whoever started its runtime, and has no such
+    # account.
     with suppress(OSError, ValueError, KeyError):
         uid = int(LOGIN_UID.read_text())
         if uid not in (0, _NO_LOGIN):

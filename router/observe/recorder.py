@@ -1,10 +1,10 @@
 """Writes what happens to messages into the log and the metrics.
 
-It is called for each message, so metrics are looked up once at the start. No value of a payload is recorded except the
-ids, the parties and the use case.
+It is called for each message, so metrics are looked up once at the start. No value of a payload is
+recorded except the ids, the parties and the use case.
 
-Law: the line about a recorded report may be all that is left of a message. So it leaves the worker before the input is
-acknowledged (`write_records`).
+Law: the line about a recorded report may be all that is left of a message. So it leaves the worker
+before the input is acknowledged (`write_records`).
 
 A message that is forwarded at its first attempt has one event, `forwarded`. So its `received` event
 is deferred, and is written only if the message ends otherwise or its confirm is late
@@ -27,7 +27,18 @@ from router.core.protocol.error_codes import MAX_ID_CHARACTERS, Code, cut
 from router.core.protocol.message_ids import redact
 from router.core.protocol.overdue import Reason
 from router.core.publishing.outcomes import Outcome, OutputKind
-from router.core.routing.decisions import Convert, Decision, Discard, Facts, Forward, Park, Refuse, Relay, Retry, Wait
+from router.core.routing.decisions import (
+    Convert,
+    Decision,
+    Discard,
+    Facts,
+    Forward,
+    Park,
+    Refuse,
+    Relay,
+    Retry,
+    Wait,
+)
 from router.core.routing.delivery import Delivery, Role, UndeliverableReason
 from router.core.routing.parking import report_due
 from router.observe import events
@@ -41,9 +52,14 @@ from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
 DEFERRED_SECONDS: Final = 1.0
 """How long a `received` event waits for the confirm that makes it needless."""
-_TRACEPARENT: Final = re.compile(rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})")
+_TRACEPARENT: Final = re.compile(
+    rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})"
+)
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
-_OVERDUE, _DEAD_INBOX, _BUG = Role.OVERDUE, Role.DEAD_INBOX, UndeliverableReason.BUG  # looked up once, as in `delivery`
+# Looked up once, as in `delivery`.
+_OVERDUE = Role.OVERDUE
+_DEAD_INBOX = Role.DEAD_INBOX
+_BUG = UndeliverableReason.BUG
 _RECEIVED_TEXT: Final = ACTIONS[Action.RECEIVED][1]
 _FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 
@@ -61,11 +77,13 @@ class Recorder:
         send_counts: Callable[[], None] = lambda: None,
         offer_copy: Callable[[SandboxCopy], None] = lambda _: None,
     ) -> None:
-        """Make the recorder. `send_counts` sends the changes of `counts` to the supervisor at once, and `offer_copy`
-        gets each message that a test client has published."""
+        """Make the recorder. `send_counts` sends the changes of `counts` to the supervisor at once,
+        and `offer_copy` gets each message that a test client has published.
+        """
         self._offer_copy = offer_copy
         self._test_clients: set[str] = set()
-        self._log, self._send_counts = log, send_counts
+        self._log = log
+        self._send_counts = send_counts
         self._write: Callable[[events.Event], None] = log.event
         self._deferred: dict[Delivery, Facts] = {}
         """The deliveries whose `received` event is not written yet, with the facts for it."""
@@ -73,7 +91,9 @@ class Recorder:
         """The counters of the clients whose records are not written yet."""
         self._untold_at: dict[Cell, float] = {}
         """When each such counter last rose, in monotonic seconds."""
-        self._worker, self._vhost, self._counts = worker, vhost, counts
+        self._worker = worker
+        self._vhost = vhost
+        self._counts = counts
         self._tallies = MessageMetrics(counts, vhost, clients)
         self._received = counts.cell("hubex_messages_received_total", vhost)
         self._forwarded = counts.cell("hubex_messages_forwarded_total", vhost)
@@ -82,13 +102,19 @@ class Recorder:
         self._delivery = counts.latency("hubex_delivery_seconds", vhost)
         self._confirm = counts.latency("hubex_confirm_seconds", vhost)
         self._outcomes: dict[tuple[OutputKind, Outcome], Cell] = {
-            (kind, outcome): counts.cell("hubex_publishes_total", vhost, kind.value, outcome.name.lower())
+            (kind, outcome): counts.cell(
+                "hubex_publishes_total", vhost, kind.value, outcome.name.lower()
+            )
             for kind in OutputKind
             for outcome in Outcome
         }
         self._at_seconds = time.time()
-        # The series that alerts use start at 0, because `increase` ignores the first value of a series.
-        self._refused = {code: counts.cell("hubex_messages_refused_total", vhost, str(int(code))) for code in Code}
+        # The series that alerts use start at 0, because `increase` ignores the first value of a
+        # series.
+        self._refused = {
+            code: counts.cell("hubex_messages_refused_total", vhost, str(int(code)))
+            for code in Code
+        }
         for delay in names.RETRY_QUEUES:
             counts.cell("hubex_messages_retried_total", vhost, delay.name)
         for reason in (names.REASON_UNKNOWN_KEY, names.REASON_POISON):
@@ -111,7 +137,8 @@ class Recorder:
         delivery.decided_at = self._at_seconds
         decision = delivery.decision
         body = delivery.body
-        # In any other queue, the body may be one that the hub has converted, or that another client has sent.
+        # In any other queue, the body may be one that the hub has converted, or that another client
+        # has sent.
         if decision.client_id in self._test_clients and delivery.role is Role.DISPATCH:
             self._offer_copy(SandboxCopy(self._vhost, decision.client_id, wall, body))
         delivery.body_sha256 = sha256(body).hexdigest()
@@ -176,7 +203,8 @@ class Recorder:
             converted = decision.converted_to.value if decision.converted_to is not None else ""
             inbox_vhost = ""
         else:
-            converted, inbox_vhost = decision.conversion, decision.vhost
+            converted = decision.conversion
+            inbox_vhost = decision.vhost
         if converted:
             self._counts.cell("hubex_messages_converted_total", self._vhost, converted).n += 1
         facts = decision.facts
@@ -225,13 +253,17 @@ class Recorder:
         if facts.more_references:
             event.more_references = facts.more_references
         if isinstance(decision, Relay) and decision.left_out is not None:
-            event.status_code, event.cause = int(decision.left_out.code), _logged(decision.left_out)
+            event.status_code = int(decision.left_out.code)
+            event.cause = _logged(decision.left_out)
         self._write(event if delivery.unreported is None else self._as_record(event, delivery))
 
     def write_records(self) -> None:
-        """Write the log now if it has a recorded report. Call it before each batch of acknowledgements.
+        """Write the log now if it has a recorded report. Call it before each batch of
+        acknowledgements.
 
-        The count that raises the alert goes too, unless it keeps rising: then the worker's next turn sends it."""
+        The count that raises the alert goes too, unless it keeps rising: then the worker's next
+        turn sends it.
+        """
         if not self._untold:
             return
         now = time.monotonic()
@@ -242,23 +274,28 @@ class Recorder:
         self._log.write_now()
 
     def _as_record(self, event: MessageEvent, delivery: Delivery) -> MessageEvent:
-        """Count a report that reached nobody, and return its event with all that the client would have been told."""
+        """Count a report that reached nobody, and return its event with all that the client would
+        have been told."""
         assert delivery.unreported is not None
         client_id, why = delivery.unreported
         if outcome_of(delivery.decision) != DECLINED:  # this count pages the on-call
             self._untold.add(self._tallies.unreported(client_id))
-        event.unreported, event.unreported_to = str(why), cut(client_id)
+        event.unreported = str(why)
+        event.unreported_to = cut(client_id)
         event.text = events.UNTOLD_TEXTS.get(event.action, event.text)
         if event.level == "info":
             event.level = "warning"
-        if why is not _BUG and (report := report_due(delivery)) is not None:  # making it may be what failed
-            event.status_code, event.cause = int(report.code), _logged(report)
+        # Making it may be what failed.
+        if why is not _BUG and (report := report_due(delivery)) is not None:
+            event.status_code = int(report.code)
+            event.cause = _logged(report)
         elif not event.status_code:  # a client's own report, whose cause is payload
             event.status_code = delivery.decision.facts.status_code
         return event
 
     def _warned(self, warning: Fault) -> None:
-        """Count a code outside its nomenclature. Both labels come from the pack: the field and the list."""
+        """Count a code outside its nomenclature. Both labels come from the pack: the field and the
+        list."""
         if warning.rule == NOMENCLATURE_RULE:
             labels = self._vhost, field_of(warning), warning.expected
             self._counts.cell("hubex_nomenclature_warnings_total", *labels).n += 1
@@ -294,8 +331,10 @@ class Recorder:
         self._write(event if delivery.unreported is None else self._as_record(event, delivery))
 
     def _event(self, action: str, delivery: Delivery, reason: str, queue: str = "") -> MessageEvent:
-        """Return the event of an outcome other than a forward. By position: a flood has thousands a second."""
-        decision, (level, text, outcome) = delivery.decision, ACTIONS[action]
+        """Return the event of an outcome other than a forward. By position: a flood has thousands a
+        second."""
+        decision = delivery.decision
+        (level, text, outcome) = ACTIONS[action]
         facts = decision.facts
         event = MessageEvent(
             _utc(delivery.decided_at or time.time()),
@@ -316,15 +355,22 @@ class Recorder:
             cut(decision.client_id),
             queue,
         )
-        event.outcome, event.reason, event.body_bytes = outcome, reason, len(delivery.body)
-        event.possible_duplicate, event.traceparent = delivery.possible_duplicate, _traceparent(delivery)
+        event.outcome = outcome
+        event.reason = reason
+        event.body_bytes = len(delivery.body)
+        event.possible_duplicate = delivery.possible_duplicate
+        event.traceparent = _traceparent(delivery)
         event.more_references = facts.more_references
         return event
 
     def _refusal(self, delivery: Delivery, refusal: Refuse) -> MessageEvent:
         """Count a refusal, and return its event."""
         self._refused[refusal.code].n += 1
-        inbox = refusal.client.inbox(names.INFO) if refusal.client is not None and delivery.unreported is None else ""
+        inbox = (
+            refusal.client.inbox(names.INFO)
+            if refusal.client is not None and delivery.unreported is None
+            else ""
+        )
         event = self._event(Action.REFUSED, delivery, refusal.code.name, inbox)
         self._add_refusal(event, refusal)
         if refusal.reference == names.NO_REFERENCE:  # nothing else tells this message from another
@@ -332,15 +378,18 @@ class Recorder:
         if delivery.role is _DEAD_INBOX:
             reason, died_in = delivery.death()
             self._tallies.dead_letter(died_in)
-            event.reason, event.dead_in = cut(reason), cut(died_in)
+            event.reason = cut(reason)
+            event.dead_in = cut(died_in)
         return event
 
     def _add_refusal(self, event: MessageEvent, refusal: Refuse) -> None:
         """Add to an event why its message was refused, and count the sharing rule that did."""
         if refusal.rule:
             self._counts.cell("hubex_sharing_refusals_total", self._vhost, refusal.rule).n += 1
-        event.status_code, event.cause = int(refusal.code), _logged(refusal)
-        event.rule, event.over_quota = refusal.rule, refusal.is_over_quota
+        event.status_code = int(refusal.code)
+        event.cause = _logged(refusal)
+        event.rule = refusal.rule
+        event.over_quota = refusal.is_over_quota
 
     def _discarded(self, action: str, delivery: Delivery, decision: Discard) -> MessageEvent:
         self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
@@ -348,12 +397,20 @@ class Recorder:
 
     def _requested(self, delivery: Delivery, decision: Discard) -> MessageEvent:
         """Count the report that the watch asked for, and return its event."""
-        report, is_sent = decision.report, delivery.unreported is None
-        action = Action.LOST if decision.reason == Reason.LOST else Action.NOTICED if is_sent else Action.UNREPORTED
+        report = decision.report
+        is_sent = delivery.unreported is None
+        action = (
+            Action.LOST
+            if decision.reason == Reason.LOST
+            else Action.NOTICED
+            if is_sent
+            else Action.UNREPORTED
+        )
         event = self._event(action, delivery, decision.reason)
         event.body_bytes = 0  # the body is the request's
         if is_sent and report is not None and report.client is not None:
-            event.status_code, event.cause = int(report.code), _logged(report)
+            event.status_code = int(report.code)
+            event.cause = _logged(report)
         return event
 
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
@@ -364,20 +421,34 @@ class Recorder:
     def parking_full(self, delivery: Delivery) -> None:
         """Log that parking has no room for a message."""
         text = "there is no room to park a message"
-        self.notice("warning", "parking_full", text, distribution_id=delivery.decision.facts.distribution_id)
+        self.notice(
+            "warning", "parking_full", text, distribution_id=delivery.decision.facts.distribution_id
+        )
 
     def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None:
         """Log that a sender has used half of a quota."""
-        text = "a sender has much waiting in a queue that is not being read; at 100 % its next messages are refused"
-        self.notice("warning", "quota_warning", text, client=cut(sender), queue=queue, percent=int(100 * used_ratio))
+        text = (
+            "a sender has much waiting in a queue that is not being read; "
+            "at 100 % its next messages are refused"
+        )
+        self.notice(
+            "warning",
+            "quota_warning",
+            text,
+            client=cut(sender),
+            queue=queue,
+            percent=int(100 * used_ratio),
+        )
 
     def held(self, delivery: Delivery, reason: str) -> None:
-        """Log that a message begins to wait in its queue: for strict order, an unknown client, or lack of room."""
+        """Log that a message begins to wait in its queue: for strict order, an unknown client, or
+        lack of room."""
         facts = delivery.decision.facts
         self.notice(
             "warning",
             "held",
-            "a message waits in its queue and is tried again; a strict or unknown client's next ones wait behind it",
+            "a message waits in its queue and is tried again; "
+            "a strict or unknown client's next ones wait behind it",
             reason=reason,
             client=cut(delivery.decision.client_id),
             distribution_id=facts.distribution_id,
@@ -429,8 +500,13 @@ def _utc(seconds: float) -> datetime:
 
 
 def _traceparent(delivery: Delivery) -> str:
-    """Return the header `traceparent`, or "" if it is missing or malformed: then it could hold any text."""
-    entry = delivery.properties.headers.texts.get("traceparent") if delivery.properties is not None else None
+    """Return the header `traceparent`, or "" if it is missing or malformed: then it could hold any
+    text."""
+    entry = (
+        delivery.properties.headers.texts.get("traceparent")
+        if delivery.properties is not None
+        else None
+    )
     found = _TRACEPARENT.match(entry) if entry else None
     return found[1].decode() if found else ""
 

@@ -1,10 +1,12 @@
-"""Copies what test clients publish to the queue `hub.sandbox`, from which `hubex ihm` shows it to their guests.
+"""Copies what test clients publish to the queue `hub.sandbox`, from which `hubex ihm` shows it to
+their guests.
 
-Invariant: only the messages of test clients are copied, and routing never depends on a copy. The copies have a
-connection of their own, and are dropped when they cannot be sent (docs/delivery.md#copies-for-the-pages).
+Invariant: only the messages of test clients are copied, and routing never depends on a copy. The
+copies have a connection of their own, and are dropped when they cannot be sent
+(docs/delivery.md#copies-for-the-pages).
 
-A second binding of the clients' routing keys would be simpler. But the broker would then confirm a message that only
-the copy's queue has taken, for example after its dispatch queue was deleted.
+A second binding of the clients' routing keys would be simpler. But the broker would then confirm a
+message that only the copy's queue has taken, for example after its dispatch queue was deleted.
 """
 
 import asyncio
@@ -24,7 +26,8 @@ from router.settings.sections import MIB
 
 WINDOW_SECONDS: Final = 60.0
 WINDOW_MAX_BYTES: Final = 4 * MIB
-"""What is copied of one client in one window, so that its flood does not push the copies of others out of the queue."""
+"""What is copied of one client in one window, so that its flood does not push the copies of others
+out of the queue."""
 COPY_MIN_BYTES: Final = 4096
 """A smaller copy counts as this size, which limits a window to 1 024 copies."""
 COPY_MAX_BYTES: Final = MIB
@@ -35,7 +38,8 @@ _PROPERTIES: Final = b"\x10\x00\x02"
 
 
 class SandboxCopy(msgspec.Struct, frozen=True, array_like=True):
-    """One message as a test client published it. `at` is when the hub received it, in epoch seconds."""
+    """One message as a test client published it. `at` is when the hub received it, in epoch
+    seconds."""
 
     vhost: str
     client_id: str
@@ -48,7 +52,8 @@ decode_copy: Final = msgspec.msgpack.Decoder(SandboxCopy).decode
 
 
 class CopyBuffer:
-    """The encoded copies that wait to be published, oldest first. Beyond `BUFFER_MAX_BYTES` the oldest are dropped."""
+    """The encoded copies that wait to be published, oldest first. Beyond `BUFFER_MAX_BYTES` the
+    oldest are dropped."""
 
     def __init__(self) -> None:
         self._waiting: deque[bytes] = deque()
@@ -82,7 +87,8 @@ class CopyBuffer:
 
 
 class SandboxLink(PersistentLink):
-    """Publishes the copies. It connects when the first one comes, so a hub without test clients has no such link."""
+    """Publishes the copies. It connects when the first one comes, so a hub without test clients has
+    no such link."""
 
     tick_seconds = 0.1
 
@@ -114,6 +120,8 @@ class SandboxLink(PersistentLink):
         frames: list[bytes] = []
         for encoded in self._buffer.take_all():
             frames.append(writer.publish_method(self._channel_number, SANDBOX, "", mandatory=False))
-            writer.content(self._channel_number, _PROPERTIES, encoded, self._link.max_frame_bytes, frames)
+            writer.content(
+                self._channel_number, _PROPERTIES, encoded, self._link.max_frame_bytes, frames
+            )
         if frames:
             self._link.write(b"".join(frames))

@@ -19,7 +19,8 @@ class ElasticsearchError(Exception):
 def newest_shipped(
     settings: ElasticsearchConfig, host: str, timeout_seconds: float = TIMEOUT_SECONDS
 ) -> datetime | None:
-    """Return the time of a machine's newest line, or None if it has none. Raises ElasticsearchError, SettingsError."""
+    """Return the time of a machine's newest line, or None if it has none. Raises
+    ElasticsearchError, SettingsError."""
     query = {"size": 1, "sort": [{"@timestamp": "desc"}], "query": {"terms": {"host.name": [host]}}}
     headers = {"Content-Type": "application/json"}
     if key := settings.secret():
@@ -34,4 +35,6 @@ def newest_shipped(
         with error:
             raise ElasticsearchError(f"elasticsearch answers {error.code}") from None
     except (OSError, ValueError, KeyError, TypeError) as error:
-        raise ElasticsearchError(f"elasticsearch: no answer ({getattr(error, 'reason', error)})") from None
+        raise ElasticsearchError(
+            f"elasticsearch: no answer ({getattr(error, 'reason', error)})"
+        ) from None

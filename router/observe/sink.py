@@ -1,8 +1,9 @@
 """The target of log lines: a file that several processes append to, or standard output.
 
-A reader sees whole lines only. Each chunk is written under a lock on the target itself, and the last line of a write
-that met a full disk is removed again. Writes are few and large, because after each one the writer thread waits for the
-interpreter: atomic writes of 4 KiB to a pipe, which need no lock, reach only 800 KB/s beside a busy event loop.
+A reader sees whole lines only. Each chunk is written under a lock on the target itself, and the
+last line of a write that met a full disk is removed again. Writes are few and large, because after
+each one the writer thread waits for the interpreter: atomic writes of 4 KiB to a pipe, which need
+no lock, reach only 800 KB/s beside a busy event loop.
 """
 
 import errno
@@ -15,13 +16,21 @@ from typing import Final
 
 STDOUT_TARGET = "-"
 STDOUT = 1
-MACHINE_FAULTS: Final = (errno.ENOSPC, errno.EDQUOT, errno.EROFS, errno.EIO, errno.ESTALE, errno.ENXIO)
+MACHINE_FAULTS: Final = (
+    errno.ENOSPC,
+    errno.EDQUOT,
+    errno.EROFS,
+    errno.EIO,
+    errno.ESTALE,
+    errno.ENXIO,
+)
 """A full, read-only or broken disk, or a pipe without a reader."""
 
 
 def check_target(target: str) -> None:
-    """Open `target` and close it again. Raises OSError when the configuration is wrong. A fault of the machine, such as
-    a full disk, does not stop the hub: logging begins when it is over."""
+    """Open `target` and close it again. Raises OSError when the configuration is wrong. A fault of
+    the machine, such as a full disk, does not stop the hub: logging begins when it is over.
+    """
     if target == STDOUT_TARGET:
         return
     try:
@@ -32,11 +41,16 @@ def check_target(target: str) -> None:
 
 
 def _open(path: str, more_flags: int = 0) -> int:
-    return os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC | os.O_NOCTTY | more_flags, 0o640)
+    return os.open(
+        path,
+        os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC | os.O_NOCTTY | more_flags,
+        0o640,
+    )
 
 
 class Sink:
-    """A target for chunks of whole lines. Used by one thread; may block as long as the target does."""
+    """A target for chunks of whole lines. Used by one thread; may block as long as the target
+    does."""
 
     def __init__(self, target: str) -> None:
         self._path = None if target == STDOUT_TARGET else target
@@ -45,21 +59,24 @@ class Sink:
         self._can_take_back = False
 
     def write(self, chunk: bytes) -> tuple[int, OSError | None]:
-        """Write whole lines. Returns the number of lost lines, and the error if there was one. Raises nothing."""
+        """Write whole lines. Returns the number of lost lines, and the error if there was one.
+        Raises nothing."""
         try:
             if self._fd < 0:
                 self._connect()
         except OSError as error:
             return chunk.count(b"\n"), error
         locked = self._lock(fcntl.LOCK_EX)
-        done, failure = 0, None
+        done = 0
+        failure = None
         while done < len(chunk) and failure is None:
             try:
                 done += os.write(self._fd, memoryview(chunk)[done:])
             except BlockingIOError:  # another program made the shared pipe non-blocking
                 self._wait_for_room()
             except OSError as error:
-                done, failure = self._take_back(chunk, done, locked), error
+                done = self._take_back(chunk, done, locked)
+                failure = error
         if locked:
             self._lock(fcntl.LOCK_UN)
         return chunk.count(b"\n", done), failure
@@ -72,7 +89,8 @@ class Sink:
         self._fd = -1
 
     def follow(self) -> None:
-        """Close a file that was renamed or removed (log rotation), so that the next write makes a new one."""
+        """Close a file that was renamed or removed (log rotation), so that the next write makes a
+        new one."""
         if self._path is None or self._fd < 0:
             return
         try:
@@ -86,14 +104,17 @@ class Sink:
     def _connect(self) -> None:
         fd = STDOUT if self._path is None else _open(self._path)
         status = os.fstat(fd)
-        self._fd, self._inode = fd, (status.st_dev, status.st_ino)
+        self._fd = fd
+        self._inode = (status.st_dev, status.st_ino)
         appends = fcntl.fcntl(fd, fcntl.F_GETFL) & os.O_APPEND
         self._can_take_back = bool(appends) and stat.S_ISREG(status.st_mode)
 
     def _lock(self, operation: int) -> bool:
         """Lock or unlock the target, and return whether that worked.
 
-        A POSIX lock also works between processes that share standard output, and on Linux for pipes and sockets."""
+        A POSIX lock also works between processes that share standard output, and on Linux for pipes
+        and sockets.
+        """
         try:
             fcntl.lockf(self._fd, operation)
         except OSError:
@@ -101,8 +122,9 @@ class Sink:
         return True
 
     def _take_back(self, chunk: bytes, done: int, locked: bool) -> int:
-        """Remove the incomplete last line of a failed write, if the file is locked. Returns the bytes of `chunk` that
-        stay."""
+        """Remove the incomplete last line of a failed write, if the file is locked. Returns the
+        bytes of `chunk` that stay.
+        """
         whole = chunk.rfind(b"\n", 0, done) + 1
         if locked and self._can_take_back and whole < done:
             with suppress(OSError):

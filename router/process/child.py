@@ -1,7 +1,7 @@
 """One worker process as its supervisor sees it, and the times after which the supervisor acts.
 
-A worker has a process group of its own: Ctrl-C in a terminal reaches only the supervisor, and cuts no drain short. It
-inherits no descriptor but its end of the link and the memory of crash marks.
+A worker has a process group of its own: Ctrl-C in a terminal reaches only the supervisor, and cuts
+no drain short. It inherits no descriptor but its end of the link and the memory of crash marks.
 """
 
 import os
@@ -33,15 +33,18 @@ LONGEST_LINE_BYTES = 1024 * 1024
 
 
 class Supervision(Struct, frozen=True, kw_only=True):
-    """How many workers there are, and how long the supervisor waits for them. Tests pass shorter times."""
+    """How many workers there are, and how long the supervisor waits for them. Tests pass shorter
+    times."""
 
     workers: int
     config: bytes = b""
-    """Every worker gets the configuration on its standard input: an error written into the file since the hub started
-    must not stop a worker from starting again."""
+    """Every worker gets the configuration on its standard input: an error written into the file
+    since the hub started must not stop a worker from starting again.
+    """
     worker_module: str = WORKER_MODULE
     startup_seconds: float = 60.0
-    """The time allowed until the first heartbeat: imports, schemas and the log may be slow on a busy machine."""
+    """The time allowed until the first heartbeat: imports, schemas and the log may be slow on a
+    busy machine."""
     heartbeat_timeout_seconds: float = 10.0
     stack_seconds: float = 0.3
     """The pause between asking a hung worker for its stack and killing it."""
@@ -66,21 +69,28 @@ def supervision_of(config: Config) -> Supervision:
 
 
 class RestartPauses:
-    """The pauses between one worker's restarts: none, then 0.5 s doubling up to 30 s, until it lives for 60 s."""
+    """The pauses between one worker's restarts: none, then 0.5 s doubling up to 30 s, until it
+    lives for 60 s."""
 
     def __init__(self, rules: Supervision) -> None:
         self._rules = rules
         self._failures = 0
 
     def after(self, alive_seconds: float) -> float:
-        """Return the seconds to wait before restarting a worker that died at the age of `alive_seconds`."""
+        """Return the seconds to wait before restarting a worker that died at the age of
+        `alive_seconds`."""
         if alive_seconds >= self._rules.steady_seconds:
             self._failures = 0
         self._failures += 1
         if self._failures == 1:
             return 0.0
         doublings = min(self._failures - 2, 30)
-        return float(min(self._rules.first_backoff_seconds * 2**doublings, self._rules.longest_backoff_seconds))
+        return float(
+            min(
+                self._rules.first_backoff_seconds * 2**doublings,
+                self._rules.longest_backoff_seconds,
+            )
+        )
 
 
 def hang_deadline(rules: Supervision, started_at: float, last_beat_at: float | None) -> float:
@@ -96,7 +106,9 @@ _decode = msgspec.json.Decoder(WorkerReport).decode
 class Child:
     """Worker `index`, at most one process at a time. All times are monotonic seconds."""
 
-    def __init__(self, index: int, rules: Supervision, metrics: WorkerMetrics, replica: str, marks_fd: int) -> None:
+    def __init__(
+        self, index: int, rules: Supervision, metrics: WorkerMetrics, replica: str, marks_fd: int
+    ) -> None:
         self.index = index
         self.process: subprocess.Popen[bytes] | None = None
         self.link: socket.socket | None = None
@@ -122,8 +134,11 @@ class Child:
 
     def start(self, now: float) -> None:
         """Start the process. Raises OSError when the machine cannot."""
-        self._started_at, self._last_beat_at, self._buffer = now, None, b""
-        self._ready, self.why = False, "is starting"
+        self._started_at = now
+        self._last_beat_at = None
+        self._buffer = b""
+        self._ready = False
+        self.why = "is starting"
         self.restart_at = self.kill_at = None
         self.hung = self.beaten = self.reload_due = False
         ours, theirs = socket.socketpair()
@@ -139,7 +154,14 @@ class Child:
 
     def _spawn(self, fd: int) -> subprocess.Popen[bytes]:
         # -P: a `validators.py` in the current folder is not ours.
-        command = [sys.executable, "-P", "-m", self._rules.worker_module, "--index", str(self.index)]
+        command = [
+            sys.executable,
+            "-P",
+            "-m",
+            self._rules.worker_module,
+            "--index",
+            str(self.index),
+        ]
         environment = os.environ | {
             FD_VARIABLE: str(fd),
             WORKERS_VARIABLE: str(self._rules.workers),
@@ -147,9 +169,12 @@ class Child:
             MARKS_VARIABLE: str(self._marks_fd),
         }
         pipe = subprocess.PIPE
-        process = subprocess.Popen(command, env=environment, pass_fds=(fd, self._marks_fd), stdin=pipe, process_group=0)
+        process = subprocess.Popen(
+            command, env=environment, pass_fds=(fd, self._marks_fd), stdin=pipe, process_group=0
+        )
         assert process.stdin is not None
-        with suppress(BrokenPipeError), process.stdin as configuration:  # its end is noticed later, like any other
+        # Its end is noticed later, like any other.
+        with suppress(BrokenPipeError), process.stdin as configuration:
             configuration.write(self._rules.config)
         return process
 
@@ -179,8 +204,10 @@ class Child:
             self._last_beat_at = now
             self.beaten = True
         if said.ready is not None:
-            self._ready, self.why = said.ready, said.why
-            self._layout, self._faults = said.layout or self._layout, said.faults
+            self._ready = said.ready
+            self.why = said.why
+            self._layout = said.layout or self._layout
+            self._faults = said.faults
         if said.changes:
             self._metrics.take(self.index, said.changes)
 
@@ -202,26 +229,37 @@ class Child:
         return now >= hang_deadline(self._rules, self._started_at, self._last_beat_at)
 
     def grant(self, seconds: float) -> None:
-        """Move the deadlines, because the supervisor itself was late, for instance while the machine was suspended."""
+        """Move the deadlines, because the supervisor itself was late, for instance while the
+        machine was suspended."""
         self._started_at += seconds
         if self._last_beat_at is not None:
             self._last_beat_at += seconds
 
     def condemn(self, now: float) -> None:
-        """Ask a hung process for its stack, which it prints on standard error, and set the time to kill it."""
+        """Ask a hung process for its stack, which it prints on standard error, and set the time to
+        kill it."""
         self.hung = True
-        self._ready, self.why = False, "its event loop hangs"
+        self._ready = False
+        self.why = "its event loop hangs"
         self.kill_at = now + self._rules.stack_seconds
         self.signal(STACK_SIGNAL)
 
     def gone(self, now: float, *, again: bool) -> tuple[Cause, float]:
-        """Record the process's exit, and schedule a restart if `again`. Return the cause and its age in seconds."""
+        """Record the process's exit, and schedule a restart if `again`. Return the cause and its
+        age in seconds."""
         code = None if self.process is None else self.process.returncode
-        cause = Cause.HANG if self.hung else Cause.SIGNAL if code is not None and code < 0 else Cause.EXIT
+        cause = (
+            Cause.HANG
+            if self.hung
+            else Cause.SIGNAL
+            if code is not None and code < 0
+            else Cause.EXIT
+        )
         alive_seconds = now - self._started_at
         self._metrics.ended(self.index)
         self.process = self.kill_at = self._last_beat_at = None
-        self._ready, self.why = False, f"died ({cause})"
+        self._ready = False
+        self.why = f"died ({cause})"
         if again:
             self.restart_at = now + self._pauses.after(alive_seconds)
             self.restarts[cause] = self.restarts.get(cause, 0) + 1

@@ -1,8 +1,9 @@
-"""A worker's side of the link to its supervisor: heartbeats, readiness, metrics, and the memory of crash marks.
+"""A worker's side of the link to its supervisor: heartbeats, readiness, metrics, and the memory of
+crash marks.
 
-The event loop itself sends the heartbeat, so a loop that hangs is noticed. An end of file on the link means that the
-supervisor is gone: the worker drains and exits. Sending never blocks the loop, and one line at most waits for a
-supervisor that does not read.
+The event loop itself sends the heartbeat, so a loop that hangs is noticed. An end of file on the
+link means that the supervisor is gone: the worker drains and exits. Sending never blocks the loop,
+and one line at most waits for a supervisor that does not read.
 """
 
 import asyncio
@@ -28,14 +29,16 @@ WORKERS_VARIABLE = "HUBEX_WORKERS"
 REPLICA_VARIABLE = "HUBEX_REPLICA"  # `new_replica_name` of the supervisor
 MARKS_VARIABLE = "HUBEX_MARKS_FD"  # `new_marks_memory` of the supervisor
 BEAT_SECONDS = 1.0
-MACHINE_MAX_CHARACTERS = 48  # of its name in a worker's id, which is part of each delivery's consumer tag
+# Of its name in a worker's id, which is part of each delivery's consumer tag.
+MACHINE_MAX_CHARACTERS = 48
 REFUSED = 2  # exit code of a worker that cannot use its configuration
 STACK_SIGNAL = signal.SIGUSR1  # a worker prints its stack; sent before a hung one is killed
 LAST_METRICS_SECONDS = 1.0  # a worker that ends waits so long for a supervisor that does not read
 
 
 class WorkerReport(msgspec.Struct, omit_defaults=True):
-    """What a worker sends, one JSON object a line: `{"beat":7}`, `{"ready":false,"why":"…"}` or `{"changes":[…]}`."""
+    """What a worker sends, one JSON object a line: `{"beat":7}`, `{"ready":false,"why":"…"}` or
+    `{"changes":[…]}`."""
 
     beat: int | None = None
     ready: bool | None = None
@@ -47,7 +50,8 @@ class WorkerReport(msgspec.Struct, omit_defaults=True):
 
 
 class SupervisorLink:
-    """A worker's socket to its supervisor, for the event loop's thread only. Without a descriptor it does nothing.
+    """A worker's socket to its supervisor, for the event loop's thread only. Without a descriptor
+    it does nothing.
 
     `lag_seconds` is how late the event loop was at the last heartbeat.
     """
@@ -74,7 +78,8 @@ class SupervisorLink:
         return cls(int(named) if named else None)
 
     def start(self, on_gone: Callable[[], None], *, beat_seconds: float = BEAT_SECONDS) -> None:
-        """Start the heartbeat on the running loop. `on_gone` is called once, when the supervisor is gone."""
+        """Start the heartbeat on the running loop. `on_gone` is called once, when the supervisor is
+        gone."""
         self._loop = asyncio.get_running_loop()
         if self._socket is None:
             return
@@ -84,7 +89,9 @@ class SupervisorLink:
         self._loop.add_reader(self._socket, self._read)
         self._beat(self._loop.time())
 
-    def ready(self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()) -> None:
+    def ready(
+        self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()
+    ) -> None:
         """Send whether the worker is ready, and if not why, when that has changed."""
         said = WorkerReport(ready=ready, why=why, layout=layout, faults=faults)
         if said != self._ready:
@@ -97,7 +104,8 @@ class SupervisorLink:
             self._rest = _line(WorkerReport(changes=tuple(some)))
 
     def finish(self, changes: Iterator[Sequence[Change]]) -> None:
-        """Send all metric changes and close the link. Blocks, but gives up if the supervisor reads nothing for 1 s."""
+        """Send all metric changes and close the link. Blocks, but gives up if the supervisor reads
+        nothing for 1 s."""
         if self._socket is not None:
             self._socket.settimeout(LAST_METRICS_SECONDS)
         self.count(changes)
@@ -125,8 +133,9 @@ class SupervisorLink:
             self._timer = self._loop.call_at(due, self._beat, due)
 
     def _send(self, beat: WorkerReport | None = None) -> None:
-        """Send a changed readiness and the heartbeat. While the supervisor does not read, heartbeats are skipped, and
-        the latest readiness waits."""
+        """Send a changed readiness and the heartbeat. While the supervisor does not read,
+        heartbeats are skipped, and the latest readiness waits.
+        """
         if self._sent_all() and self._ready is not None and self._ready != self._ready_sent:
             self._rest = _line(self._ready)
             self._ready_sent = self._ready
@@ -159,7 +168,8 @@ class SupervisorLink:
             self._gone()
 
     def _gone(self) -> None:
-        on_gone, self._on_gone = self._on_gone, _ignore
+        on_gone = self._on_gone
+        self._on_gone = _ignore
         self.close()
         on_gone()
 
@@ -173,8 +183,9 @@ def _line(said: WorkerReport) -> bytes:
 
 
 def refuse(environ: Mapping[str, str], why: str) -> int:
-    """Say why a worker cannot use its configuration: to the supervisor, or on standard error when there is none.
-    Returns the exit code."""
+    """Say why a worker cannot use its configuration: to the supervisor, or on standard error when
+    there is none. Returns the exit code.
+    """
     named = environ.get(FD_VARIABLE)
     if not named:
         print(f"hubex: {why}", file=sys.stderr)
@@ -190,7 +201,8 @@ def supervised_workers(environ: Mapping[str, str]) -> int:
 
 
 def crash_marks(environ: Mapping[str, str]) -> CrashMarkers:
-    """Return the marks that this supervisor's workers share, or private ones for a worker run by hand."""
+    """Return the marks that this supervisor's workers share, or private ones for a worker run by
+    hand."""
     named = environ.get(MARKS_VARIABLE)
     return marks_in(int(named)) if named else CrashMarkers()
 
@@ -201,7 +213,8 @@ def marks_in(fd: int) -> CrashMarkers:
 
 
 def new_marks_memory() -> int:
-    """Make the memory of a replica's crash marks, and return its descriptor. The caller closes it."""
+    """Make the memory of a replica's crash marks, and return its descriptor. The caller closes
+    it."""
     fd = os.memfd_create("hubex-crash-marks")
     os.ftruncate(fd, MARKS_BYTES)
     return fd

@@ -1,7 +1,8 @@
-"""What this machine, container or service gives the hub: memory and CPUs; and what the hub's processes use of it.
+"""What this machine, container or service gives the hub: memory and CPUs; and what the hub's
+processes use of it.
 
-A control group's limit holds for the groups below it too, so all groups count, from the process's own to the topmost
-one that it sees.
+A control group's limit holds for the groups below it too, so all groups count, from the process's
+own to the topmost one that it sees.
 """
 
 import gc
@@ -21,42 +22,55 @@ WORKER_BYTES: Final = 90 * MIB
 SUPERVISOR_BYTES: Final = 90 * MIB
 
 UNSETTLED_MAX_BYTES: Final = 64 * MIB
-"""The limit on bodies and reports that wait for confirms, in each vhost of a worker (docs/delivery.md#memory)."""
+"""The limit on bodies and reports that wait for confirms, in each vhost of a worker
+(docs/delivery.md#memory)."""
 
 
 def worker_count(config: Config, proc: Path = PROC) -> int:
     """Return `workers.count`, or else one worker for each core that this process may use.
 
-    A CPU quota is rounded down, because a control group that exhausts it is stopped for the rest of each period.
+    A CPU quota is rounded down, because a control group that exhausts it is stopped for the rest of
+    each period.
     """
-    return config.workers.count or max(1, int(min((len(os.sched_getaffinity(0)), *cpu_limits(proc)))))
+    return config.workers.count or max(
+        1, int(min((len(os.sched_getaffinity(0)), *cpu_limits(proc))))
+    )
 
 
 def memory_faults(config: Config, vhosts: int) -> list[str]:
     """Return a fault if the workers may need more memory for so many vhosts than they have."""
     most = config.workers.memory_max_bytes or given_bytes()
-    workers, in_hand = worker_count(config), config.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES
+    workers = worker_count(config)
+    in_hand = config.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES
     needed = needed_bytes(workers, vhosts, in_hand)
     if most is None or needed <= most:
         return []
     return [
-        f"{workers} workers need up to {needed // MIB} MiB ({in_hand // MIB} MiB each in each of {vhosts} vhosts), but "
-        f"the limit is {most // MIB} MiB: lower workers.count or workers.undecided_max_bytes, or add memory"
+        f"{workers} workers need up to {needed // MIB} MiB ({in_hand // MIB} MiB each in each of "
+        f"{vhosts} vhosts), but "
+        f"the limit is {most // MIB} MiB: lower workers.count or workers.undecided_max_bytes, "
+        "or add memory"
     ]
 
 
 def needed_bytes(workers: int, vhosts: int, in_hand_max_bytes: int) -> int:
-    """Return the most memory that the hub may need. `in_hand_max_bytes` limits the bodies in one vhost of a worker."""
+    """Return the most memory that the hub may need. `in_hand_max_bytes` limits the bodies in one
+    vhost of a worker."""
     return SUPERVISOR_BYTES + workers * (WORKER_BYTES + vhosts * in_hand_max_bytes)
 
 
 def given_bytes(proc: Path = PROC) -> int | None:
-    """Return the lowest of the machine's memory and the control groups' limits, or None if none is known."""
-    machine = (int(line.split()[1]) * 1024 for line in lines(proc / "meminfo") if line.startswith("MemTotal:"))
+    """Return the lowest of the machine's memory and the control groups' limits, or None if none is
+    known."""
+    machine = (
+        int(line.split()[1]) * 1024
+        for line in lines(proc / "meminfo")
+        if line.startswith("MemTotal:")
+    )
     return min((*machine, *memory_limits(proc)), default=None)
 
 
-# ---- control groups, versions 1 and 2 ---------------------------------------------------------------
+# ---- control groups, versions 1 and 2 ------------------------------------------------------------
 
 
 def memory_limits(proc: Path = PROC) -> Iterator[int]:
@@ -69,7 +83,8 @@ def memory_limits(proc: Path = PROC) -> Iterator[int]:
 def cpu_limits(proc: Path = PROC) -> Iterator[float]:
     """Yield the quota in CPUs of each control group that has one."""
     for group in _groups("cpu", proc):
-        # Quota and period in microseconds: "150000 100000" in version 2, two files in version 1; "max" or -1 for none.
+        # Quota and period in microseconds: "150000 100000" in version 2, two files in version 1;
+        # "max" or -1 for none.
         files = (group / name for name in ("cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"))
         words = [word for file in files for line in lines(file) for word in line.split()]
         if len(words) == 2 and all(map(str.isdigit, words)):
@@ -85,9 +100,11 @@ def lines(file: Path) -> list[str]:
 
 
 def _groups(controller: str, proc: Path) -> Iterator[Path]:
-    """Yield the folders of the process's control group and its ancestors, wherever they are mounted."""
+    """Yield the folders of the process's control group and its ancestors, wherever they are
+    mounted."""
     for line in lines(proc / "self" / "mountinfo"):
-        # `34 32 0:31 /docker/x /sys/fs/cgroup/cpu rw,relatime shared:9 - cgroup cgroup rw,cpu,cpuacct`
+        # `34 32 0:31 /docker/x /sys/fs/cgroup/cpu rw,relatime shared:9 - cgroup cgroup
+        # rw,cpu,cpuacct`
         mount, _, file_system = line.partition(" - ")
         _, _, _, root, top, *_ = mount.split(" ")
         kind, _, options = file_system.split(" ", 2)
@@ -97,14 +114,16 @@ def _groups(controller: str, proc: Path) -> Iterator[Path]:
             path = _path(controller, proc)
         else:
             continue
-        # A container may get a path that it cannot see. Then the top of what it sees is its own group.
+        # A container may get a path that it cannot see. Then the top of what it sees is its own
+        # group.
         seen = path.is_relative_to(root) and ".." not in path.parts
         group = Path(top, path.relative_to(root) if seen else "")
         yield from (folder for folder in (group, *group.parents) if folder.is_relative_to(top))
 
 
 def _path(controller: str, proc: Path) -> PurePosixPath:
-    """Return the process's control group, from a line like `3:cpu,cpuacct:/path`, or `0::/path` in version 2."""
+    """Return the process's control group, from a line like `3:cpu,cpuacct:/path`, or `0::/path` in
+    version 2."""
     for line in lines(proc / "self" / "cgroup"):
         _, controllers, path = line.split(":", 2)
         if controller in controllers.split(","):
@@ -112,7 +131,7 @@ def _path(controller: str, proc: Path) -> PurePosixPath:
     return PurePosixPath("/")
 
 
-# ---- one process ------------------------------------------------------------------------------------
+# ---- one process ---------------------------------------------------------------------------------
 
 
 def resident_bytes(pid: int) -> int | None:
@@ -132,11 +151,12 @@ def cpu_seconds(pid: int) -> float | None:
     return times.user + times.system
 
 
-# ---- Python's garbage collector ---------------------------------------------------------------------
+# ---- Python's garbage collector ------------------------------------------------------------------
 
 YOUNG_OBJECTS: Final = 50_000
-"""Allocations between two garbage collections; Python's default is 700. Messages create no cycles, and a hostile one
-creates 300 000 objects, whose collections would double its cost."""
+"""Allocations between two garbage collections; Python's default is 700. Messages create no cycles,
+and a hostile one creates 300 000 objects, whose collections would double its cost.
+"""
 
 
 def exclude_from_collections() -> None:
@@ -156,7 +176,8 @@ def collect_closed_connections() -> None:
 
 
 def collect_everything() -> None:
-    """Free a replaced pack: it is full of cycles, and was excluded by `exclude_from_collections`."""
+    """Free a replaced pack: it is full of cycles, and was excluded by
+    `exclude_from_collections`."""
     gc.unfreeze()
     gc.collect()
     exclude_from_collections()

@@ -1,4 +1,5 @@
-"""Checks that the supervisor runs periodically in threads, for health and for the metrics of alerts.
+"""Checks that the supervisor runs periodically in threads, for health and for the metrics of
+alerts.
 
 A check only reads. What it cannot read keeps its last value, so that an alert on it goes on.
 """
@@ -20,17 +21,23 @@ SLOW_PERIOD_SECONDS: Final = 60.0
 
 
 class PeriodicChecks:
-    """Runs `checks` one after the other, with pauses of `period_seconds`. An error in one is logged (`notice`), and the
-    others go on."""
+    """Runs `checks` one after the other, with pauses of `period_seconds`. An error in one is logged
+    (`notice`), and the others go on.
+    """
 
-    def __init__(self, notice: Callable[[Notice], None], period_seconds: float, *checks: Callable[[], None]) -> None:
-        self._notice, self._period_seconds, self._checks = notice, period_seconds, checks
+    def __init__(
+        self, notice: Callable[[Notice], None], period_seconds: float, *checks: Callable[[], None]
+    ) -> None:
+        self._notice = notice
+        self._period_seconds = period_seconds
+        self._checks = checks
         self._stopped = threading.Event()
         self._first_seconds = 0.0
         self._thread = threading.Thread(target=self._run, name="hubex-checks", daemon=True)
 
     def start(self, after_seconds: float = 0.0) -> None:
-        """Start the thread, without waiting for the first checks, which come after `after_seconds`."""
+        """Start the thread, without waiting for the first checks, which come after
+        `after_seconds`."""
         self._first_seconds = after_seconds
         self._thread.start()
 
@@ -45,27 +52,34 @@ class PeriodicChecks:
             for check in self._checks:
                 try:
                     check()
-                except Exception as error:  # our bug: without this all gauges would stand still, unnoticed
+                except Exception as error:
+                    # Our bug: without this all gauges would stand still, unnoticed.
                     self._notice(_failed(error))
 
 
 def _failed(error: Exception) -> Notice:
     facts: dict[str, Fact] = {"error": type(error).__name__, "place": traceback_of(error)}
     text = "a periodic check failed"
-    return Notice(at=datetime.now(UTC), level="error", action="internal_error", text=text, facts=facts)
+    return Notice(
+        at=datetime.now(UTC), level="error", action="internal_error", text=text, facts=facts
+    )
 
 
 class StuckDeadLetters:
-    """Dead letters that the broker could not bring to the hub. They stay in the queue where they died, and only the
-    management API shows them (`messages_dlx`). `messages` may be called from any thread. `monitor` None: not known."""
+    """Dead letters that the broker could not bring to the hub. They stay in the queue where they
+    died, and only the management API shows them (`messages_dlx`). `messages` may be called from any
+    thread. `monitor` None: not known.
+    """
 
     def __init__(self, monitor: Monitor | None, layout: Callable[[], Layout]) -> None:
-        self._monitor, self._layout = monitor, layout
+        self._monitor = monitor
+        self._layout = layout
         self._asked_at: dict[str, float] = {}
         self._messages: dict[str, int] = {}
 
     def messages(self) -> Mapping[str, int]:
-        """Return the number of stuck dead letters by vhost. A vhost is missing until the API has answered once."""
+        """Return the number of stuck dead letters by vhost. A vhost is missing until the API has
+        answered once."""
         return self._messages
 
     def check(self) -> None:

@@ -1,9 +1,12 @@
-"""The supervisor starts the workers, watches them and stops them. It has no event loop and handles no message.
+"""The supervisor starts the workers, watches them and stops them. It has no event loop and handles
+no message.
 
-- A worker that ends is logged with its exit code or signal and started again, after a pause. A hung one is killed
-  first.
-- The first signal drains the workers, the second closes them at once, and what is left at the deadline is killed.
-- The hub ends when its first workers cannot use the configuration. Workers that refuse it later are started again.
+- A worker that ends is logged with its exit code or signal and started again, after a pause. A hung
+  one is killed first.
+- The first signal drains the workers, the second closes them at once, and what is left at the
+  deadline is killed.
+- The hub ends when its first workers cannot use the configuration. Workers that refuse it later are
+  started again.
 """
 
 import os
@@ -29,9 +32,12 @@ WATCHED = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD)
 
 
 class Supervisor:
-    """Runs the workers. Call `run` on the main thread; `status` and `metrics` may be read from any."""
+    """Runs the workers. Call `run` on the main thread; `status` and `metrics` may be read from
+    any."""
 
-    def __init__(self, rules: Supervision, log: EventLog, *, clock: Callable[[], float] = time.monotonic) -> None:
+    def __init__(
+        self, rules: Supervision, log: EventLog, *, clock: Callable[[], float] = time.monotonic
+    ) -> None:
         self._rules = rules
         self._log = log
         self._clock = clock
@@ -40,7 +46,8 @@ class Supervisor:
         self._marks_fd = new_marks_memory()
         self._marks = marks_in(self._marks_fd)
         self._children = [
-            Child(index, rules, self.metrics, self._replica, self._marks_fd) for index in range(rules.workers)
+            Child(index, rules, self.metrics, self._replica, self._marks_fd)
+            for index in range(rules.workers)
         ]
         self._selector = selectors.DefaultSelector()
         self._phase = Phase.RUNNING
@@ -49,11 +56,13 @@ class Supervisor:
         self._turn_seconds = min(LONGEST_TURN_SECONDS, rules.heartbeat_timeout_seconds / 4)
         self.status = HubStatus(clock(), self._phase, (), self._replica)
         self.refused = ""
-        """Why the first workers could not use the configuration, in one line; then the hub has ended by itself."""
+        """Why the first workers could not use the configuration, in one line; then the hub has
+        ended by itself."""
 
     def run(self) -> int:
-        """Run the hub until a signal stops it. Returns 0 after a clean drain, 1 when a worker was killed, failed, or
-        was closed by a second signal."""
+        """Run the hub until a signal stops it. Returns 0 after a clean drain, 1 when a worker was
+        killed, failed, or was closed by a second signal.
+        """
         with SignalQueue(WATCHED) as signals, self._selector:
             self._selector.register(signals.reader, selectors.EVENT_READ)
             self._tell("info", "hub_started", f"starting {self._rules.workers} workers")
@@ -70,9 +79,15 @@ class Supervisor:
         return 0 if self._clean else 1
 
     def _next_turn(self, now: float) -> float:
-        """Wait for a signal, a worker's message or the next deadline, and return the time after it."""
+        """Wait for a signal, a worker's message or the next deadline, and return the time after
+        it."""
         due = [self._deadline] if self._deadline is not None else []
-        due += [at for child in self._children for at in (child.restart_at, child.kill_at) if at is not None]
+        due += [
+            at
+            for child in self._children
+            for at in (child.restart_at, child.kill_at)
+            if at is not None
+        ]
         wait_seconds = max(0.0, min([now + self._turn_seconds, *due]) - self._clock())
         ready = self._selector.select(wait_seconds)
         after = self._clock()
@@ -123,7 +138,10 @@ class Supervisor:
         if child.link is not None:
             child.read(now)
             self._unlink(child)
-        code, pid, beaten, why = child.process.returncode, child.process.pid, child.beaten, child.why
+        code = child.process.returncode
+        pid = child.process.pid
+        beaten = child.beaten
+        why = child.why
         running = self._phase is Phase.RUNNING
         refused = running and code == REFUSED and not child.restarts
         cause, alive_seconds = child.gone(now, again=running and not refused)
@@ -157,13 +175,15 @@ class Supervisor:
         self._tell("info", "reload", "reading the model packs again")
         for child in self._children:
             if child.process is not None:
-                child.reload_due = True  # sent after its first heartbeat: without a handler SIGHUP would kill it
+                # Sent after its first heartbeat: without a handler SIGHUP would kill it.
+                child.reload_due = True
 
     def _stop(self, number: signal.Signals, now: float) -> None:
         if self._phase is Phase.RUNNING:
             self._drain(now, number.name)
         elif self._phase is Phase.DRAINING:
-            self._phase, self._clean = Phase.CLOSING, False
+            self._phase = Phase.CLOSING
+            self._clean = False
             self._deadline = now + self._rules.close_seconds
             self._end_workers(f"{number.name} again: closing at once")
         else:
@@ -186,17 +206,33 @@ class Supervisor:
         for child in self._children:
             if child.process is not None:
                 self._clean = False
-                self._tell("error", "worker_killed", "did not stop by the deadline: killing it", child)
+                self._tell(
+                    "error", "worker_killed", "did not stop by the deadline: killing it", child
+                )
                 child.signal(signal.SIGKILL)
 
     def _tell(
-        self, level: Level, name: str, text: str, child: Child | None = None, facts: dict[str, Fact] | None = None
+        self,
+        level: Level,
+        name: str,
+        text: str,
+        child: Child | None = None,
+        facts: dict[str, Fact] | None = None,
     ) -> None:
         known: dict[str, Fact] = {} if facts is None else facts
         if child is not None and child.process is not None:
             known = {"pid": child.process.pid, **known}
         worker = None if child is None else child.index
-        self._log.event(Notice(at=datetime.now(UTC), worker=worker, level=level, action=name, text=text, facts=known))
+        self._log.event(
+            Notice(
+                at=datetime.now(UTC),
+                worker=worker,
+                level=level,
+                action=name,
+                text=text,
+                facts=known,
+            )
+        )
 
 
 def _signal_name(number: int) -> str:
@@ -207,7 +243,8 @@ def _signal_name(number: int) -> str:
 
 
 class SignalQueue:
-    """Signals as a queue that a selector can watch: the handlers do nothing, and each number waits in a socket.
+    """Signals as a queue that a selector can watch: the handlers do nothing, and each number waits
+    in a socket.
 
     Handles `numbers` between enter and exit. For the main thread only.
     """
@@ -227,7 +264,10 @@ class SignalQueue:
         return self
 
     def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
     ) -> None:
         for number, handler in self._former.items():
             signal.signal(number, signal.SIG_DFL if handler is None else handler)

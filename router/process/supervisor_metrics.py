@@ -1,6 +1,7 @@
 """What /metrics shows: the metrics of all workers added up, and those of the supervisor itself.
 
-A worker's counters stay when it ends; its gauges go. All is in the supervisor's memory, so a full disk stops nothing.
+A worker's counters stay when it ends; its gauges go. All is in the supervisor's memory, so a full
+disk stops nothing.
 """
 
 import os
@@ -30,7 +31,8 @@ REASON_MAX_CHARACTERS: Final = 400
 
 
 class WorkerMetrics(Collector):
-    """The sum of the workers' metrics. The supervisor's loop calls `take` and `ended`; any thread may `collect`."""
+    """The sum of the workers' metrics. The supervisor's loop calls `take` and `ended`; any thread
+    may `collect`."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
@@ -41,10 +43,12 @@ class WorkerMetrics(Collector):
 
     def take(self, worker: int, changes: Iterable[Change]) -> None:
         """Add the changes that a worker has sent."""
-        gauges, counted = self._gauges[worker], self._counted
+        gauges = self._gauges[worker]
+        counted = self._counted
         with self._lock:
             for change in changes:
-                series, values = change.series, change.values
+                series = change.series
+                values = change.values
                 kind = _kind(change)
                 if kind is MetricType.GAUGE:
                     gauges[series] = values
@@ -82,7 +86,9 @@ class WorkerMetrics(Collector):
         for of_worker in gauges:
             for series, values in of_worker.items():
                 merge = max if BY_NAME[series[0]].merge == "max" else add
-                merged[series] = tuple(map(merge, merged[series], values)) if series in merged else values
+                merged[series] = (
+                    tuple(map(merge, merged[series], values)) if series in merged else values
+                )
         by_name: defaultdict[str, list[tuple[tuple[str, ...], Values]]] = defaultdict(list)
         for (name, *labels), values in merged.items():
             by_name[name].append((tuple(labels), values))
@@ -90,7 +96,8 @@ class WorkerMetrics(Collector):
 
 
 def _kind(change: Change) -> MetricType | None:
-    """Return the type of a change's metric, or None if its name, labels or values do not fit this catalogue.
+    """Return the type of a change's metric, or None if its name, labels or values do not fit this
+    catalogue.
 
     After an upgrade, a restarted worker may be newer than its supervisor.
     """
@@ -125,7 +132,10 @@ class SupervisorMetrics(Collector):
         self._status = status
         self._lost_lines = lost_lines
         self._version = version
-        self._expiries, self._stuck, self._parts, self._revocations = expiries, stuck, parts, revocations
+        self._expiries = expiries
+        self._stuck = stuck
+        self._parts = parts
+        self._revocations = revocations
         self._disconnected = disconnected
 
     def collect(self) -> Iterator[Metric]:
@@ -142,25 +152,38 @@ class SupervisorMetrics(Collector):
         workers = status.workers
         pids = [("supervisor", os.getpid())]
         pids += [(f"worker{w.index}", w.pid) for w in workers if w.pid is not None]
-        now, revocations = time.monotonic(), self._revocations()
+        now = time.monotonic()
+        revocations = self._revocations()
         return _health_samples(self._parts()) | {
             "hubex_workers_wanted": [((), len(workers))],
             "hubex_workers_live": [((), sum(w.live for w in workers))],
             "hubex_workers_ready": [((), sum(w.live and w.ready for w in workers))],
             # Each cause begins at 0, because `increase` ignores the first value of a series.
             "hubex_worker_restarts_total": [
-                ((str(w.index), cause), w.restarts.get(cause, 0)) for w in workers for cause in Cause
+                ((str(w.index), cause), w.restarts.get(cause, 0))
+                for w in workers
+                for cause in Cause
             ],
             "hubex_heartbeat_age_seconds": [
-                ((str(w.index),), now - w.last_beat_at) for w in workers if w.last_beat_at is not None
+                ((str(w.index),), now - w.last_beat_at)
+                for w in workers
+                if w.last_beat_at is not None
             ],
             "hubex_resident_bytes": _of_processes(pids, resident_bytes),
             "hubex_cpu_seconds_total": _of_processes(pids, cpu_seconds),
             "hubex_certificate_expires_seconds": list(self._expiries().items()),
-            "hubex_revocation_list_ends_seconds": [((name,), ends) for name, ends in list_ends(revocations).items()],
-            "hubex_revocation_fetch_failed": [((node,), bool(each.failed)) for node, each in revocations.items()],
-            "hubex_guard_closed_seconds": [((node, client), at) for node, client, at in self._disconnected()],
-            "hubex_stuck_dead_letters": [((vhost,), messages) for vhost, messages in self._stuck().items()],
+            "hubex_revocation_list_ends_seconds": [
+                ((name,), ends) for name, ends in list_ends(revocations).items()
+            ],
+            "hubex_revocation_fetch_failed": [
+                ((node,), bool(each.failed)) for node, each in revocations.items()
+            ],
+            "hubex_guard_closed_seconds": [
+                ((node, client), at) for node, client, at in self._disconnected()
+            ],
+            "hubex_stuck_dead_letters": [
+                ((vhost,), messages) for vhost, messages in self._stuck().items()
+            ],
             "hubex_supervisor_log_lines_lost_total": [((), self._lost_lines())],
             "hubex_build_info": [((self._version,), 1)],
         }
@@ -169,15 +192,23 @@ class SupervisorMetrics(Collector):
 def _health_samples(parts: Iterable[Part]) -> dict[str, list[Sample]]:
     """Return one series for the parts of each kind and name, with the worst health among them.
 
-    The reason is a metric of its own: it may change at each reading, which would start an alert's time anew.
+    The reason is a metric of its own: it may change at each reading, which would start an alert's
+    time anew.
     """
     named: defaultdict[tuple[str, str], list[Part]] = defaultdict(list)
     for part in parts:
         named[part.kind, part.name].append(part)
-    reasons = {key: "; ".join(each.why for each in same if each.health is not Health.UP) for key, same in named.items()}
+    reasons = {
+        key: "; ".join(each.why for each in same if each.health is not Health.UP)
+        for key, same in named.items()
+    }
     return {
-        "hubex_health": [(key, max(_LEVELS[each.health] for each in same)) for key, same in named.items()],
-        "hubex_health_reason_info": [((*key, why[:REASON_MAX_CHARACTERS]), 1) for key, why in reasons.items() if why],
+        "hubex_health": [
+            (key, max(_LEVELS[each.health] for each in same)) for key, same in named.items()
+        ],
+        "hubex_health_reason_info": [
+            ((*key, why[:REASON_MAX_CHARACTERS]), 1) for key, why in reasons.items() if why
+        ],
     }
 
 
@@ -188,5 +219,7 @@ def registry_of(supervisor: SupervisorMetrics, workers: WorkerMetrics) -> Collec
     return registry
 
 
-def _of_processes(pids: Iterable[tuple[str, int]], measure: Callable[[int], float | None]) -> list[Sample]:
+def _of_processes(
+    pids: Iterable[tuple[str, int]], measure: Callable[[int], float | None]
+) -> list[Sample]:
     return [((name,), value) for name, pid in pids if (value := measure(pid)) is not None]

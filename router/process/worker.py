@@ -1,8 +1,8 @@
 """A worker process: one event loop, and one session for each vhost.
 
-SIGTERM, SIGINT and the end of the supervisor start a drain with a deadline; a second signal closes at once. Sessions
-begin with the first version of the directory. Each newer version replaces the rules between two decisions, and starts
-a session for each new vhost.
+SIGTERM, SIGINT and the end of the supervisor start a drain with a deadline; a second signal closes
+at once. Sessions begin with the first version of the directory. Each newer version replaces the
+rules between two decisions, and starts a session for each new vhost.
 """
 
 import argparse
@@ -39,7 +39,13 @@ from router.observe.metrics import FLUSH_SECONDS, Counts
 from router.observe.recorder import Recorder
 from router.observe.sandbox import SandboxLink
 from router.observe.stream import EventStream
-from router.process.heartbeat import SupervisorLink, crash_marks, refuse, replica_name, supervised_workers
+from router.process.heartbeat import (
+    SupervisorLink,
+    crash_marks,
+    refuse,
+    replica_name,
+    supervised_workers,
+)
 from router.process.machine import (
     UNSETTLED_MAX_BYTES,
     collect_closed_connections,
@@ -65,7 +71,8 @@ class Worker:
     """The live worker. `run` returns the exit code."""
 
     def __init__(self, config: Config, index: int) -> None:
-        self._config, self._index = config, index
+        self._config = config
+        self._index = index
         self._workers = supervised_workers(os.environ)
         self._replica = replica_name(os.environ)
         self._marks = crash_marks(os.environ)
@@ -77,7 +84,8 @@ class Worker:
         self._why: dict[str, str] = {}
         """Why each session is not ready; "" when it is."""
         self._joining: set[str] = set()
-        """Vhosts that were added while others ran, until their session is ready. The worker stays ready meanwhile."""
+        """Vhosts that were added while others ran, until their session is ready. The worker stays
+        ready meanwhile."""
         self._are_streams_silent = False
         self._link = SupervisorLink.from_environment(os.environ)
         self._stop = asyncio.Event()
@@ -85,8 +93,12 @@ class Worker:
         self._stop_now = asyncio.Event()
         self._recorders: dict[str, Recorder] = {}
         self._tls = broker_tls(config.broker, self._certificates_read)
-        self._sandbox = SandboxLink(self._url(config.hub.vhost, "sandbox"), lambda: next_context(self._tls))
-        self._directory = DirectoryFollower(config, self._replace_rules, self._report_state, self._notice)
+        self._sandbox = SandboxLink(
+            self._url(config.hub.vhost, "sandbox"), lambda: next_context(self._tls)
+        )
+        self._directory = DirectoryFollower(
+            config, self._replace_rules, self._report_state, self._notice
+        )
 
     async def run(self) -> int:
         """Work until told to stop, then drain."""
@@ -97,7 +109,8 @@ class Worker:
         loop.add_signal_handler(signal.SIGHUP, self._directory.read_packs)
         self._link.start(self._orphaned)
         self._link.ready(False, WAITS)
-        own, follower = self._config.hub.vhost, self._directory
+        own = self._config.hub.vhost
+        follower = self._directory
         link = DirectoryLink(
             self._url(own, "directory"),
             lambda: next_context(self._tls),
@@ -107,14 +120,24 @@ class Worker:
         following = loop.create_task(follower.run())
         following.add_done_callback(self._session_ended)
         events = EventLink(
-            self._url(own, "events"), self._events, self._id(self._index), lambda: next_context(self._tls)
+            self._url(own, "events"),
+            self._events,
+            self._id(self._index),
+            lambda: next_context(self._tls),
         )
-        others = [following, loop.create_task(link.run()), loop.create_task(self._flush_often(events))]
+        others = [
+            following,
+            loop.create_task(link.run()),
+            loop.create_task(self._flush_often(events)),
+        ]
         others.append(loop.create_task(self._sandbox.run()))
         publishing = loop.create_task(events.run())
         await self._stop.wait()
         tasks = self._running
-        stops = [loop.create_task(session.stop(self._drain_seconds)) for session in self._sessions.values()]
+        stops = [
+            loop.create_task(session.stop(self._drain_seconds))
+            for session in self._sessions.values()
+        ]
         ends: list[asyncio.Task[Any]] = [
             loop.create_task(self._drained(stops, tasks)),
             loop.create_task(self._stop_now.wait()),
@@ -127,7 +150,9 @@ class Worker:
         await cancel_all(publishing)
         self._link.finish(self._counts.changes())
         self._log.close(2.0)
-        failed = any(not task.cancelled() and task.exception() is not None for task in (*tasks, following))
+        failed = any(
+            not task.cancelled() and task.exception() is not None for task in (*tasks, following)
+        )
         return 1 if failed else 0
 
     # ---- the directory ---------------------------------------------------------------------------
@@ -150,7 +175,13 @@ class Worker:
                 collect_everything()
         for vhost in [name for name in rules if name not in self._sessions]:
             self._recorders[vhost] = Recorder(
-                self._log, self._counts, self._index, vhost, (), self._send_counts, self._sandbox.offer
+                self._log,
+                self._counts,
+                self._index,
+                vhost,
+                (),
+                self._send_counts,
+                self._sandbox.offer,
             )
             self._why[vhost] = STARTING
             if is_running:
@@ -162,33 +193,48 @@ class Worker:
 
     def _report_state(self) -> None:
         """Tell the supervisor whether this worker is ready, and what it serves of the directory."""
-        version, faults = self._directory.version, list(self._directory.faults())
-        waiting = [f"{name}: {why}" for name, why in self._why.items() if why and name not in self._joining]
+        version = self._directory.version
+        faults = list(self._directory.faults())
+        waiting = [
+            f"{name}: {why}" for name, why in self._why.items() if why and name not in self._joining
+        ]
         if not self._sessions:
             waiting = faults[:1] or [WAITS]
-        faults += [f"vhost {name} is not served yet: {self._why[name]}" for name in sorted(self._joining)]
+        faults += [
+            f"vhost {name} is not served yet: {self._why[name]}" for name in sorted(self._joining)
+        ]
         content = content_of(version)
         faults += memory_faults(self._config, len(content.vhosts))
         if self._are_streams_silent:
             faults.append(STREAMS_SILENT)
         needs_watch = version is not None and has_deadlines(content.deadlines)
         number = version.number if version else 0
-        senders = tuple((name, len(session.rules.directory.senders)) for name, session in self._sessions.items())
+        senders = tuple(
+            (name, len(session.rules.directory.senders)) for name, session in self._sessions.items()
+        )
         has_client_queues = version is None or version.has_client_queues
-        layout = Layout(number, content.vhosts, content.shovels, needs_watch, senders, has_client_queues)
+        layout = Layout(
+            number, content.vhosts, content.shovels, needs_watch, senders, has_client_queues
+        )
         self._link.ready(not waiting, "; ".join(waiting), layout, tuple(faults))
 
     # ---- sessions --------------------------------------------------------------------------------
 
     def _start_session(self, vhost: str, rules: Rules) -> None:
-        config, recorder = self._config, self._recorders[vhost]
+        config = self._config
+        recorder = self._recorders[vhost]
         # The broker refuses larger ones; twice as much allows for another limit there.
         max_body_bytes = 2 * config.delivery.max_message_bytes
         confirm_timeout = config.delivery.confirm_timeout_seconds
         session = self._sessions[vhost] = VhostSession(
             lambda role: self._url(vhost, role),
             rules,
-            Assignment(self._id(self._index), {self._id(index) for index in range(self._workers)}, (), vhost),
+            Assignment(
+                self._id(self._index),
+                {self._id(index) for index in range(self._workers)},
+                (),
+                vhost,
+            ),
             self._statistics(vhost, recorder, len(rules.directory)),
             Settings(
                 worker=self._id(self._index),
@@ -226,19 +272,26 @@ class Worker:
             if why:
                 recorder.notice("warning", "consumers_unread", why)
             else:
-                recorder.notice("info", "consumers_read", "the management API tells again who consumes what")
+                recorder.notice(
+                    "info", "consumers_read", "the management API tells again who consumes what"
+                )
 
-        monitor = monitor_of(self._config, READ_TIMEOUT_SECONDS + clients * READ_TIMEOUT_SECONDS_PER_CLIENT)
+        monitor = monitor_of(
+            self._config, READ_TIMEOUT_SECONDS + clients * READ_TIMEOUT_SECONDS_PER_CLIENT
+        )
         return Statistics(monitor, vhost, self._config.broker.user, log_reading)
 
     def _url(self, vhost: str, role: str) -> URL:
         broker = self._config.broker
-        return own_url(broker, vhost, broker.user, broker.secret(), f"hubex worker {self._index} {role}")
+        return own_url(
+            broker, vhost, broker.user, broker.secret(), f"hubex worker {self._index} {role}"
+        )
 
     # ---- changes of state ------------------------------------------------------------------------
 
     def _session_status(self, vhost: str, ready: bool, why: str) -> None:
-        before, self._why[vhost] = self._why[vhost], why
+        before = self._why[vhost]
+        self._why[vhost] = why
         if ready and before != "":
             self._recorders[vhost].notice("info", "session_ready", "consuming")
             collect_closed_connections()
@@ -268,7 +321,9 @@ class Worker:
         self._drain_seconds = min(self._drain_seconds, ORPHAN_DRAIN_SECONDS)
         self._stop.set()
 
-    async def _drained(self, stops: list[asyncio.Task[None]], runs: list[asyncio.Task[None]]) -> None:
+    async def _drained(
+        self, stops: list[asyncio.Task[None]], runs: list[asyncio.Task[None]]
+    ) -> None:
         await asyncio.gather(*stops, return_exceptions=True)
         if runs:
             await asyncio.wait(runs, timeout=3.0)
@@ -283,9 +338,14 @@ class Worker:
             self._check_streams(events)
 
     def _check_streams(self, events: EventLink) -> None:
-        """Report streams that are silent while the sessions work. A broker that blocks all publishers stops both."""
-        is_blocked = any("blocked" in session.connection_states().values() for session in self._sessions.values())
-        are_silent = events.unanswered_seconds >= STREAM_SILENT_SECONDS and not (is_blocked or any(self._why.values()))
+        """Report streams that are silent while the sessions work. A broker that blocks all
+        publishers stops both."""
+        is_blocked = any(
+            "blocked" in session.connection_states().values() for session in self._sessions.values()
+        )
+        are_silent = events.unanswered_seconds >= STREAM_SILENT_SECONDS and not (
+            is_blocked or any(self._why.values())
+        )
         if are_silent != self._are_streams_silent:
             self._are_streams_silent = are_silent
             self._report_state()
@@ -301,7 +361,8 @@ class Worker:
         self._log.flush()
 
     def _send_counts(self) -> None:
-        """Send the metrics to the supervisor. A failure is logged, and stops neither the log nor a message."""
+        """Send the metrics to the supervisor. A failure is logged, and stops neither the log nor a
+        message."""
         try:
             self._count()
             self._link.count(self._counts.changes())
@@ -342,21 +403,29 @@ class Worker:
 
     def _notice(self, level: Level, name: str, text: str, **facts: Fact) -> None:
         at = datetime.now(UTC)
-        self._log.event(Notice(at=at, worker=self._index, level=level, action=name, text=text, facts=facts))
+        self._log.event(
+            Notice(at=at, worker=self._index, level=level, action=name, text=text, facts=facts)
+        )
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run a worker. The supervisor passes `--index` and the configuration on standard input; by hand use `--config`."""
+    """Run a worker. The supervisor passes `--index` and the configuration on standard input; by
+    hand use `--config`."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--index", type=int, default=0)
     parser.add_argument("--config", type=Path, default=None)
     options = parser.parse_args(arguments)
     hide_values()
-    # Until `exclude_from_collections`: nothing that is loaded becomes garbage, and collections would take 0.1 s.
+    # Until `exclude_from_collections`: nothing that is loaded becomes garbage, and collections
+    # would take 0.1 s.
     gc.disable()
     try:
         by_hand = options.config is not None
-        config = load_config(options.config, os.environ) if by_hand else from_bytes(sys.stdin.buffer.read())
+        config = (
+            load_config(options.config, os.environ)
+            if by_hand
+            else from_bytes(sys.stdin.buffer.read())
+        )
         with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
             return runner.run(Worker(config, options.index).run())
     except (SettingsError, DirectoryError) as error:

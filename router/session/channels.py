@@ -20,26 +20,34 @@ from router.session.pipeline import Pipeline
 from router.session.scope import ConnectionScope
 
 RESTART_SECONDS: Final = 1.0
-"""The longest pause before a failed pipeline subscribes again, so a missing queue is polled about once a second."""
+"""The longest pause before a failed pipeline subscribes again, so a missing queue is polled about
+once a second."""
 UNDELIVERABLE_RESTART_SECONDS: Final = 0.05
-"""The pause after an unreadable message. It is short because the queue is blocked until that message reaches the
-delivery limit."""
+"""The pause after an unreadable message. It is short because the queue is blocked until that
+message reaches the delivery limit.
+"""
 OPENING_AT_ONCE: Final = 16
-"""The most pipelines that wait for the broker to open them. With hundreds, the last requests would time out behind
-the first ones, although the broker answers."""
+"""The most pipelines that wait for the broker to open them. With hundreds, the last requests would
+time out behind the first ones, although the broker answers.
+"""
 DRAIN_CHECK_SECONDS: Final = 0.01
 COUNT_TIMEOUT_SECONDS: Final = 2.0
-"""How long a session waits for the count of workers. It is short, because the assignment is not followed meanwhile."""
+"""How long a session waits for the count of workers. It is short, because the assignment is not
+followed meanwhile."""
 CONSUMER_ARGUMENTS: Final[FieldTable] = {"x-consumer-timeout": KEPT_MAX_MS}
-"""A consumer timeout of RabbitMQ 4.3 breaks the order, so it must come after any expiry (docs/delivery.md#order).
-4.2 ignores this argument, and its timeout closes the channel, which keeps the order."""
+"""A consumer timeout of RabbitMQ 4.3 breaks the order, so it must come after any expiry
+(docs/delivery.md#order). 4.2 ignores this argument, and its timeout closes the channel, which keeps
+the order.
+"""
 
 
 class Channels:
-    """Opens and closes the channels on one pair of connections. `worker` is the name in the consumer tags.
+    """Opens and closes the channels on one pair of connections. `worker` is the name in the
+    consumer tags.
 
-    With `new_link`, each queue is consumed on a connection of its own, which this function makes: then a message that
-    ends its connection delays no other queue (docs/delivery.md#unreadable-messages).
+    With `new_link`, each queue is consumed on a connection of its own, which this function makes:
+    then a message that ends its connection delays no other queue
+    (docs/delivery.md#unreadable-messages).
     """
 
     def __init__(
@@ -51,8 +59,12 @@ class Channels:
         worker: str,
         new_link: Callable[[], Link] | None = None,
     ) -> None:
-        self._scope, self._flow, self._worker = scope, flow, worker
-        self._publishing, self._consuming, self._new_link = publishing, consuming, new_link
+        self._scope = scope
+        self._flow = flow
+        self._worker = worker
+        self._publishing = publishing
+        self._consuming = consuming
+        self._new_link = new_link
         self._isolated = flow.shared.outbox.isolated
         self._opening = asyncio.Semaphore(OPENING_AT_ONCE)
         self._counting: AbstractChannel | None = None
@@ -74,13 +86,18 @@ class Channels:
 
     async def _open_publishing(self, pipeline: Pipeline) -> None:
         opening = self._publishing.channel(confirms=True, timeout_seconds=None)
-        channel = await self._scope.answer(opening, RPC_TIMEOUT_SECONDS, "the broker opens no channel")
+        channel = await self._scope.answer(
+            opening, RPC_TIMEOUT_SECONDS, "the broker opens no channel"
+        )
         pipeline.publish_on(channel)
         self._flow.by_publish[channel.number] = pipeline
-        channel.closing.add_done_callback(lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED))
+        channel.closing.add_done_callback(
+            lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED)
+        )
 
     async def open_or_restart(self, pipeline: Pipeline) -> None:
-        """Open a pipeline. If a client's own queue fails, try it again by itself. For others, raise BrokerError."""
+        """Open a pipeline. If a client's own queue fails, try it again by itself. For others, raise
+        BrokerError."""
         try:
             await self.open(pipeline)
         except BrokerError:
@@ -90,12 +107,15 @@ class Channels:
                 self.restart(pipeline, Failure.CHANNEL_CLOSED)
 
     async def count_workers(self) -> int | None:
-        """Return how many workers were last connected to the vhost, or None if the broker does not say so.
+        """Return how many workers were last connected to the vhost, or None if the broker does not
+        say so.
 
-        Each worker subscribes to `hub.probe` on its first call. Counting the consumers of that one queue costs the
-        broker next to nothing, unlike a listing of all consumers (docs/delivery.md#assignment).
+        Each worker subscribes to `hub.probe` on its first call. Counting the consumers of that one
+        queue costs the broker next to nothing, unlike a listing of all consumers
+        (docs/delivery.md#assignment).
         """
-        # A slow request is not cancelled: that would end the subscription, and all workers would list the consumers.
+        # A slow request is not cancelled: that would end the subscription, and all workers would
+        # list the consumers.
         if self._count_request is None or self._count_request.done():
             self._count_request = self._scope.spawn(self._count())
         await asyncio.wait({self._count_request}, timeout=COUNT_TIMEOUT_SECONDS)
@@ -106,7 +126,8 @@ class Channels:
             async with broker_errors(), asyncio.timeout(RPC_TIMEOUT_SECONDS):
                 channel = self._counting or await self._subscribe_to_probes()
                 answer = await channel.queue_declare(PROBE, passive=True)
-            self._workers = answer.consumer_count or None  # a queue that answers too late reports no consumers
+            # A queue that answers too late reports no consumers.
+            self._workers = answer.consumer_count or None
         except BrokerError:
             self._workers = None
             await self._stop_counting()
@@ -114,11 +135,14 @@ class Channels:
     async def _subscribe_to_probes(self) -> AbstractChannel:
         channel = self._counting = await self._consuming.plain_channel()
         channel.on_consumer_cancel_callbacks.add(lambda _: self._scope.spawn(self._stop_counting()))
-        await channel.basic_consume(PROBE, _ignore, no_ack=True, consumer_tag=consumer_tag(self._worker, PROBE))
+        await channel.basic_consume(
+            PROBE, _ignore, no_ack=True, consumer_tag=consumer_tag(self._worker, PROBE)
+        )
         return channel
 
     async def _stop_counting(self) -> None:
-        channel, self._counting = self._counting, None
+        channel = self._counting
+        self._counting = None
         if channel is not None:
             await self._consuming.close_channel(channel)
 
@@ -130,20 +154,32 @@ class Channels:
         channel = await self._open_consuming()
         pipeline.consume_on(channel)
         self._flow.by_consume[channel.number] = pipeline
-        channel.closing.add_done_callback(lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED))
-        channel.on_consumer_cancel_callbacks.add(lambda _: self._lost(pipeline, channel, Failure.CONSUMER_CANCELLED))
+        channel.closing.add_done_callback(
+            lambda _: self._lost(pipeline, channel, Failure.CHANNEL_CLOSED)
+        )
+        channel.on_consumer_cancel_callbacks.add(
+            lambda _: self._lost(pipeline, channel, Failure.CONSUMER_CANCELLED)
+        )
         queue = pipeline.source.queue
-        # No `x-priority`: for a consumer that has it, the broker stops the queue until the active one has acknowledged
-        # everything, held messages too (docs/delivery.md#assignment).
+        # No `x-priority`: for a consumer that has it, the broker stops the queue until the active
+        # one has acknowledged everything, held messages too (docs/delivery.md#assignment).
         tag = consumer_tag(self._worker, queue)
         try:
             async with broker_errors():
-                await channel.basic_qos(prefetch_count=pipeline.prefetch, timeout=RPC_TIMEOUT_SECONDS)
+                await channel.basic_qos(
+                    prefetch_count=pipeline.prefetch, timeout=RPC_TIMEOUT_SECONDS
+                )
                 if pipeline.source.client_id is not None:
-                    found = await channel.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
+                    found = await channel.queue_declare(
+                        queue, passive=True, timeout=RPC_TIMEOUT_SECONDS
+                    )
                     pipeline.backlog_messages = found.message_count or 0
                 await channel.basic_consume(
-                    queue, _ignore, arguments=CONSUMER_ARGUMENTS, consumer_tag=tag, timeout=RPC_TIMEOUT_SECONDS
+                    queue,
+                    _ignore,
+                    arguments=CONSUMER_ARGUMENTS,
+                    consumer_tag=tag,
+                    timeout=RPC_TIMEOUT_SECONDS,
                 )
         except BrokerError:
             if not self._is_undeliverable(channel):
@@ -153,7 +189,8 @@ class Channels:
     async def _open_consuming(self) -> AbstractChannel:
         if self._new_link is None:
             return await self._consuming.channel(confirms=False)
-        # The flow finds a pipeline by the number of its channel, so no two connections may use the same one.
+        # The flow finds a pipeline by the number of its channel, so no two connections may use the
+        # same one.
         number = next(each for each in count(1) if each not in self._isolated)
         link = self._isolated[number] = self._new_link()
         try:
@@ -183,7 +220,10 @@ class Channels:
             and not pipeline.restarting
             and not self._flow.shared.stopping
         ):
-            self.restart(pipeline, Failure.UNDELIVERABLE if self._is_undeliverable(pipeline.consuming) else failure)
+            self.restart(
+                pipeline,
+                Failure.UNDELIVERABLE if self._is_undeliverable(pipeline.consuming) else failure,
+            )
 
     def restart(self, pipeline: Pipeline, failure: Failure) -> None:
         """Close both channels and open new ones. The broker redelivers."""
@@ -195,9 +235,11 @@ class Channels:
         pause_seconds = RESTART_SECONDS
         if failure is Failure.UNDELIVERABLE:
             # Alone, so that only the unreadable message counts deliveries.
-            pipeline.prefetch, pause_seconds = 1, UNDELIVERABLE_RESTART_SECONDS
+            pipeline.prefetch = 1
+            pause_seconds = UNDELIVERABLE_RESTART_SECONDS
         while True:
-            consuming, publishing = pipeline.consuming, pipeline.publishing
+            consuming = pipeline.consuming
+            publishing = pipeline.publishing
             self._flow.abandon(pipeline)
             self._write()
             pipeline.consuming = pipeline.publishing = None
@@ -210,7 +252,8 @@ class Channels:
             if pipeline.is_removed:
                 self._flow.pipelines.pop(pipeline.source.queue, None)
                 return
-            pipeline.restarting, pause_seconds = False, RESTART_SECONDS
+            pipeline.restarting = False
+            pause_seconds = RESTART_SECONDS
             try:
                 await self.open(pipeline)
                 return
@@ -220,7 +263,8 @@ class Channels:
                 pipeline.restarting = True
 
     async def resubscribe(self, pipeline: Pipeline) -> None:
-        """Drain and close the consuming channel, then subscribe again: with another prefetch, or after the owner."""
+        """Drain and close the consuming channel, then subscribe again: with another prefetch, or
+        after the owner."""
         if not await self._close_drained(pipeline):
             return
         try:
@@ -240,8 +284,10 @@ class Channels:
             await self._publishing.close_channel(publishing)
 
     async def _close_drained(self, pipeline: Pipeline) -> bool:
-        """Stop deciding, settle what was published, then close the consuming channel, without `basic.cancel`
-        (docs/delivery.md#order). False when the pipeline failed meanwhile: it restarts by itself."""
+        """Stop deciding, settle what was published, then close the consuming channel, without
+        `basic.cancel` (docs/delivery.md#order). False when the pipeline failed meanwhile: it
+        restarts by itself.
+        """
         channel = pipeline.consuming
         pipeline.stop()
         self._write()
@@ -268,7 +314,9 @@ class Channels:
             try:
                 async with broker_errors():
                     for queue in queues:
-                        found = await channel.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
+                        found = await channel.queue_declare(
+                            queue, passive=True, timeout=RPC_TIMEOUT_SECONDS
+                        )
                         if found.message_count:
                             waiting.add(queue)
             finally:
@@ -285,4 +333,5 @@ class Channels:
 
 
 async def _ignore(_: object) -> None:
-    """Do nothing. aiormq requires a callback, but probes are empty, and the hub's own reader takes all else first."""
+    """Do nothing. aiormq requires a callback, but probes are empty, and the hub's own reader takes
+    all else first."""

@@ -1,7 +1,8 @@
-"""The consuming and the publishing connection of a vhost. They pass events to the flow and carry out its requests.
+"""The consuming and the publishing connection of a vhost. They pass events to the flow and carry
+out its requests.
 
-Law: workers consume and publish on separate connections (docs/delivery.md#settlement). Whatever fails, both are cut and
-the broker redelivers.
+Law: workers consume and publish on separate connections (docs/delivery.md#settlement). Whatever
+fails, both are cut and the broker redelivers.
 """
 
 import asyncio
@@ -42,7 +43,8 @@ CHECK_SECONDS: Final = 0.5
 CONFIRM_CHECK_SECONDS: Final = 0.002
 LATE_SECONDS: Final = 2.0
 PROBE_SECONDS: Final = 5.0
-"""The interval at which an empty, short-lived message is published to check that the broker stores."""
+"""The interval at which an empty, short-lived message is published to check that the broker
+stores."""
 
 
 class Settings(Struct, frozen=True):
@@ -57,8 +59,9 @@ class Settings(Struct, frozen=True):
 
 
 class Connections:
-    """One pair of connections. `alarm(blocked, seconds)` is called when the broker starts or stops blocking
-    publishers."""
+    """One pair of connections. `alarm(blocked, seconds)` is called when the broker starts or stops
+    blocking publishers.
+    """
 
     def __init__(
         self,
@@ -75,17 +78,23 @@ class Connections:
     ) -> None:
         """Prepare the connections.
 
-        `tls` is called for each one, so that it gets the newest certificates. `lost(role)` is called when one ends
-        while in use. With `isolate`, each queue is consumed on a connection of its own.
+        `tls` is called for each one, so that it gets the newest certificates. `lost(role)` is
+        called when one ends while in use. With `isolate`, each queue is consumed on a connection of
+        its own.
         """
-        self._settings, self.scope, self.flow, self._alarm = settings, scope, flow, alarm
+        self._settings = settings
+        self.scope = scope
+        self.flow = flow
+        self._alarm = alarm
         self._others = others
         self._measuring = measuring
         self._loop = asyncio.get_running_loop()
         self._resumes = False
         """Whether the flow goes on after the loop has read."""
 
-        def link(role: str, on_events: Callable[[list[Event]], None], on_writable: Callable[[bool], None]) -> Link:
+        def link(
+            role: str, on_events: Callable[[list[Event]], None], on_writable: Callable[[bool], None]
+        ) -> Link:
             def on_lost(why: str) -> None:
                 if scope.broke(Failure.CONNECTION_LOST, f"{role} connection: {why}"):
                     lost(role)
@@ -94,25 +103,39 @@ class Connections:
 
         self._consuming = link("consume", self.consumed, ignore)
         self._publishing = link("publish", self.published, self._writable)
-        self._probing = ProbeLink(url("trial"), settings.max_body_bytes, settings.confirm_timeout_seconds, tls)
+        self._probing = ProbeLink(
+            url("trial"), settings.max_body_bytes, settings.confirm_timeout_seconds, tls
+        )
 
         def isolated_link() -> Link:
-            """Make a connection whose loss only restarts its pipeline, as the closing of its channel does."""
-            return Link(url("consume"), settings.max_body_bytes, self.consumed, ignore, lambda _: None, tls())
+            """Make a connection whose loss only restarts its pipeline, as the closing of its
+            channel does."""
+            return Link(
+                url("consume"),
+                settings.max_body_bytes,
+                self.consumed,
+                ignore,
+                lambda _: None,
+                tls(),
+            )
 
         new_link = isolated_link if isolate else None
-        self.channels = Channels(scope, flow, self._publishing, self._consuming, settings.worker, new_link)
+        self.channels = Channels(
+            scope, flow, self._publishing, self._consuming, settings.worker, new_link
+        )
 
     @property
     def met_unreadable(self) -> bool:
-        """Whether a message that the broker cannot deliver has ended the shared consuming connection."""
+        """Whether a message that the broker cannot deliver has ended the shared consuming
+        connection."""
         return self._consuming.inbound.undeliverable
 
     def _consuming_links(self) -> tuple[Link, ...]:
         return self._consuming, *self.flow.shared.outbox.isolated.values()
 
     async def open(self) -> None:
-        """Open both, and prove that the broker stores before anything is subscribed. Raises BrokerError."""
+        """Open both, and prove that the broker stores before anything is subscribed. Raises
+        BrokerError."""
         await self._consuming.open()
         await self._publishing.open()
         self.flow.shared.max_frame_bytes = self._publishing.max_frame_bytes
@@ -121,7 +144,8 @@ class Connections:
         await self._prove_stored()
 
     async def close(self, polite: bool) -> None:
-        """Close or abort all connections, without ever hanging. The broker redelivers whatever is unsettled."""
+        """Close or abort all connections, without ever hanging. The broker redelivers whatever is
+        unsettled."""
         await self.scope.cancel_tasks()
         # a probe that was cancelled before it started cannot reset this itself
         self.flow.shared.breaker.probing = False
@@ -154,12 +178,14 @@ class Connections:
             self._loop.call_soon(self.proceed)
 
     def proceed(self) -> None:
-        """Let the flow decide, write what it decided, and do what else it asks for. Safe to call at any time.
+        """Let the flow decide, write what it decided, and do what else it asks for. Safe to call at
+        any time.
 
-        While the flow waits for the loop to read, nothing is decided: with a turn for each read, the bytes of a flood
-        would keep those of the other queues waiting in the socket.
+        While the flow waits for the loop to read, nothing is decided: with a turn for each read,
+        the bytes of a flood would keep those of the other queues waiting in the socket.
         """
-        flow, outbox = self.flow, self.flow.shared.outbox
+        flow = self.flow
+        outbox = self.flow.shared.outbox
         if not self._resumes:
             for _ in flow.turn():
                 outbox.write(self._publishing, self._consuming)
@@ -168,7 +194,8 @@ class Connections:
                 self._loop.call_soon(self._resume)
         outbox.write(self._publishing, self._consuming)
         if outbox.nacked_reports:
-            nacked, outbox.nacked_reports = outbox.nacked_reports, []
+            nacked = outbox.nacked_reports
+            outbox.nacked_reports = []
             self._carry_out(AskInboxes(nacked))
         while outbox.requests:
             self._carry_out(outbox.requests.pop(0))
@@ -206,10 +233,13 @@ class Connections:
     async def _prove_stored(self) -> None:
         """Publish to the hub's probe queue and wait for the confirm. Raises BrokerError."""
         silent = "the broker does not store: the probe was not confirmed"
-        await self.scope.answer(self._publishing.store_probe(PROBE), self._settings.confirm_timeout_seconds, silent)
+        await self.scope.answer(
+            self._publishing.store_probe(PROBE), self._settings.confirm_timeout_seconds, silent
+        )
 
     async def probe_often(self) -> None:
-        """Probe the broker until cancelled. An idle session would otherwise not notice an alarm or silence."""
+        """Probe the broker until cancelled. An idle session would otherwise not notice an alarm or
+        silence."""
         while True:
             await asyncio.sleep(PROBE_SECONDS)
             await self._prove_stored()
@@ -219,8 +249,10 @@ class Connections:
         self.answered([(output, await self._probing.probe(output, self.flow.shared.breaker))])
 
     async def _ask_inboxes(self, nacked: list[Output]) -> None:
-        """Ask each inbox that nacked error reports whether it is full. If not, the broker has failed."""
-        flow, here = self.flow, self.flow.shared.rules.vhost
+        """Ask each inbox that nacked error reports whether it is full. If not, the broker has
+        failed."""
+        flow = self.flow
+        here = self.flow.shared.rules.vhost
         for vhost, inbox in dict.fromkeys((output.vhost, output.queue) for output in nacked):
             is_full = await self._others.is_full(vhost or here, inbox)
             if is_full and not vhost:
@@ -239,8 +271,10 @@ class Connections:
             self.proceed()
 
     async def _measure(self, request: Measure) -> None:
-        """Measure an inbox once it has confirmed the last batch, or has had its time for that. Then resume."""
-        pipeline, deadline = self.flow.pipelines.get(request.queue), time.monotonic() + ANSWER_SECONDS
+        """Measure an inbox once it has confirmed the last batch, or has had its time for that. Then
+        resume."""
+        pipeline = self.flow.pipelines.get(request.queue)
+        deadline = time.monotonic() + ANSWER_SECONDS
         while pipeline is not None and pipeline.awaits_confirm_of(request.account.inbox):
             if time.monotonic() >= deadline:
                 break
@@ -268,12 +302,16 @@ class Connections:
         at = time.monotonic()
         while True:
             await asyncio.sleep(CHECK_SECONDS)
-            before, at = at, time.monotonic()
+            before = at
+            at = time.monotonic()
             if at - before > LATE_SECONDS:
                 continue  # the process itself stood still: that says nothing about the broker
             for link in (*self._consuming_links(), self._publishing):
                 if link.heartbeat_missed(at):
-                    self.scope.broke(Failure.HEARTBEAT_MISSED, "a connection brought not a byte for two heartbeats")
+                    self.scope.broke(
+                        Failure.HEARTBEAT_MISSED,
+                        "a connection brought not a byte for two heartbeats",
+                    )
             if not self.scope.blocked:
                 for output in self.flow.silent_outputs(at - self._settings.confirm_timeout_seconds):
                     self.flow.finish(output, Outcome.SILENT, at)

@@ -1,7 +1,9 @@
-"""Schedules the pipelines of one vhost in one worker fairly, feeds them events, and bounds their memory.
+"""Schedules the pipelines of one vhost in one worker fairly, feeds them events, and bounds their
+memory.
 
-Law: nothing here awaits. A flood delays its own dispatch queue only. A pipeline that was idle goes first; of the
-others, the one that has used the least time goes next; and a turn ends in time for the loop to read its sockets.
+Law: nothing here awaits. A flood delays its own dispatch queue only. A pipeline that was idle goes
+first; of the others, the one that has used the least time goes next; and a turn ends in time for
+the loop to read its sockets.
 """
 
 from collections import deque
@@ -21,35 +23,39 @@ from router.session.outbox import Alarm, ReadInputs, Rest
 from router.session.pipeline import Pipeline
 from router.session.shared import PipelineState, SessionState
 
-_OPEN, _CONFIRMED = PipelineState.OPEN, Outcome.CONFIRMED  # looked up once, as in `router.core.routing.delivery`
+# Looked up once, as in `router.core.routing.delivery`.
+_OPEN = PipelineState.OPEN
+_CONFIRMED = Outcome.CONFIRMED
 
 SLICE_DELIVERIES: Final = 16
 """The most deliveries that one pipeline decides before the next one's turn: a few milliseconds."""
 TURN_SECONDS: Final = 0.010
-"""After this long the loop reads, writes and sends heartbeats, then deciding goes on. Checked after each decision,
-because a message made to be costly may take a second."""
+"""After this long the loop reads, writes and sends heartbeats, then deciding goes on. Checked after
+each decision, because a message made to be costly may take a second.
+"""
 BACKLOG_BATCH_SECONDS: Final = 0.050
-"""Publishes are gathered for so long, instead of for one turn, while all of them come from backlogs. A message costs
-the broker less in a larger batch."""
+"""Publishes are gathered for so long, instead of for one turn, while all of them come from
+backlogs. A message costs the broker less in a larger batch.
+"""
 COSTLY_SECONDS: Final = 0.0005
 """After a decision that took this much CPU (most take a tenth), the loop reads its sockets at once.
 
-A flood of such messages then delays others by one message, not by a whole turn. Time spent waiting for a core does not
-count: it is common on a busy machine, and would make the batches smaller.
+A flood of such messages then delays others by one message, not by a whole turn. Time spent waiting
+for a core does not count: it is common on a busy machine, and would make the batches smaller.
 """
 REST_FROM_SECONDS: Final = 0.020
 """After a decision that took this much CPU, its pipeline rests for as long as that decision took.
 
-Other queues need several round trips to the broker to use their share of the time. Without the rest, each of those
-round trips would wait for another costly decision.
+Other queues need several round trips to the broker to use their share of the time. Without the
+rest, each of those round trips would wait for another costly decision.
 """
 
 
 class Flow:
     """The pipelines of a session, from the opening of its two connections to their end.
 
-    After each call the session carries out what is in `shared.outbox`. `unsettled_max_bytes` bounds what is decided on
-    and not confirmed, `shared.pending_max_bytes` what waits for a decision.
+    After each call the session carries out what is in `shared.outbox`. `unsettled_max_bytes` bounds
+    what is decided on and not confirmed, `shared.pending_max_bytes` what waits for a decision.
     """
 
     def __init__(self, shared: SessionState, unsettled_max_bytes: int) -> None:
@@ -68,10 +74,12 @@ class Flow:
         self._woken: deque[Pipeline] = deque()
         """Pipelines that were idle and have deliveries again. They go first."""
         self._others: list[tuple[float, int, Pipeline]] = []
-        """A heap of the other pipelines, by the seconds that they have used, then by their order of arrival."""
+        """A heap of the other pipelines, by the seconds that they have used, then by their order of
+        arrival."""
         self._arrivals = count()
         self._used_seconds = 0.0
-        """What the last pipeline from that heap had used. One that was idle starts here, so it cannot save up time."""
+        """What the last pipeline from that heap had used. One that was idle starts here, so it
+        cannot save up time."""
         self._batch_began_at = 0.0
         self._batch_seconds = 0.0
         """For how long the publishes in the outbox may be gathered."""
@@ -135,13 +143,16 @@ class Flow:
             if output.returned or confirm.stored:
                 pipeline.finish(output, Outcome.RETURNED if output.returned else _CONFIRMED, now)
             elif output.exchange == INBOX_EXCHANGE:
-                self.answered(output, self.shared.breaker.nacked(output.queue, now - output.published_at), now)
+                self.answered(
+                    output, self.shared.breaker.nacked(output.queue, now - output.published_at), now
+                )
             else:
                 pipeline.finish(output, Outcome.NACKED, now)
         self._wake(pipeline)
 
     def _channel_closed(self, pipeline: Pipeline | None) -> None:
-        """Stop writing on a pipeline's channels after the broker closed one. The session reopens both."""
+        """Stop writing on a pipeline's channels after the broker closed one. The session reopens
+        both."""
         if pipeline is not None:
             pipeline.orphan()
 
@@ -167,17 +178,28 @@ class Flow:
             self._woken.append(pipeline)
 
     def turn(self) -> Iterator[None]:
-        """Decide until the loop must read. It yields when the publishes of pipelines with few deliveries
-        are to be written, before the busy ones decide. `must_read` then says whether the loop must read first."""
-        shared, woken, others = self.shared, self._woken, self._others
-        clock, outbox, first = shared.clock, shared.outbox, bool(woken)
+        """Decide until the loop must read. It yields when the publishes of pipelines with few
+        deliveries are to be written, before the busy ones decide. `must_read` then says whether the
+        loop must read first.
+        """
+        shared = self.shared
+        woken = self._woken
+        others = self._others
+        clock = shared.clock
+        outbox = shared.outbox
+        first = bool(woken)
         away = clock() - shared.processor()  # grows while this thread waits for a processor
         ends_at = clock() + TURN_SECONDS
         if not outbox.gathering:
-            self._batch_began_at, self._batch_seconds = clock(), BACKLOG_BATCH_SECONDS
+            self._batch_began_at = clock()
+            self._batch_seconds = BACKLOG_BATCH_SECONDS
         outbox.gathering = self.must_read = False
         may_decide = self.writable and self.blocked_since is None and not shared.stopping
-        while may_decide and (woken or others) and shared.sizes.unsettled_bytes < self._unsettled_max_bytes:
+        while (
+            may_decide
+            and (woken or others)
+            and shared.sizes.unsettled_bytes < self._unsettled_max_bytes
+        ):
             if first and not woken:
                 first = False
                 yield
@@ -185,7 +207,8 @@ class Flow:
                 pipeline = woken.popleft()
             else:
                 self._used_seconds, _, pipeline = heappop(others)
-            pending, ready = pipeline.inputs.pending, pipeline.waiting.ready
+            pending = pipeline.inputs.pending
+            ready = pipeline.waiting.ready
             if pipeline.is_paused or not (pending or ready):
                 pipeline.queued = False
                 continue
@@ -203,8 +226,11 @@ class Flow:
                     is_costly = cpu_seconds >= COSTLY_SECONDS
                     self._rest_if_costly(pipeline, cpu_seconds)
                 if is_costly or now >= ends_at:
-                    self.must_read, may_decide = True, False
-                    outbox.gathering = not first and now < self._batch_began_at + self._batch_seconds
+                    self.must_read = True
+                    may_decide = False
+                    outbox.gathering = (
+                        not first and now < self._batch_began_at + self._batch_seconds
+                    )
                     break
                 if pipeline.is_paused or not (pending or ready):
                     break
@@ -212,14 +238,21 @@ class Flow:
             # Even if nothing is left: a pipeline that wakes all the time must wait like the others.
             heappush(others, (self._used_seconds + now - began_at, next(self._arrivals), pipeline))
         # Above the bound the consuming socket is not read, until half of what waits is decided.
-        reading = shared.sizes.pending_bytes <= shared.pending_max_bytes // (1 if self._reading else 2)
+        reading = shared.sizes.pending_bytes <= shared.pending_max_bytes // (
+            1 if self._reading else 2
+        )
         if reading is not self._reading:
             self._reading = reading
             outbox.requests.append(ReadInputs(reading))
 
     def _rest_if_costly(self, pipeline: Pipeline, cpu_seconds: float) -> None:
-        """Pause a client's own queue after a costly decision. In a shared queue the pause would delay others."""
-        if cpu_seconds >= REST_FROM_SECONDS and not pipeline.is_paused and pipeline.source.client_id is not None:
+        """Pause a client's own queue after a costly decision. In a shared queue the pause would
+        delay others."""
+        if (
+            cpu_seconds >= REST_FROM_SECONDS
+            and not pipeline.is_paused
+            and pipeline.source.client_id is not None
+        ):
             pipeline.is_paused = True
             self.shared.outbox.requests.append(Rest(pipeline.source.queue, cpu_seconds))
 
@@ -236,8 +269,9 @@ class Flow:
             self._woken.append(pipeline)
 
     def answered(self, output: Output, outcome: Outcome, now: float) -> None:
-        """Take an inbox's answer, from any connection. A nack of an error report counts only when the inbox is known
-        to be full (docs/delivery.md#reports)."""
+        """Take an inbox's answer, from any connection. A nack of an error report counts only when
+        the inbox is known to be full (docs/delivery.md#reports).
+        """
         if outcome is Outcome.NACKED and output.goes_to_info:
             self.shared.outbox.nacked_reports.append(output)
         else:
@@ -280,5 +314,10 @@ class Flow:
         pipeline.abandon()
 
     def silent_outputs(self, older_than: float) -> list[Output]:
-        """Return the unconfirmed outputs published before `older_than`, by the clock of `shared`."""
-        return [output for pipeline in self.by_publish.values() for output in pipeline.outputs.older_than(older_than)]
+        """Return the unconfirmed outputs published before `older_than`, by the clock of
+        `shared`."""
+        return [
+            output
+            for pipeline in self.by_publish.values()
+            for output in pipeline.outputs.older_than(older_than)
+        ]

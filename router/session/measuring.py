@@ -1,7 +1,7 @@
 """Measures the queues in which senders have quotas (docs/delivery.md#quota).
 
-A dispatch queue is paused while the inbox of its next message is measured, and for as long after that as backpressure
-requires. A measurement that fails refuses nothing.
+A dispatch queue is paused while the inbox of its next message is measured, and for as long after
+that as backpressure requires. A measurement that fails refuses nothing.
 """
 
 import asyncio
@@ -13,7 +13,13 @@ from msgspec.structs import replace
 
 from router import names
 from router.core.limits.backpressure import Backpressure
-from router.core.limits.quota import CROWDED_SHARE, WARNING_RATIO, InboxAccount, QueueMeasurement, Quotas
+from router.core.limits.quota import (
+    CROWDED_SHARE,
+    WARNING_RATIO,
+    InboxAccount,
+    QueueMeasurement,
+    Quotas,
+)
 from router.core.routing.decisions import Rules
 from router.session.shared import Observer
 
@@ -22,12 +28,14 @@ ANSWER_SECONDS: Final = 1.0
 PAUSE_CHECK_SECONDS: Final = 0.05
 """The interval between two measurements while backpressure holds a sender back."""
 REFRESH_SECONDS: Final = 5.0
-"""The interval between two measurements of a queue in which much waits. The management API is no faster."""
+"""The interval between two measurements of a queue in which much waits. The management API is no
+faster."""
 
 AskDepth = Callable[[str, str, float], Awaitable[QueueMeasurement | None]]
 """Takes a vhost, a queue and a timeout in seconds. Returns None if the broker does not answer."""
 AskBytes = Callable[[str, str], Awaitable[int]]
-"""Takes a vhost and a queue. Returns the bytes of its ready messages some seconds ago, or 0 if they are not known."""
+"""Takes a vhost and a queue. Returns the bytes of its ready messages some seconds ago, or 0 if they
+are not known."""
 
 
 class Measuring:
@@ -60,22 +68,26 @@ class Measuring:
             while await self._must_wait(account, backpressure):  # noqa: ASYNC110 (the broker has no event for it)
                 await asyncio.sleep(PAUSE_CHECK_SECONDS)
         account.begin_batch(time.monotonic())
-        # A flood can use a whole quota between two refreshes, and the warning must come before the first refusal.
+        # A flood can use a whole quota between two refreshes, and the warning must come before the
+        # first refusal.
         if account.used_ratio >= WARNING_RATIO:
             self.used_ratios[account.sender, account.inbox] = account.used_ratio
             self._warn_once(account.sender, account.inbox, account.used_ratio)
 
     async def refresh_often(self) -> None:
-        """Measure the queues in which much waits, even if nothing is sent to them any more, until cancelled."""
+        """Measure the queues in which much waits, even if nothing is sent to them any more, until
+        cancelled."""
         while True:
             await asyncio.sleep(REFRESH_SECONDS)
             await self._refresh()
 
     async def _refresh(self) -> None:
-        quotas, rules = self._quotas, self._rules()
+        quotas = self._quotas
+        rules = self._rules()
         by_inbox: dict[tuple[str, str], list[InboxAccount]] = {}
         for account in quotas.accounts_to_measure(rules.limits):
-            # A message that is stored and not yet confirmed would falsify the count. Busy accounts have their batches.
+            # A message that is stored and not yet confirmed would falsify the count. Busy accounts
+            # have their batches.
             if time.monotonic() - account.admitted_at < ANSWER_SECONDS:
                 continue
             by_inbox.setdefault((account.vhost, account.inbox), []).append(account)
@@ -101,17 +113,21 @@ class Measuring:
 
     async def _must_wait(self, account: InboxAccount, backpressure: Backpressure) -> bool:
         await self._measure([account])
-        # Each message of a flood may come back to the hub, as a dead letter or as its recipient's acknowledgement.
+        # Each message of a flood may come back to the hub, as a dead letter or as its recipient's
+        # acknowledgement.
         returning = [names.DEAD_INBOX]
         if not account.holds_answers:
             returning.append(names.dispatch_queue(names.reader_of(account.inbox)))
-        depths = [await self._ask_depth(account.vhost, queue, ANSWER_SECONDS) for queue in returning]
+        depths = [
+            await self._ask_depth(account.vhost, queue, ANSWER_SECONDS) for queue in returning
+        ]
         returned_messages = max(depth.messages if depth else 0 for depth in depths)
         return backpressure.must_wait(account, returned_messages, time.monotonic())
 
     async def _measure(self, accounts: list[InboxAccount]) -> None:
         """Measure one inbox, and update these accounts in it."""
-        vhost, inbox = accounts[0].vhost, accounts[0].inbox
+        vhost = accounts[0].vhost
+        inbox = accounts[0].inbox
         snapshots = [account.snapshot() for account in accounts]
         depth = await self._ask_depth(vhost, inbox, ANSWER_SECONDS)
         if depth is not None:
@@ -122,9 +138,11 @@ class Measuring:
     def _last_known_bytes(self, vhost: str, inbox: str, messages: int) -> int:
         """Return the bytes of all senders in an inbox, or 0 if it is certainly not crowded.
 
-        Only the management API tells bytes, and it is slow. So it is asked in the background, and seldom.
+        Only the management API tells bytes, and it is slow. So it is asked in the background, and
+        seldom.
         """
-        rules, now = self._rules(), time.monotonic()
+        rules = self._rules()
+        now = time.monotonic()
         most_bytes = messages * rules.max_message_bytes
         if most_bytes < CROWDED_SHARE * rules.limits.inbox_bytes:
             self._sizes.pop((vhost, inbox), None)

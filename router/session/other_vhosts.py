@@ -1,5 +1,5 @@
-"""What one session needs of other vhosts: a link to publish in each, and what recipients there know of vehicles. It
-also asks queues for their depth, there and in its own vhost.
+"""What one session needs of other vhosts: a link to publish in each, and what recipients there know
+of vehicles. It also asks queues for their depth, there and in its own vhost.
 
 Nothing is connected before the first message needs it.
 """
@@ -21,7 +21,8 @@ from router.core.routing.fleets import Fleets
 
 
 class OtherVhosts:
-    """A session's links to other vhosts. The session sets `answered`, which receives each output's outcome."""
+    """A session's links to other vhosts. The session sets `answered`, which receives each output's
+    outcome."""
 
     def __init__(
         self,
@@ -32,7 +33,8 @@ class OtherVhosts:
         confirm_timeout_seconds: float,
         failed: Callable[[str], None],
     ) -> None:
-        """Prepare the links. `url` takes a vhost and a role; `failed(why)` is called when a link fails."""
+        """Prepare the links. `url` takes a vhost and a role; `failed(why)` is called when a link
+        fails."""
         self.answered: Answered = _unheard
         self.fleets = Fleets()
         self._links: dict[str, RelayLink] = {}
@@ -45,7 +47,9 @@ class OtherVhosts:
             lambda why: failed(f"vhost {other}: {why}"),
         )
         self._asking: dict[str, InboxLink] = {}
-        self._new_asking: Callable[[str], InboxLink] = lambda other: InboxLink(url(other, "inboxes"), tls)
+        self._new_asking: Callable[[str], InboxLink] = lambda other: InboxLink(
+            url(other, "inboxes"), tls
+        )
         self._cases = CasesLink(url(vhost, "cases"), tls, self.fleets, failed)
         self._reading: asyncio.Task[None] | None = None
 
@@ -59,13 +63,15 @@ class OtherVhosts:
     async def depth(
         self, vhost: str, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS
     ) -> QueueMeasurement | None:
-        """Return a queue's ready messages and its consumers, or None if the broker does not tell them in time."""
+        """Return a queue's ready messages and its consumers, or None if the broker does not tell
+        them in time."""
         if vhost not in self._asking:
             self._asking[vhost] = self._new_asking(vhost)
         return await self._asking[vhost].depth(queue, timeout_seconds)
 
     async def is_full(self, vhost: str, inbox: str) -> bool:
-        """Return whether an inbox that has just nacked is full; False if the broker does not say so."""
+        """Return whether an inbox that has just nacked is full; False if the broker does not say
+        so."""
         depth = await self.depth(vhost, inbox)
         is_full = depth is not None and depth.messages > 0
         if is_full and vhost in self._links:

@@ -1,8 +1,10 @@
-"""The pipeline of one queue: the channel that consumes it, the channel that publishes the results, and all between.
+"""The pipeline of one queue: the channel that consumes it, the channel that publishes the results,
+and all between.
 
-Law (docs/delivery.md#order): the messages of one queue are decided on in their order and published in that order on one
-channel. A decision and its bookkeeping are one synchronous step, so that no cancel can leave half of it. Each
-delivery is settled or held. A pipeline fails alone: the broker redelivers its unsettled inputs.
+Law (docs/delivery.md#order): the messages of one queue are decided on in their order and published
+in that order on one channel. A decision and its bookkeeping are one synchronous step, so that no
+cancel can leave half of it. Each delivery is settled or held. A pipeline fails alone: the broker
+redelivers its unsettled inputs.
 """
 
 import asyncio
@@ -22,7 +24,16 @@ from router.core.publishing.waiting import HeldMessages
 from router.core.routing import parking
 from router.core.routing.crash_markers import seed_of
 from router.core.routing.decide import decide, over_quota, unroutable
-from router.core.routing.decisions import Convert, Decision, Discard, Forward, Park, Relay, Retry, Wait
+from router.core.routing.decisions import (
+    Convert,
+    Decision,
+    Discard,
+    Forward,
+    Park,
+    Relay,
+    Retry,
+    Wait,
+)
 from router.core.routing.delivery import (
     UNDECIDED,
     Delivery,
@@ -37,26 +48,38 @@ from router.session.outbox import Broken, CatchUp, Measure, Probe, Resubscribe
 from router.session.relaying import Relayer
 from router.session.shared import PipelineState, SessionState, SourceQueue
 
-_UNSETTLED, _SETTLED, _DONE = (
-    DeliveryState.UNSETTLED,
-    DeliveryState.SETTLED,
-    Step.DONE,
-)  # looked up once, as in `delivery`
-_CONFIRMED, _PASS, _CASE = Outcome.CONFIRMED, Admission.PASS, Traffic.CASE
+# Looked up once, as in `delivery`.
+_UNSETTLED = DeliveryState.UNSETTLED
+_SETTLED = DeliveryState.SETTLED
+_DONE = Step.DONE
+_CONFIRMED = Outcome.CONFIRMED
+_PASS = Admission.PASS
+_CASE = Traffic.CASE
 _FROM_CLIENTS: Final = (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD)
-"""The queues whose content clients decide on. With an AMQP expiration, a client's message goes to `hub.dead.shard`."""
+"""The queues whose content clients decide on. With an AMQP expiration, a client's message goes to
+`hub.dead.shard`."""
 
 
 class Pipeline:
     """Decides on the messages of one queue in one session, and settles them."""
 
     def __init__(
-        self, source: SourceQueue, shared: SessionState, prefetch: int, window: DuplicateWindow, alone: bool
+        self,
+        source: SourceQueue,
+        shared: SessionState,
+        prefetch: int,
+        window: DuplicateWindow,
+        alone: bool,
     ) -> None:
-        """Make a closed pipeline. `window` has the ids that earlier connections read from the queue. With `alone` it
-        begins at a prefetch of 1, because the first message may be unreadable."""
-        self.source, self._shared, self.window = source, shared, window
-        self.prefetch, self._full_prefetch = 1 if alone else prefetch, prefetch
+        """Make a closed pipeline. `window` has the ids that earlier connections read from the
+        queue. With `alone` it begins at a prefetch of 1, because the first message may be
+        unreadable.
+        """
+        self.source = source
+        self._shared = shared
+        self.window = window
+        self.prefetch = 1 if alone else prefetch
+        self._full_prefetch = prefetch
         self.state = PipelineState.CLOSED
         self.restarting = False
         """Whether both channels are about to be closed and opened again."""
@@ -72,10 +95,12 @@ class Pipeline:
         self.hand_over_by: float | None = None
         """When it is handed over although messages are held; None while nobody asks for it."""
         self.delivered_at: float | None = None
-        """When the consuming channel brought its last delivery, by the clock of `shared`; None before the first."""
+        """When the consuming channel brought its last delivery, by the clock of `shared`; None
+        before the first."""
         self.changing = asyncio.Lock()
-        """Held while its consuming channel is opened or closed: a channel that is closed before the broker has answered
-        `basic.consume` could stay, and hold the queue."""
+        """Held while its consuming channel is opened or closed: a channel that is closed before the
+        broker has answered `basic.consume` could stay, and hold the queue.
+        """
         self.consuming: AbstractChannel | None = None
         self.publishing: AbstractChannel | None = None
         self.consume_number = 0
@@ -92,12 +117,15 @@ class Pipeline:
 
     def publish_on(self, channel: AbstractChannel) -> None:
         """Use a fresh channel, on which publishes are numbered from 1."""
-        self.publishing, self.outputs = channel, UnconfirmedOutputs(channel.number)
+        self.publishing = channel
+        self.outputs = UnconfirmedOutputs(channel.number)
 
     def consume_on(self, channel: AbstractChannel) -> None:
         """Use a fresh channel, on which delivery tags begin at 1."""
-        self.consuming, self.consume_number = channel, channel.number
-        self.state, self.delivered_at = PipelineState.OPEN, None
+        self.consuming = channel
+        self.consume_number = channel.number
+        self.state = PipelineState.OPEN
+        self.delivered_at = None
         self.window.note_new_channel()
         self._begin()
 
@@ -105,7 +133,9 @@ class Pipeline:
 
     def decide_next(self) -> None:
         """Decide on the next ready or pending delivery, of which there must be one."""
-        shared, inputs, waiting = self._shared, self.inputs, self.waiting
+        shared = self._shared
+        inputs = self.inputs
+        waiting = self.waiting
         if waiting.ready:
             delivery = waiting.ready.popleft()
         elif inputs.pending[0].redelivered and not self._passes_triage():
@@ -122,7 +152,9 @@ class Pipeline:
 
     def _passes_triage(self) -> bool:
         """Return whether the first pending delivery, a redelivered one, is to be decided on now."""
-        triage = self._suspects.triage(self.inputs.pending[0], self.prefetch, self._shared.broker_series)
+        triage = self._suspects.triage(
+            self.inputs.pending[0], self.prefetch, self._shared.broker_series
+        )
         if triage is Triage.REQUEUE:
             self.inputs.requeue()
             self._acknowledge()
@@ -131,8 +163,10 @@ class Pipeline:
         return triage is Triage.DECIDE
 
     def _decide(self, delivery: Delivery) -> None:
-        shared, way_out = self._shared, delivery.exit
-        rules, wall = shared.rules, shared.wall()
+        shared = self._shared
+        way_out = delivery.exit
+        rules = shared.rules
+        wall = shared.wall()
         if way_out is not None and way_out.way is FallbackAction.RECORD:
             self._record(delivery, UndeliverableReason.INBOX_SILENT)
         elif delivery.sequence and self.waiting.holds_notice(delivery):
@@ -142,10 +176,15 @@ class Pipeline:
         elif way_out.way is FallbackAction.RETRY:
             self._retry(delivery, way_out.reason)
         else:
-            self._carry_out(delivery, parking.park(delivery, rules, way_out.reason, delivery.decision.facts), wall)
+            self._carry_out(
+                delivery,
+                parking.park(delivery, rules, way_out.reason, delivery.decision.facts),
+                wall,
+            )
 
     def _carry_out(self, delivery: Delivery, decision: Decision, wall: float) -> None:
-        shared, is_first = self._shared, type(delivery.decision) is Wait
+        shared = self._shared
+        is_first = type(delivery.decision) is Wait
         delivery.decision = decision
         if type(decision) is Wait:
             return self._hold(delivery, names.REASON_UNKNOWN_KEY)
@@ -153,7 +192,12 @@ class Pipeline:
             shared.observer.received(delivery, wall)
         if isinstance(decision, (Forward, Convert)):
             if (
-                (is_first and self.window.must_mark(decision.client_id, decision.facts, delivery.received_at, wall))
+                (
+                    is_first
+                    and self.window.must_mark(
+                        decision.client_id, decision.facts, delivery.received_at, wall
+                    )
+                )
                 or delivery.overtakes
                 or (decision.client.speaks_for and delivery.came_marked)
                 or decision.queue in shared.breaker.open
@@ -174,14 +218,20 @@ class Pipeline:
         else:
             self._report(delivery)
 
-    def _admit(self, delivery: Delivery, decision: Forward | Convert, vhost: str, wall: float) -> InboxAccount | None:
-        """Check the sender's quota in the recipient's inbox, which is in `vhost` (docs/delivery.md#quota).
+    def _admit(
+        self, delivery: Delivery, decision: Forward | Convert, vhost: str, wall: float
+    ) -> InboxAccount | None:
+        """Check the sender's quota in the recipient's inbox, which is in `vhost`
+        (docs/delivery.md#quota).
 
-        Return the sender's account there if the message may be published now. Otherwise put it off, retry it or refuse
-        it, and return None.
+        Return the sender's account there if the message may be published now. Otherwise put it off,
+        retry it or refuse it, and return None.
         """
-        shared, now = self._shared, self._shared.clock()
-        account = shared.quotas.account(decision.client_id, vhost, decision.queue, shared.rules.limits, now)
+        shared = self._shared
+        now = self._shared.clock()
+        account = shared.quotas.account(
+            decision.client_id, vhost, decision.queue, shared.rules.limits, now
+        )
         traffic = TRAFFIC_OF_USE_CASE.get(decision.facts.use_case, _CASE)
         admission = account.admit(traffic, len(delivery.body), now, delivery.was_measured)
         delivery.was_measured = False
@@ -196,20 +246,26 @@ class Pipeline:
         return None
 
     def _pause_to_measure(self, delivery: Delivery, account: InboxAccount) -> None:
-        """Put a delivery back in front of all others, and decide nothing until its inbox has been measured."""
+        """Put a delivery back in front of all others, and decide nothing until its inbox has been
+        measured."""
         delivery.was_measured = True
         self.inputs.move(delivery, DeliveryState.PENDING)
         self.waiting.ready.appendleft(delivery)
         self.is_paused = True
-        # What piled up while no worker read the queue is no flood, and the client's newest cases are behind it.
+        # What piled up while no worker read the queue is no flood, and the client's newest cases
+        # are behind it.
         is_catching_up = delivery.tag <= self.backlog_messages
         backpressure = None if is_catching_up else self._backpressure
         self._shared.outbox.requests.append(Measure(self.source.queue, account, backpressure))
 
     def awaits_confirm_of(self, inbox: str) -> bool:
-        """Return whether a message is on its way to an inbox, where a measurement would not count it yet."""
+        """Return whether a message is on its way to an inbox, where a measurement would not count
+        it yet."""
         decisions = (delivery.decision for delivery in self.inputs.unsettled())
-        return any(isinstance(decision, Forward | Relay) and decision.queue == inbox for decision in decisions)
+        return any(
+            isinstance(decision, Forward | Relay) and decision.queue == inbox
+            for decision in decisions
+        )
 
     def _convert(self, delivery: Delivery, decision: Convert, wall: float) -> None:
         """Relay a message to another vhost, unless it must wait."""
@@ -228,10 +284,12 @@ class Pipeline:
             self._report(delivery)
 
     def catch_up(self, done: bool) -> None:
-        """Release the messages that waited for the records about vehicles, or retry them if these were not read."""
+        """Release the messages that waited for the records about vehicles, or retry them if these
+        were not read."""
         waiting = self.waiting
         waiting.knows_vehicles = done
-        waited, waiting.for_vehicles = waiting.for_vehicles, []
+        waited = waiting.for_vehicles
+        waiting.for_vehicles = []
         for delivery in waited:
             if done:
                 waiting.ready.append(delivery)
@@ -240,7 +298,8 @@ class Pipeline:
                 self._retry(delivery, "cases_unread")
 
     def _handle_internal_error(self, delivery: Delivery, error: Exception) -> None:
-        """Log our own bug, and park the message. Record one that is stored already, or that may not be parked."""
+        """Log our own bug, and park the message. Record one that is stored already, or that may not
+        be parked."""
         shared = self._shared
         shared.observer.bug(delivery, error)
         parked = parking.park(delivery, shared.rules, names.REASON_BUG)
@@ -253,14 +312,18 @@ class Pipeline:
     # ---- publishing ------------------------------------------------------------------------------
 
     def _publish(self, output: Output) -> None:
-        """Publish an output. While the circuit breaker of its inbox is open, only one at a time goes, as a probe."""
-        shared, delivery = self._shared, output.delivery
+        """Publish an output. While the circuit breaker of its inbox is open, only one at a time
+        goes, as a probe."""
+        shared = self._shared
+        delivery = output.delivery
         if output.body is not delivery.body:
             self.inputs.move(delivery, _UNSETTLED, len(output.body))
         if output.vhost:
             shared.outbox.relayed.append(output)
         elif output.queue not in shared.breaker.open:
-            self.outputs.publish(output, shared.clock(), shared.max_frame_bytes, shared.outbox.frames)
+            self.outputs.publish(
+                output, shared.clock(), shared.max_frame_bytes, shared.outbox.frames
+            )
         elif shared.breaker.may_probe():
             output.published_at = shared.clock()
             shared.outbox.requests.append(Probe(output))
@@ -268,11 +331,15 @@ class Pipeline:
             self._step(output, TABLE[output.kind, Outcome.FAILED], "inbox_silent")
 
     def _store(self, output: Output) -> None:
-        """Publish an input to a retry queue or to parking. Beyond its sender's quota, that queue counts as full."""
-        shared, delivery = self._shared, output.delivery
-        decision, rules = delivery.decision, shared.rules
+        """Publish an input to a retry queue or to parking. Beyond its sender's quota, that queue
+        counts as full."""
+        shared = self._shared
+        delivery = output.delivery
+        decision = delivery.decision
+        rules = shared.rules
         if delivery.role in _FROM_CLIENTS:
-            # A sender can write any recipient into a message that is refused, and so would get any number of quotas.
+            # A sender can write any recipient into a message that is refused, and so would get any
+            # number of quotas.
             is_refused = isinstance(decision, Park) and decision.refused is not None
             route = None if is_refused else rules.directory.route(decision.facts.recipient)
             has_room = shared.quotas.reserve(
@@ -289,23 +356,34 @@ class Pipeline:
         self._publish(output)
 
     def _report(self, delivery: Delivery) -> None:
-        """Send the error report that the decision needs, or record it. Without one, settle the input."""
-        shared, said = self._shared, parking.report_due(delivery)
+        """Send the error report that the decision needs, or record it. Without one, settle the
+        input."""
+        shared = self._shared
+        said = parking.report_due(delivery)
         if said is None:
             self._settle(delivery)
-        elif said.client is None and not (delivery.parking_attempted or delivery.role is Role.OVERDUE):
+        elif said.client is None and not (
+            delivery.parking_attempted or delivery.role is Role.OVERDUE
+        ):
             self._carry_out(delivery, parking.park_refused_report(said), shared.wall())
         elif said.client is None or not said.client.reports:
             self._record(
-                delivery, UndeliverableReason.NOBODY if said.client is None else UndeliverableReason.READS_NO_REPORTS
+                delivery,
+                UndeliverableReason.NOBODY
+                if said.client is None
+                else UndeliverableReason.READS_NO_REPORTS,
             )
         else:
             delivery.possible_duplicate |= said.client.inbox(names.INFO) in shared.breaker.open
-            self._publish(outputs.build_report(delivery, said, said.client, shared.rules, shared.wall()))
+            self._publish(
+                outputs.build_report(delivery, said, said.client, shared.rules, shared.wall())
+            )
 
     def _retry(self, delivery: Delivery, reason: str) -> None:
-        """Publish the input to its next retry queue, unless it must keep its place or no retry queue can take it."""
-        shared, decision = self._shared, delivery.decision
+        """Publish the input to its next retry queue, unless it must keep its place or no retry
+        queue can take it."""
+        shared = self._shared
+        decision = delivery.decision
         if self.waiting.keeps_order(delivery, reason, shared.rules.directory):
             self._hold(delivery, reason)
         elif (output := outputs.retry(delivery, reason, shared.wall())) is None:
@@ -315,7 +393,8 @@ class Pipeline:
             self._store(output)
 
     def _park(self, delivery: Delivery, retried_for: str, reason: str) -> None:
-        """Park a message that cannot be retried. If it was retried only for its error report, hold it."""
+        """Park a message that cannot be retried. If it was retried only for its error report, hold
+        it."""
         shared = self._shared
         if retried_for == names.REASON_REPORT_FAILED:
             self._hold(delivery, retried_for)
@@ -326,11 +405,14 @@ class Pipeline:
     # ---- the broker's answers --------------------------------------------------------------------
 
     def finish(self, output: Output, outcome: Outcome, now: float) -> None:
-        """Take the step that the table of outcomes prescribes, once all outputs of a unit have their answers."""
+        """Take the step that the table of outcomes prescribes, once all outputs of a unit have
+        their answers."""
         delivery = output.delivery
         self._shared.observer.outcome(output.kind, outcome, now - output.published_at)
         if outcome is _CONFIRMED and output.account is not None:
-            output.account.confirmed(TRAFFIC_OF_USE_CASE.get(delivery.decision.facts.use_case, _CASE), len(output.body))
+            output.account.confirmed(
+                TRAFFIC_OF_USE_CASE.get(delivery.decision.facts.use_case, _CASE), len(output.body)
+            )
         if output.unit is not None:
             if (decisive := outputs.collect(output, outcome)) is None:
                 return
@@ -341,13 +423,20 @@ class Pipeline:
         if step is _DONE:
             return self._settle(delivery)
         try:
-            is_info_full = outcome is Outcome.NACKED and output.goes_to_info  # for a client's own error report too
-            self._step(output, Step.RECORD_FULL if is_info_full else step, f"publish_{outcome.name.lower()}")
+            # For a client's own error report too.
+            is_info_full = outcome is Outcome.NACKED and output.goes_to_info
+            self._step(
+                output,
+                Step.RECORD_FULL if is_info_full else step,
+                f"publish_{outcome.name.lower()}",
+            )
         except Exception as error:
             self._handle_internal_error(delivery, error)
 
     def _step(self, output: Output, step: Step, reason: str) -> None:
-        shared, delivery, decision = self._shared, output.delivery, output.delivery.decision
+        shared = self._shared
+        delivery = output.delivery
+        decision = output.delivery.decision
         delivery.parking_attempted |= output.kind is OutputKind.PARK
         match step:
             case Step.PUBLISH_NEXT if output.then is not None:
@@ -357,15 +446,24 @@ class Pipeline:
             case Step.REFUSE if isinstance(decision, Forward | Relay):
                 self._carry_out(delivery, unroutable(decision), shared.wall())
             case Step.RECORD_FULL if output.kind in (OutputKind.FORWARD, OutputKind.RELAY):
-                delivery.decision = Discard(names.REASON_READS_NO_REPORTS, decision.client_id, decision.facts)
-                self._record(delivery, UndeliverableReason.INBOX_FULL, names.reader_of(output.queue))
+                delivery.decision = Discard(
+                    names.REASON_READS_NO_REPORTS, decision.client_id, decision.facts
+                )
+                self._record(
+                    delivery, UndeliverableReason.INBOX_FULL, names.reader_of(output.queue)
+                )
             case Step.RECORD_FULL | Step.RECORD_MISSING:
                 self._record(
                     delivery,
-                    UndeliverableReason.INBOX_FULL if step is Step.RECORD_FULL else UndeliverableReason.NO_INBOX,
+                    UndeliverableReason.INBOX_FULL
+                    if step is Step.RECORD_FULL
+                    else UndeliverableReason.NO_INBOX,
                 )
             case Step.RETRY:
-                self._retry(delivery, names.REASON_REPORT_FAILED if output.kind is OutputKind.REPORT else reason)
+                self._retry(
+                    delivery,
+                    names.REASON_REPORT_FAILED if output.kind is OutputKind.REPORT else reason,
+                )
             case Step.HOLD:
                 self._hold(delivery, names.REASON_NOTICE_FAILED)
             case Step.PARK if isinstance(decision, Retry):
@@ -375,14 +473,19 @@ class Pipeline:
                 self._carry_out(delivery, parking.not_stored(decision), shared.wall())
             case Step.OPEN_BREAKER:
                 shared.breaker.open.add(output.queue)
-                shared.outbox.requests.append(Broken(Failure.SILENT, "a confirm did not come: inbox suspect"))
+                shared.outbox.requests.append(
+                    Broken(Failure.SILENT, "a confirm did not come: inbox suspect")
+                )
             case _:
-                shared.outbox.requests.append(Broken(Failure.NOT_STORED, "a queue of the hub's own does not store"))
+                shared.outbox.requests.append(
+                    Broken(Failure.NOT_STORED, "a queue of the hub's own does not store")
+                )
 
     # ---- the ends of a delivery ------------------------------------------------------------------
 
     def _record(self, delivery: Delivery, why: UndeliverableReason, reader_id: str = "") -> None:
-        """Settle an input whose error report does not reach its reader, by default the input's own client."""
+        """Settle an input whose error report does not reach its reader, by default the input's own
+        client."""
         delivery.unreported = UndeliverableReport(reader_id or delivery.decision.client_id, why)
         self._settle(delivery)
 
@@ -393,12 +496,16 @@ class Pipeline:
         shared.outbox.to_acknowledge[self.inputs] = self.consume_number
         if delivery.sequence:
             self.waiting.leave(delivery)
-        delivery.body, delivery.decision = b"", UNDECIDED  # it may wait long for those before it to be acknowledged
+        # It may wait long for those before it to be acknowledged.
+        delivery.body = b""
+        delivery.decision = UNDECIDED
         if self.prefetch == 1 and not delivery.redelivered:
-            self._resubscribe(self._full_prefetch)  # past the redelivered messages, so past the poison
+            # Past the redelivered messages, so past the poison.
+            self._resubscribe(self._full_prefetch)
 
     def _hold(self, delivery: Delivery, reason: str) -> None:
-        """Keep a message unacknowledged until its next attempt. A pipeline that closes leaves it to the broker."""
+        """Keep a message unacknowledged until its next attempt. A pipeline that closes leaves it to
+        the broker."""
         if type(delivery.decision) is not Wait:
             delivery.possible_duplicate = True  # what failed may have been stored
         delivery.parking_attempted = False
@@ -421,22 +528,26 @@ class Pipeline:
             self._shared.outbox.requests.append(Resubscribe(self.source.queue))
 
     def stop(self) -> None:
-        """Decide nothing more: the broker redelivers what waits. What was published is still settled."""
-        self._shared.outbox.gathering = False  # a publish after the closing of its channel would end the connection
+        """Decide nothing more: the broker redelivers what waits. What was published is still
+        settled."""
+        # A publish after the closing of its channel would end the connection.
+        self._shared.outbox.gathering = False
         self.state = PipelineState.CLOSING
         self.waiting.dissolve()
         self.inputs.leave_to_broker(DeliveryState.PENDING, DeliveryState.HELD)
         self._acknowledge()
 
     def orphan(self) -> None:
-        """Forget the inputs of a consuming channel that is gone: they cannot be settled any more."""
+        """Forget the inputs of a consuming channel that is gone: they cannot be settled any
+        more."""
         self.stop()
         self.inputs.leave_to_broker(DeliveryState.UNSETTLED)
         del self._shared.outbox.to_acknowledge[self.inputs]
         self._begin()
 
     def abandon(self) -> None:
-        """Forget the outputs and inputs of both channels, which are gone. The broker redelivers the inputs."""
+        """Forget the outputs and inputs of both channels, which are gone. The broker redelivers the
+        inputs."""
         self.orphan()
         self.outputs.drain()
         self.state = PipelineState.CLOSED

@@ -1,4 +1,5 @@
-"""Which queues this worker reads: pipelines are opened and closed by its assignment (docs/delivery.md#assignment)."""
+"""Which queues this worker reads: pipelines are opened and closed by its assignment
+(docs/delivery.md#assignment)."""
 
 import asyncio
 import math
@@ -22,7 +23,8 @@ from router.session.scope import ConnectionScope
 from router.session.shared import PipelineState, SourceQueue, groups_of, sources_of
 
 STOPPED_SECONDS: Final = 10.0
-"""A healthy broker delivers within milliseconds. If messages wait this long for an idle consumer, it has stopped."""
+"""A healthy broker delivers within milliseconds. If messages wait this long for an idle consumer,
+it has stopped."""
 SHARED_PREFETCH_TIMES: Final = 8
 """A queue that clients share gets so many times the prefetch of one client's queue."""
 PREFETCH_MAX: Final = 2000
@@ -38,7 +40,8 @@ class Queues:
         self._prefetch = prefetch
         self._sources: dict[str, SourceQueue] = {}
         self._sources_from: tuple[Rules, bool] | None = None
-        """The rules from which the sources were made, and whether the shared queues of 2.0 were drained then."""
+        """The rules from which the sources were made, and whether the shared queues of 2.0 were
+        drained then."""
         self._started_at = time.time()
         self.windows: dict[str, DuplicateWindow] = {}
         self.hand_overs = 0
@@ -50,7 +53,8 @@ class Queues:
         self._is_drained = False
 
     async def follow(self, scope: ConnectionScope, flow: Flow, channels: Channels) -> None:
-        """Subscribe and hand over as the assignment says, if anything may have changed. Raises BrokerError."""
+        """Subscribe and hand over as the assignment says, if anything may have changed. Raises
+        BrokerError."""
         await self._follow_directory(flow.shared.rules)
         await self._notice_changes(flow, channels)
         for queue, pipeline in flow.pipelines.items():
@@ -63,7 +67,11 @@ class Queues:
     async def _follow_directory(self, rules: Rules) -> None:
         """Update the queues that are to be read."""
         is_drained = await self._are_shared_queues_drained(rules)
-        if self._sources_from is not None and self._sources_from[0] is rules and self._sources_from[1] is is_drained:
+        if (
+            self._sources_from is not None
+            and self._sources_from[0] is rules
+            and self._sources_from[1] is is_drained
+        ):
             return
         self._sources_from = rules, is_drained
         own_queues = [client.dispatch_queue for client in rules.directory.senders]
@@ -71,15 +79,18 @@ class Queues:
         if {source.queue for source in sources} != self._sources.keys():
             self._sources = {source.queue: source for source in sources}
             self.windows = {
-                queue: self.windows.get(queue) or DuplicateWindow(self._started_at) for queue in self._sources
+                queue: self.windows.get(queue) or DuplicateWindow(self._started_at)
+                for queue in self._sources
             }
             self.assignment.regroup(groups_of(sources), time.monotonic())
 
     async def _are_shared_queues_drained(self, rules: Rules) -> bool:
-        """Return whether the clients' own queues may be read. Their older messages in the shared dispatch queues of
-        release 2.0 must be settled first (docs/delivery.md#upgrade-from-20)."""
+        """Return whether the clients' own queues may be read. Their older messages in the shared
+        dispatch queues of release 2.0 must be settled first (docs/delivery.md#upgrade-from-20).
+        """
         if not rules.has_client_queues:
-            self._draining_since, self._is_drained = None, False
+            self._draining_since = None
+            self._is_drained = False
             return False
         if self._is_drained or not rules.shared_queues:
             return True
@@ -90,9 +101,11 @@ class Queues:
         return self._is_drained
 
     async def _notice_changes(self, flow: Flow, channels: Channels) -> None:
-        """Tell the assignment if a worker has come or gone, or if this one gets the messages of another's queue."""
+        """Tell the assignment if a worker has come or gone, or if this one gets the messages of
+        another's queue."""
         if not flow.shared.rules.has_client_queues:
-            self.assignment.note_change(time.monotonic())  # workers of release 2.0 cannot be counted
+            # Workers of release 2.0 cannot be counted.
+            self.assignment.note_change(time.monotonic())
             return
         workers = await channels.count_workers()
         has_new_count = workers is not None and workers != self._workers
@@ -101,7 +114,8 @@ class Queues:
         self._workers = workers or self._workers
 
     def _has_taken_over(self, flow: Flow) -> bool:
-        """Return whether a queue of another worker has delivered to this one since the last listing."""
+        """Return whether a queue of another worker has delivered to this one since the last
+        listing."""
         return any(
             pipeline.delivered_at is not None
             and pipeline.delivered_at > self._listed_at
@@ -110,31 +124,45 @@ class Queues:
             for queue, pipeline in flow.pipelines.items()
         )
 
-    async def _carry_out_assignment(self, scope: ConnectionScope, flow: Flow, channels: Channels) -> None:
-        """List the queues' consumers, and make the moves that follow from that. Raises BrokerError."""
+    async def _carry_out_assignment(
+        self, scope: ConnectionScope, flow: Flow, channels: Channels
+    ) -> None:
+        """List the queues' consumers, and make the moves that follow from that. Raises
+        BrokerError."""
         self._listed_at = time.monotonic()
         seen = await self._statistics.consumers()
         self._seen = seen or {}
         for queue, known in flow.pipelines.items():
             known.waiting.knows_vehicles &= self._may_be_active(queue)
         coming: list[Pipeline] = []
-        for queue, move in self.assignment.moves(seen, flow.pipelines.keys(), time.monotonic()).items():
+        for queue, move in self.assignment.moves(
+            seen, flow.pipelines.keys(), time.monotonic()
+        ).items():
             pipeline = flow.pipelines.get(queue)
             if pipeline is not None:
-                if pipeline.state is PipelineState.OPEN and may_hand_over(pipeline, time.monotonic()):
+                if pipeline.state is PipelineState.OPEN and may_hand_over(
+                    pipeline, time.monotonic()
+                ):
                     self._hand_over(pipeline, move, scope, channels)
                 continue
             source = self._sources[queue]
             prefetch = self._prefetch_of(source)
-            pipeline = Pipeline(source, flow.shared, prefetch, self.windows[queue], channels.isolates)
+            pipeline = Pipeline(
+                source, flow.shared, prefetch, self.windows[queue], channels.isolates
+            )
             flow.pipelines[queue] = pipeline
             coming.append(pipeline)
-        # Side by side: one by one, each answer of the broker would wait behind the messages of the queues before.
+        # Side by side: one by one, each answer of the broker would wait behind the messages of the
+        # queues before.
         later = [pipeline for pipeline in coming if pipeline.source.queue in DEAD_QUEUES]
-        await asyncio.gather(*[scope.spawn(channels.open_or_restart(each)) for each in coming if each not in later])
+        await asyncio.gather(
+            *[scope.spawn(channels.open_or_restart(each)) for each in coming if each not in later]
+        )
         if later and len(later) < len(coming):
             await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS)
-        await asyncio.gather(*[scope.spawn(channels.open(each)) for each in later if not flow.shared.stopping])
+        await asyncio.gather(
+            *[scope.spawn(channels.open(each)) for each in later if not flow.shared.stopping]
+        )
 
     def _prefetch_of(self, source: SourceQueue) -> int:
         if source.client_id is not None:
@@ -147,18 +175,26 @@ class Queues:
         waited: set[str] = set()
         while True:
             await asyncio.sleep(STOPPED_SECONDS)
-            waiting = await channels.waiting_in([queue for queue in flow.pipelines if self._is_starved(flow, queue)])
+            waiting = await channels.waiting_in(
+                [queue for queue in flow.pipelines if self._is_starved(flow, queue)]
+            )
             for queue in waited & waiting:
                 if self._is_starved(flow, queue):
                     channels.restart(flow.pipelines[queue], Failure.DELIVERIES_STOPPED)
             waited = waiting
 
     def _is_starved(self, flow: Flow, queue: str) -> bool:
-        """Return whether this worker may be the queue's active consumer, but has been idle for `STOPPED_SECONDS`."""
+        """Return whether this worker may be the queue's active consumer, but has been idle for
+        `STOPPED_SECONDS`."""
         pipeline = flow.pipelines.get(queue)
-        if pipeline is None or pipeline.state is not PipelineState.OPEN or flow.blocked_since is not None:
+        if (
+            pipeline is None
+            or pipeline.state is not PipelineState.OPEN
+            or flow.blocked_since is not None
+        ):
             return False
-        inputs, idle_since = pipeline.inputs, pipeline.delivered_at
+        inputs = pipeline.inputs
+        idle_since = pipeline.delivered_at
         if idle_since is None or inputs.pending or len(inputs) or inputs.held:
             return False
         return flow.shared.clock() - idle_since >= STOPPED_SECONDS and self._may_be_active(queue)
@@ -167,7 +203,9 @@ class Queues:
         """Return whether the last reading shows no other worker as the queue's active consumer."""
         return self._seen.get(queue, NOBODY).active in (None, self.assignment.me)
 
-    def _hand_over(self, pipeline: Pipeline, move: Move, scope: ConnectionScope, channels: Channels) -> None:
+    def _hand_over(
+        self, pipeline: Pipeline, move: Move, scope: ConnectionScope, channels: Channels
+    ) -> None:
         self.hand_overs += move is not Move.LEAVE
         if move is Move.HAND_OVER:
             self.assignment.handed_over(pipeline.source.queue, time.monotonic())
@@ -179,8 +217,8 @@ class Queues:
 def may_hand_over(pipeline: Pipeline, now: float) -> bool:
     """Return whether a pipeline may be handed over now.
 
-    Wait up to 60 s while messages are held: a hand-over redelivers them, and eight deliveries count as
-    poison.
+    Wait up to 60 s while messages are held: a hand-over redelivers them, and eight deliveries count
+    as poison.
     """
     if not pipeline.inputs.held:
         pipeline.hand_over_by = None

@@ -1,7 +1,8 @@
 """The part of a pipeline that serves clients of other vhosts (docs/delivery.md#other-vhosts).
 
-Law: the outputs of one input form a chain. The converted messages go first, then the record of the vehicles, then the
-report about what was left out. The pipeline settles the input when the last link is confirmed.
+Law: the outputs of one input form a chain. The converted messages go first, then the record of the
+vehicles, then the report about what was left out. The pipeline settles the input when the last link
+is confirmed.
 """
 
 from router.core.publishing import outputs
@@ -21,8 +22,10 @@ class Relayer:
         """The last delivery that was relayed, by client and inbox. The directory bounds both."""
 
     def build_outputs(self, delivery: Delivery, convert: Convert, wall: float) -> list[Output]:
-        """Convert a message, set its decision, and return what to publish first; [] if only a report is due."""
-        shared, key = self._shared, build_fleet_key(convert)
+        """Convert a message, set its decision, and return what to publish first; [] if only a
+        report is due."""
+        shared = self._shared
+        key = build_fleet_key(convert)
         self._mark_if_overtaken(delivery, convert)
         known = shared.fleets.get(convert.client_id, key, wall) if key else None
         delivery.decision = made = convert_for_reader(convert, known, shared.rules, wall)
@@ -30,7 +33,9 @@ class Relayer:
             return []
         record = None
         if made.fleet is not None:
-            body = shared.fleets.put(convert.client_id, key, made.fleet, wall, shared.rules.max_message_bytes)
+            body = shared.fleets.put(
+                convert.client_id, key, made.fleet, wall, shared.rules.max_message_bytes
+            )
             record = outputs.record(delivery, body)
         if not made.bodies:
             assert made.left_out is not None  # a conversion gives a message or a reason
@@ -42,7 +47,8 @@ class Relayer:
         return relayed
 
     def _mark_if_overtaken(self, delivery: Delivery, convert: Convert) -> None:
-        """Mark a message that waited behind its case while a later one of its client reached the same inbox."""
+        """Mark a message that waited behind its case while a later one of its client reached the
+        same inbox."""
         way = convert.client_id, convert.queue
         if delivery.tag < self._newest_tags.get(way, 0):
             delivery.possible_duplicate = True

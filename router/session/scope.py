@@ -1,5 +1,6 @@
-"""The scope of a session's two connections: its tasks start with them, and end at the first failure that needs new
-ones."""
+"""The scope of a session's two connections: its tasks start with them, and end at the first failure
+that needs new ones.
+"""
 
 import asyncio
 import math
@@ -17,8 +18,8 @@ T = TypeVar("T")
 class ConnectionScope:
     """The tasks and the state of one pair of connections.
 
-    `ended` resolves to the reason why they ended. `broken` counts failures across reconnects, except those that are
-    caused by the end itself.
+    `ended` resolves to the reason why they ended. `broken` counts failures across reconnects,
+    except those that are caused by the end itself.
     """
 
     def __init__(self, broken: dict[Failure, int]) -> None:
@@ -35,8 +36,9 @@ class ConnectionScope:
             self.ended.set_result(why)
 
     def broke(self, failure: Failure, why: str = "") -> bool:
-        """Count a failure, and end the scope if it needs new connections. Return False if the scope had already
-        ended."""
+        """Count a failure, and end the scope if it needs new connections. Return False if the scope
+        had already ended.
+        """
         if self.ended.done():
             return False
         self._broken[failure] += 1
@@ -70,10 +72,12 @@ class ConnectionScope:
             await cancel_all(*self._tasks)
 
     async def answer(self, work: Coroutine[Any, Any, T], timeout_seconds: float, silent: str) -> T:
-        """Await a call on the publishing connection; raise BrokerError(`silent`) if it does not answer in time.
+        """Await a call on the publishing connection; raise BrokerError(`silent`) if it does not
+        answer in time.
 
-        While the broker blocks publishers the wait goes on: an alarm ends by itself, a reconnect would not end it.
-        The broker reads the request only after the alarm, and then has at least `timeout_seconds` to answer.
+        While the broker blocks publishers the wait goes on: an alarm ends by itself, a reconnect
+        would not end it. The broker reads the request only after the alarm, and then has at least
+        `timeout_seconds` to answer.
         """
         answer = asyncio.get_running_loop().create_task(work)
         try:

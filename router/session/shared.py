@@ -1,4 +1,5 @@
-"""The state that all pipelines of a vhost share while its connections last, and the types that describe them."""
+"""The state that all pipelines of a vhost share while its connections last, and the types that
+describe them."""
 
 from collections.abc import Callable, Iterable
 from enum import Enum, auto
@@ -51,7 +52,8 @@ def sources_of(dispatch_queues: Iterable[str]) -> list[SourceQueue]:
 
 
 def groups_of(sources: list[SourceQueue]) -> tuple[list[str], list[str]]:
-    """Split the sources into dispatch queues and others. Each group is spread evenly over the workers."""
+    """Split the sources into dispatch queues and others. Each group is spread evenly over the
+    workers."""
     dispatch_queues = [source.queue for source in sources if source.role is Role.DISPATCH]
     return dispatch_queues, [source.queue for source in sources if source.role is not Role.DISPATCH]
 
@@ -70,8 +72,9 @@ class Observer(Protocol):
 
 
 class SessionState:
-    """The state shared by a vhost's pipelines. Clocks in seconds: `clock` monotonic, `wall` epoch, `processor` CPU
-    time."""
+    """The state shared by a vhost's pipelines. Clocks in seconds: `clock` monotonic, `wall` epoch,
+    `processor` CPU time.
+    """
 
     def __init__(
         self,
@@ -88,9 +91,15 @@ class SessionState:
         fleets: Fleets | None = None,
     ) -> None:
         """Create the state. `relay` publishes outputs in other vhosts."""
-        self.rules, self.breaker, self.observer, self.marks = rules, breaker, observer, marks
-        self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
-        self.quotas, self.processor = quotas, processor
+        self.rules = rules
+        self.breaker = breaker
+        self.observer = observer
+        self.marks = marks
+        self.pending_max_bytes = pending_max_bytes
+        self.clock = clock
+        self.wall = wall
+        self.quotas = quotas
+        self.processor = processor
         self.fleets = Fleets() if fleets is None else fleets
         self.outbox = Outbox(relay, observer.write_records)
         self.max_frame_bytes = OFFERED_FRAME_BYTES

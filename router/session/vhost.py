@@ -1,7 +1,8 @@
 """One vhost's session: it connects, runs, and after a failure backs off and connects again.
 
-Law: connect, prove that the broker stores, subscribe, run. Whatever fails, both connections are cut and the broker
-redelivers. The session is ready once each of its queues is read by the worker that it is assigned to.
+Law: connect, prove that the broker stores, subscribe, run. Whatever fails, both connections are cut
+and the broker redelivers. The session is ready once each of its queues is read by the worker that
+it is assigned to.
 """
 
 import asyncio
@@ -34,7 +35,8 @@ from router.session.shared import Observer, PipelineState, SessionState
 FOLLOW_SECONDS: Final = 1.0
 """The interval at which a session checks whether the workers or the clients have changed."""
 SETTLING_MAX_SECONDS: Final = 5.0
-"""A session is ready after this time although queues may still change hands: another worker may be away."""
+"""A session is ready after this time although queues may still change hands: another worker may be
+away."""
 FORGET_SECONDS: Final = 60
 
 
@@ -54,24 +56,33 @@ class VhostSession:
         tls: Callable[[], ssl.SSLContext | None],
         others: OtherVhosts,
     ) -> None:
-        self._url, self._tls = url, tls
+        self._url = url
+        self._tls = tls
         self.rules = rules
         """The rules in force."""
-        self._settings, self._observer, self._marks, self._status = settings, observer, marks, status
+        self._settings = settings
+        self._observer = observer
+        self._marks = marks
+        self._status = status
         self._others = others
         others.answered = self._answered
         self._queues = Queues(assignment, statistics, settings.prefetch)
-        self._breaker, self._quotas = CircuitBreaker(), Quotas()
-        self._measuring = Measuring(self._quotas, lambda: self.rules, others.depth, statistics.ready_bytes, observer)
+        self._breaker = CircuitBreaker()
+        self._quotas = Quotas()
+        self._measuring = Measuring(
+            self._quotas, lambda: self.rules, others.depth, statistics.ready_bytes, observer
+        )
         self._shown_ratios: dict[tuple[str, str], float] = {}
         self._connections: Connections | None = None
         self._isolate = False
-        """Whether an unreadable message ended the last connections (docs/delivery.md#unreadable-messages)."""
+        """Whether an unreadable message ended the last connections
+        (docs/delivery.md#unreadable-messages)."""
         self._ready = False
         self._subscribed: dict[str, int] = {}
         self._stopping = asyncio.Event()
         self.blocked_seconds = 0.0
-        """The total time for which the broker blocked publishers, not counting a block in progress."""
+        """The total time for which the broker blocked publishers, not counting a block in
+        progress."""
         self.failures = {"consume": 0, "publish": 0}
         """Connections lost while in use, by role."""
         self.broken = dict.fromkeys(Failure, 0)
@@ -106,7 +117,8 @@ class VhostSession:
         }
 
     def _is_stalled(self, pipeline: Pipeline) -> bool:
-        """Return whether a queue stands still, and an operator should be paged for it (docs/alerts.md#who-is-paged)."""
+        """Return whether a queue stands still, and an operator should be paged for it
+        (docs/alerts.md#who-is-paged)."""
         if pipeline.inputs.held < pipeline.prefetch:
             return False
         client = self.rules.directory.by_id.get(pipeline.source.client_id or "")
@@ -117,12 +129,16 @@ class VhostSession:
         self._subscribed = dict.fromkeys(self._subscribed, 0)
         if self._connections is not None:
             pipelines = self._connections.flow.pipelines.items()
-            self._subscribed |= {queue: 1 for queue, pipeline in pipelines if pipeline.state is PipelineState.OPEN}
+            self._subscribed |= {
+                queue: 1 for queue, pipeline in pipelines if pipeline.state is PipelineState.OPEN
+            }
         return self._subscribed
 
     def quota_ratios(self) -> dict[tuple[str, str], float]:
-        """Return the use of each quota by sender and queue. A quota that is no longer in use is given once, as 0."""
-        before, self._shown_ratios = self._shown_ratios, dict(self._measuring.used_ratios)
+        """Return the use of each quota by sender and queue. A quota that is no longer in use is
+        given once, as 0."""
+        before = self._shown_ratios
+        self._shown_ratios = dict(self._measuring.used_ratios)
         return dict.fromkeys(before, 0.0) | self._shown_ratios
 
     def connection_states(self) -> dict[str, str]:
@@ -132,7 +148,8 @@ class VhostSession:
         return {"consume": opened, "publish": "blocked" if blocked else opened}
 
     async def run(self) -> None:
-        """Connect and work until `stop`, reconnecting after failures. Cancelling aborts the connections."""
+        """Connect and work until `stop`, reconnecting after failures. Cancelling aborts the
+        connections."""
         backoff = Backoff()
         try:
             while not self._stopping.is_set():
@@ -147,7 +164,8 @@ class VhostSession:
         self._status(False, "stopped")
 
     async def stop(self, deadline_seconds: float) -> None:
-        """Stop deciding, wait up to the deadline for confirms and acknowledge them, then close the connections."""
+        """Stop deciding, wait up to the deadline for confirms and acknowledge them, then close the
+        connections."""
         self._stopping.set()
         connections = self._connections
         if connections is not None:
@@ -162,7 +180,8 @@ class VhostSession:
 
     async def _live(self) -> str:
         """Connect and work until something fails; return the reason."""
-        settings, scope = self._settings, ConnectionScope(self.broken)
+        settings = self._settings
+        scope = ConnectionScope(self.broken)
         shared = SessionState(
             self.rules,
             self._breaker,
@@ -202,7 +221,8 @@ class VhostSession:
         except BrokerError as error:
             return error.what
         finally:
-            self._ready, self._isolate = False, connections.met_unreadable
+            self._ready = False
+            self._isolate = connections.met_unreadable
             try:
                 await connections.close(polite=self._stopping.is_set())
             finally:
@@ -211,12 +231,15 @@ class VhostSession:
     async def _follow_assignment(self, connections: Connections) -> None:
         """Follow the assignment every second, until cancelled.
 
-        Become ready only when no queue is about to change hands, since its messages would be redelivered and marked.
+        Become ready only when no queue is about to change hands, since its messages would be
+        redelivered and marked.
         """
         began = forgot = time.monotonic()
         while True:
             now = time.monotonic()
-            if not self._ready and (self._queues.assignment.settled or now - began >= SETTLING_MAX_SECONDS):
+            if not self._ready and (
+                self._queues.assignment.settled or now - began >= SETTLING_MAX_SECONDS
+            ):
                 self._ready = True
                 if not connections.scope.blocked:
                     self._status(True, "")
@@ -228,8 +251,9 @@ class VhostSession:
             await self._queues.follow(connections.scope, connections.flow, connections.channels)
 
     def _answered(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """Pass on the outcomes of publishes in other vhosts. Without connections drop them: the inputs are
-        redelivered."""
+        """Pass on the outcomes of publishes in other vhosts. Without connections drop them: the
+        inputs are redelivered.
+        """
         if self._connections is not None:
             self._connections.answered(answers)
 
@@ -239,4 +263,6 @@ class VhostSession:
     def _alarm(self, blocked: bool, seconds: float) -> None:
         self.blocked_seconds += seconds
         if blocked or self._ready:
-            self._status(not blocked, "blocked by a resource alarm of the broker" if blocked else "")
+            self._status(
+                not blocked, "blocked by a resource alarm of the broker" if blocked else ""
+            )

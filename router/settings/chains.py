@@ -1,4 +1,5 @@
-"""When certificates stop working, with their authorities. Pure. All times are in seconds since 1970."""
+"""When certificates stop working, with their authorities. Pure. All times are in seconds since
+1970."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -13,7 +14,8 @@ Certificates = Sequence[x509.Certificate]
 def chain_ends(shown: Certificates, trusted: Certificates) -> int:
     """Return when the first certificate of a file ends, or an authority above it if that is sooner.
 
-    A peer goes by the intermediate authorities that it is shown, and by its own roots. Of several, the latest counts.
+    A peer goes by the intermediate authorities that it is shown, and by its own roots. Of several,
+    the latest counts.
     """
     first, *others = shown
     issuers = [each for each in others if is_signed(first, each) and not is_signed(each, each)]
@@ -47,8 +49,8 @@ def is_signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
 def _replaces(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
     """Tell whether nobody needs to hear of the old one's end.
 
-    With another key, clients may depend on the old one until it ends. With another name, the new one may be a mere
-    neighbour, so the end is told for a day more.
+    With another key, clients may depend on the old one until it ends. With another name, the new
+    one may be a mere neighbour, so the end is told for a day more.
     """
     if not new.not_valid_before_utc.timestamp() <= max(now, _ends(old)) < _ends(new):
         return False

@@ -1,8 +1,8 @@
 """The configuration: one TOML file, read strictly, each key overridable by the environment.
 
-`HUBEX_<SECTION>__<KEY>` (`HUBEX_BROKER__PORT=5700`) overrides the file. Lists are JSON. Unknown variables
-are an error only with a double underscore or a table as value, because platforms set others (Kubernetes sets
-`HUBEX_PORT` in every pod when a service has the name hubex).
+`HUBEX_<SECTION>__<KEY>` (`HUBEX_BROKER__PORT=5700`) overrides the file. Lists are JSON. Unknown
+variables are an error only with a double underscore or a table as value, because platforms set
+others (Kubernetes sets `HUBEX_PORT` in every pod when a service has the name hubex).
 """
 
 import ipaddress
@@ -34,7 +34,8 @@ T = TypeVar("T", bound=Struct)
 
 
 def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
-    """Return the configuration file to read: the option, else HUBEX_CONFIG, else ./hubex.toml if it exists."""
+    """Return the configuration file to read: the option, else HUBEX_CONFIG, else ./hubex.toml if it
+    exists."""
     if option is not None:
         return option
     if named := environ.get("HUBEX_CONFIG"):
@@ -45,8 +46,8 @@ def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
 def load_config(path: Path | None, environ: Mapping[str, str]) -> Config:
     """Load a configuration file (None: the defaults) and apply the environment's overrides.
 
-    Relative paths begin at the file's folder, or without a file at the working directory. Raises ConfigError with every
-    fault.
+    Relative paths begin at the file's folder, or without a file at the working directory. Raises
+    ConfigError with every fault.
     """
     table = {} if path is None else read_toml(path, ConfigError)
     faults: list[SettingsFault] = []
@@ -69,7 +70,9 @@ def from_bytes(text: bytes) -> Config:
     return msgspec.json.decode(text, type=Config, dec_hook=lambda _, value: Path(value))
 
 
-def _override(table: dict[str, Any], environ: Mapping[str, str], faults: list[SettingsFault]) -> None:
+def _override(
+    table: dict[str, Any], environ: Mapping[str, str], faults: list[SettingsFault]
+) -> None:
     """Change the file's table by the environment."""
     for variable, text in sorted(environ.items()):
         if variable in _VARIABLES:
@@ -77,12 +80,19 @@ def _override(table: dict[str, Any], environ: Mapping[str, str], faults: list[Se
             try:
                 value = text if takes_text(field) else msgspec.json.decode(text)
             except msgspec.DecodeError:
-                faults.append(SettingsFault(variable, "cannot be read", f"{describe(field.type)} (lists as JSON)"))
+                faults.append(
+                    SettingsFault(
+                        variable, "cannot be read", f"{describe(field.type)} (lists as JSON)"
+                    )
+                )
                 continue
-            if isinstance(keys := table.setdefault(section, {}), dict):  # else the file's own fault is told
+            # Else the file's own fault is told.
+            if isinstance(keys := table.setdefault(section, {}), dict):
                 keys[field.name] = value
         elif variable.startswith(ENV_PREFIX) and ("__" in variable or text.startswith("{")):
-            faults.append(SettingsFault(variable, "is not a configuration key", ", ".join(_nearest(variable))))
+            faults.append(
+                SettingsFault(variable, "is not a configuration key", ", ".join(_nearest(variable)))
+            )
 
 
 def _nearest(variable: str) -> Iterable[str]:
@@ -96,11 +106,19 @@ def _contradictions(config: Config) -> Iterable[SettingsFault]:
     yield from _tls_contradictions(config.broker, config.management)
     yield from _login_contradictions(config)
     if config.broker.user == config.management.user:
-        yield SettingsFault("management.user", "is also broker.user", "an administrator apart from the router's user")
+        yield SettingsFault(
+            "management.user",
+            "is also broker.user",
+            "an administrator apart from the router's user",
+        )
     if config.monitor.user in (config.broker.user, config.management.user):
-        yield SettingsFault("monitor.user", "is also another of the hub's users", "a monitoring user of its own")
+        yield SettingsFault(
+            "monitor.user", "is also another of the hub's users", "a monitoring user of its own"
+        )
     if config.watch.user in (config.broker.user, config.management.user, config.monitor.user):
-        yield SettingsFault("watch.user", "is also another of the hub's users", "a user that reads events only")
+        yield SettingsFault(
+            "watch.user", "is also another of the hub's users", "a user that reads events only"
+        )
     if config.workers.undecided_max_bytes < config.delivery.max_message_bytes:
         yield SettingsFault(
             "workers.undecided_max_bytes",
@@ -109,48 +127,74 @@ def _contradictions(config: Config) -> Iterable[SettingsFault]:
         )
 
 
-def _tls_contradictions(broker: BrokerConfig, management: ManagementConfig) -> Iterable[SettingsFault]:
+def _tls_contradictions(
+    broker: BrokerConfig, management: ManagementConfig
+) -> Iterable[SettingsFault]:
     if not _is_host(broker.host):
         yield SettingsFault(
-            "broker.host", "is neither a name nor an address", "a name, or an address without brackets or port"
+            "broker.host",
+            "is neither a name nor an address",
+            "a name, or an address without brackets or port",
         )
         return
     if bool(broker.ca_file) != bool(broker.certificate_file):
         missing = "certificate_file" if broker.ca_file else "ca_file"
         yield SettingsFault(f"broker.{missing}", "is missing", "both files of TLS, or none")
     elif not broker.has_tls and not broker.plain_amqp and not _is_loopback(broker.host):
-        allowed = "TLS (broker.ca_file), or a host on loopback; broker.plain_amqp where nobody else can listen"
+        allowed = (
+            "TLS (broker.ca_file), or a host on loopback; "
+            "broker.plain_amqp where nobody else can listen"
+        )
         yield SettingsFault("broker.host", "would get passwords and messages in the clear", allowed)
     if broker.key_file and not broker.certificate_file:
         yield SettingsFault("broker.key_file", "is set without certificate_file", "both, or none")
     if broker.has_tls and broker.password_file:
-        yield SettingsFault("broker.password_file", "is set beside a certificate", "one of the two ways to log in")
+        yield SettingsFault(
+            "broker.password_file", "is set beside a certificate", "one of the two ways to log in"
+        )
     if management.certificate_file and not broker.has_tls:
-        yield SettingsFault("management.certificate_file", "is set without TLS", "broker.ca_file too, or none")
+        yield SettingsFault(
+            "management.certificate_file", "is set without TLS", "broker.ca_file too, or none"
+        )
     address = urlsplit(management.url)
-    if address.scheme == "http" and not management.plain_http and not _is_loopback(address.hostname or ""):
-        allowed = "https://, or http:// on loopback; management.plain_http where nobody else can listen"
+    if (
+        address.scheme == "http"
+        and not management.plain_http
+        and not _is_loopback(address.hostname or "")
+    ):
+        allowed = (
+            "https://, or http:// on loopback; management.plain_http where nobody else can listen"
+        )
         yield SettingsFault("management.url", "would send passwords in the clear", allowed)
 
 
 def _login_contradictions(config: Config) -> Iterable[SettingsFault]:
     login = config.login
     if login.issuer and not is_private_way(login.issuer):
-        yield SettingsFault("login.issuer", "would get secrets in the clear", "https://, or http:// on loopback")
+        yield SettingsFault(
+            "login.issuer", "would get secrets in the clear", "https://, or http:// on loopback"
+        )
     if login.issuer and not login.operator_groups:
-        yield SettingsFault("login.operator_groups", "is empty, so nobody could log in", "the names of groups")
+        yield SettingsFault(
+            "login.operator_groups", "is empty, so nobody could log in", "the names of groups"
+        )
     if login.issuer and not is_private_way(config.ihm.address):
         allowed = "the https:// address at which people reach the pages, or http:// on loopback"
-        yield SettingsFault("ihm.url", "is no address that the provider can send a login to", allowed)
+        yield SettingsFault(
+            "ihm.url", "is no address that the provider can send a login to", allowed
+        )
 
 
 def is_private_way(url: str) -> bool:
-    """Return whether nobody else can read what is sent to a URL: it has TLS, or stays on this machine."""
+    """Return whether nobody else can read what is sent to a URL: it has TLS, or stays on this
+    machine."""
     try:
         address = urlsplit(url)
     except ValueError:
         return False
-    return address.scheme == "https" or (address.scheme == "http" and _is_loopback(address.hostname or ""))
+    return address.scheme == "https" or (
+        address.scheme == "http" and _is_loopback(address.hostname or "")
+    )
 
 
 def _is_host(host: str) -> bool:

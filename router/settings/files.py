@@ -1,4 +1,5 @@
-"""Files that the hub's commands read and write: replaced as a whole, one command at a time in a folder, TOML."""
+"""Files that the hub's commands read and write: replaced as a whole, one command at a time in a
+folder, TOML."""
 
 import fcntl
 import os
@@ -14,8 +15,9 @@ from router.settings.strict import SettingsError, SettingsFault
 def write_atomically(path: Path, content: bytes, new_mode: int = 0o666) -> None:
     """Replace a file; a reader sees the old content or the new one, also after a power loss.
 
-    A symbolic link stays, and the file that it points to is replaced. The file keeps its mode; a new one has
-    `new_mode`, less the umask, from its first byte on. Raises OSError; then nothing changed.
+    A symbolic link stays, and the file that it points to is replaced. The file keeps its mode; a
+    new one has `new_mode`, less the umask, from its first byte on. Raises OSError; then nothing
+    changed.
     """
     target = path.resolve()
     temporary = target.with_name(f".{target.name}.{os.getpid()}.new")
@@ -40,8 +42,8 @@ def write_atomically(path: Path, content: bytes, new_mode: int = 0o666) -> None:
 
 @contextmanager
 def locked(folder: Path) -> Iterator[None]:
-    """Wait until no other command has locked the folder, and lock it. The lock ends with the process, however that
-    dies.
+    """Wait until no other command has locked the folder, and lock it. The lock ends with the
+    process, however that dies.
 
     Raises OSError when there is no such folder.
     """

@@ -1,7 +1,7 @@
 """The HTTP client of hubex.
 
-Requests carry passwords and API keys, so they go directly to the configured address. Proxies of the environment
-(`http_proxy`, `all_proxy`, `no_proxy` …) are ignored, and a redirect is an error.
+Requests carry passwords and API keys, so they go directly to the configured address. Proxies of the
+environment (`http_proxy`, `all_proxy`, `no_proxy` …) are ignored, and a redirect is an error.
 """
 
 import ssl
@@ -32,7 +32,8 @@ class _Through(urllib.request.BaseHandler):
 class _SystemTrust(urllib.request.HTTPSHandler):
     """Reads the system's authorities only for an HTTPS request.
 
-    Since Python 3.12, urllib's own handler reads them for each opener, which costs far more than a request.
+    Since Python 3.12, urllib's own handler reads them for each opener, which costs far more than a
+    request.
     """
 
     def __init__(self) -> None:
@@ -43,7 +44,8 @@ class _SystemTrust(urllib.request.HTTPSHandler):
 
 
 def opener(*, proxy: str = "", tls: ssl.SSLContext | None = None) -> urllib.request.OpenerDirector:
-    """Build an opener. `proxy` is http://host:port or ""; without `tls` it trusts the system's authorities."""
+    """Build an opener. `proxy` is http://host:port or ""; without `tls` it trusts the system's
+    authorities."""
     handlers: list[urllib.request.BaseHandler] = [urllib.request.ProxyHandler({}), _NoRedirect()]
     if proxy:
         handlers.append(_Through(proxy))

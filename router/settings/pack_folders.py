@@ -12,12 +12,16 @@ def shipped_packs() -> Path:
 
 
 def pack_folder(name: str, imported: Path) -> Path:
-    """Return a pack's folder, which may not exist. A shipped pack takes precedence over an imported one."""
+    """Return a pack's folder, which may not exist. A shipped pack takes precedence over an imported
+    one."""
     shipped = shipped_packs() / name
     return shipped if (shipped / MANIFEST).is_file() else imported / name
 
 
 def pack_folders(imported: Path) -> dict[str, Path]:
     """Return the folder of every pack by name, the shipped ones first."""
-    found = [*sorted(shipped_packs().glob(f"*/{MANIFEST}")), *sorted(imported.glob(f"[!.]*/{MANIFEST}"))]
+    found = [
+        *sorted(shipped_packs().glob(f"*/{MANIFEST}")),
+        *sorted(imported.glob(f"[!.]*/{MANIFEST}")),
+    ]
     return {path.parent.name: pack_folder(path.parent.name, imported) for path in found}

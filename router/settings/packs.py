@@ -12,20 +12,23 @@ from validators import Pack, PackError, load_pack, sentence
 
 
 class PacksError(SettingsError):
-    """A pack that a vhost names is not there, not whole, or has no error reports. Faults name each thing that is wrong
-    with it."""
+    """A pack that a vhost names is not there, not whole, or has no error reports. Faults name each
+    thing that is wrong with it.
+    """
 
 
 class Packs:
-    """Model packs by name, each loaded when it is first asked for, and again when its files have changed. Some
-    0.3 s a pack. For one thread at a time."""
+    """Model packs by name, each loaded when it is first asked for, and again when its files have
+    changed. Some 0.3 s a pack. For one thread at a time.
+    """
 
     def __init__(self, imported: Path) -> None:
         self._imported = imported
         self._loaded: dict[str, tuple[str, Pack]] = {}
 
     def load(self, name: str) -> tuple[str, Pack]:
-        """Return a pack's digest and the pack, reloaded if its files have changed. Raises PacksError."""
+        """Return a pack's digest and the pack, reloaded if its files have changed. Raises
+        PacksError."""
         digest = pack_digest(pack_folder(name, self._imported))
         if self._loaded.get(name, ("", None))[0] != digest:
             self._loaded[name] = digest, _load(name, self._imported)
@@ -62,5 +65,7 @@ def _load(name: str, imported: Path) -> Pack:
     pack.compile()
     if faults := report_faults(pack):
         said = (sentence(fault, "en") for fault in faults)
-        raise PacksError(*(f"model pack {name!r}: cannot hold the hub's error reports: {what}" for what in said))
+        raise PacksError(
+            *(f"model pack {name!r}: cannot hold the hub's error reports: {what}" for what in said)
+        )
     return pack

@@ -1,7 +1,9 @@
-"""Reads tables (TOML or JSON) strictly into msgspec Structs, and lists every fault with its path and what is allowed.
+"""Reads tables (TOML or JSON) strictly into msgspec Structs, and lists every fault with its path
+and what is allowed.
 
-Nothing is guessed or converted: text is not a number, and an unknown key is a fault. A fault never repeats a text
-value, because it might be a secret. It repeats a number, unless the field takes text.
+Nothing is guessed or converted: text is not a number, and an unknown key is a fault. A fault never
+repeats a text value, because it might be a secret. It repeats a number, unless the field takes
+text.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,7 +19,8 @@ S = TypeVar("S", bound=Struct)
 
 
 class SettingsFault(Struct, frozen=True):
-    """One wrong place. `path` is like `broker.port` or `vhosts[1].pack`; `allowed` lists keys or values."""
+    """One wrong place. `path` is like `broker.port` or `vhosts[1].pack`; `allowed` lists keys or
+    values."""
 
     path: str
     problem: str
@@ -28,18 +31,26 @@ class SettingsFault(Struct, frozen=True):
 
 
 class SettingsError(ValueError):
-    """An operator's settings cannot be used. `faults` has every reason, each printable in one line. The message is one
-    line too."""
+    """An operator's settings cannot be used. `faults` has every reason, each printable in one line.
+    The message is one line too.
+    """
 
     def __init__(self, *faults: object, source: str = "") -> None:
-        super().__init__((f"{source}: " if source else "") + "; ".join(str(fault) for fault in faults))
+        super().__init__(
+            (f"{source}: " if source else "") + "; ".join(str(fault) for fault in faults)
+        )
         self.faults = faults
 
 
 def read_struct(cls: type[S], table: object, path: str, faults: list[SettingsFault]) -> S | None:
-    """Convert `table` to a `cls`. If it is invalid, append every fault to `faults` and return None."""
+    """Convert `table` to a `cls`. If it is invalid, append every fault to `faults` and return
+    None."""
     if not isinstance(table, Mapping):
-        faults.append(SettingsFault(path, f"is {_kind(table)}", f"a table with the keys {_listed(_names(cls))}"))
+        faults.append(
+            SettingsFault(
+                path, f"is {_kind(table)}", f"a table with the keys {_listed(_names(cls))}"
+            )
+        )
         return None
     before = len(faults)
     known = {field.encode_name: field for field in fields(cls)}
@@ -67,17 +78,23 @@ def _read(field: FieldInfo, value: object, path: str, faults: list[SettingsFault
         return msgspec.convert(value, field.type, dec_hook=_decode_custom)
     except msgspec.ValidationError:
         shown = isinstance(value, (int, float)) and not takes_text(field)
-        faults.append(SettingsFault(path, f"is {value if shown else _kind(value)}", describe(field.type)))
+        faults.append(
+            SettingsFault(path, f"is {value if shown else _kind(value)}", describe(field.type))
+        )
         return None
 
 
 def _read_structs(cls: type[Struct], value: object, path: str, faults: list[SettingsFault]) -> Any:
     if not isinstance(value, list):
         faults.append(
-            SettingsFault(path, f"is {_kind(value)}", f"a list of tables with the keys {_listed(_names(cls))}")
+            SettingsFault(
+                path, f"is {_kind(value)}", f"a list of tables with the keys {_listed(_names(cls))}"
+            )
         )
         return None
-    return tuple(read_struct(cls, item, f"{path}[{index}]", faults) for index, item in enumerate(value))
+    return tuple(
+        read_struct(cls, item, f"{path}[{index}]", faults) for index, item in enumerate(value)
+    )
 
 
 def _decode_custom(cls: type, value: Any) -> Any:
@@ -89,14 +106,21 @@ def _decode_custom(cls: type, value: Any) -> Any:
 def description(field: FieldInfo) -> str:
     """Return a field's description from its Meta."""
     info = inspect.type_info(field.type)
-    return str((info.extra_json_schema or {}).get("description", "")) if isinstance(info, inspect.Metadata) else ""
+    return (
+        str((info.extra_json_schema or {}).get("description", ""))
+        if isinstance(info, inspect.Metadata)
+        else ""
+    )
 
 
 def takes_text(field: FieldInfo) -> bool:
     """Return whether the field holds text, which an environment variable gives without quotes."""
     info = _plain(inspect.type_info(field.type))
     options = info.types if isinstance(info, inspect.UnionType) else (info,)
-    return any(isinstance(option, (inspect.StrType, inspect.EnumType, inspect.CustomType)) for option in options)
+    return any(
+        isinstance(option, (inspect.StrType, inspect.EnumType, inspect.CustomType))
+        for option in options
+    )
 
 
 def describe(type_: Any) -> str:
@@ -125,7 +149,9 @@ def _describe(info: inspect.Type) -> str:
         case inspect.VarTupleType():
             return f"a list of: {_describe(_plain(info.item_type))}"
         case inspect.UnionType():
-            return " or ".join(_describe(t) for t in info.types if not isinstance(t, inspect.NoneType))
+            return " or ".join(
+                _describe(t) for t in info.types if not isinstance(t, inspect.NoneType)
+            )
         case _:
             return "a table"
 

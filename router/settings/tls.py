@@ -1,7 +1,8 @@
-"""TLS by the configuration's certificate files. Both sides show certificates, and the user's name is the CN.
+"""TLS by the configuration's certificate files. Both sides show certificates, and the user's name
+is the CN.
 
-The files are read for each connection, so that a renewed certificate needs no signal. While they do not fit together
-(a new certificate beside an old key), connections use the last files that did.
+The files are read for each connection, so that a renewed certificate needs no signal. While they do
+not fit together (a new certificate beside an old key), connections use the last files that did.
 """
 
 import ssl
@@ -20,7 +21,8 @@ Tell = Callable[[str], None]
 
 
 class PkiError(Exception):
-    """A certificate cannot be read, or the authority cannot do what was asked; one line that says why."""
+    """A certificate cannot be read, or the authority cannot do what was asked; one line that says
+    why."""
 
 
 def nobody(_: str) -> None: ...
@@ -29,10 +31,19 @@ def nobody(_: str) -> None: ...
 class TlsFiles:
     """The authorities that one user's connections trust, and the certificate that they show."""
 
-    def __init__(self, path: str, ca_file: str, certificate_file: str, key_file: str = "", tell: Tell = nobody) -> None:
-        """Load the files, or raise ConfigError. `path` is the configuration key of `certificate_file`.
+    def __init__(
+        self,
+        path: str,
+        ca_file: str,
+        certificate_file: str,
+        key_file: str = "",
+        tell: Tell = nobody,
+    ) -> None:
+        """Load the files, or raise ConfigError. `path` is the configuration key of
+        `certificate_file`.
 
-        `tell` is called once with the reason when the files become unusable, and with "" when they work again.
+        `tell` is called once with the reason when the files become unusable, and with "" when they
+        work again.
         """
         self._read = partial(_context, path, ca_file, certificate_file, key_file)
         self._last = self._read()
@@ -43,11 +54,13 @@ class TlsFiles:
     def context(self) -> ssl.SSLContext:
         """Reload the files and return a context for the next connection.
 
-        Never raises: if they are missing, half written or mismatched, the last good context is returned.
+        Never raises: if they are missing, half written or mismatched, the last good context is
+        returned.
         """
         before = self.why
         try:
-            self._last, self.why = self._read(), ""
+            self._last = self._read()
+            self.why = ""
         except ConfigError as error:
             self.why = f"{error}; until then connections are made with the files of before"
         if bool(before) is not bool(self.why):
@@ -64,11 +77,14 @@ def broker_tls(broker: BrokerConfig, tell: Tell = nobody) -> TlsFiles | None:
     """Load the router's TLS files; return None without TLS. Raises ConfigError."""
     if not broker.has_tls:
         return None
-    return TlsFiles("broker.certificate_file", broker.ca_file, broker.certificate_file, broker.key_file, tell)
+    return TlsFiles(
+        "broker.certificate_file", broker.ca_file, broker.certificate_file, broker.key_file, tell
+    )
 
 
 def management_context(config: Config) -> ssl.SSLContext | None:
-    """Return a context for the administrator's AMQP connection, or None without TLS. Raises ConfigError."""
+    """Return a context for the administrator's AMQP connection, or None without TLS. Raises
+    ConfigError."""
     if not config.broker.has_tls:
         return None
     file = config.management.certificate_file
@@ -79,17 +95,21 @@ def management_context(config: Config) -> ssl.SSLContext | None:
 
 
 def watch_tls(config: Config, tell: Tell = nobody) -> TlsFiles | None:
-    """Load the TLS files of the event stream's user; return None without TLS. Raises ConfigError."""
+    """Load the TLS files of the event stream's user; return None without TLS. Raises
+    ConfigError."""
     if not config.broker.has_tls:
         return None
     file = config.watch.certificate_file
     if not file:
-        raise ConfigError(SettingsFault("watch.certificate_file", "is missing", "the certificate of watch.user"))
+        raise ConfigError(
+            SettingsFault("watch.certificate_file", "is missing", "the certificate of watch.user")
+        )
     return TlsFiles("watch.certificate_file", config.broker.ca_file, file, tell=tell)
 
 
 def client_tls(config: Config, logins: Sequence[str]) -> tuple[str, TlsFiles] | None:
-    """Return the first of a client's logins that has a file in `directory.clients_certificates`, and its TLS files.
+    """Return the first of a client's logins that has a file in `directory.clients_certificates`,
+    and its TLS files.
 
     Return None without TLS or without that folder. Raises ConfigError.
     """
@@ -98,18 +118,23 @@ def client_tls(config: Config, logins: Sequence[str]) -> tuple[str, TlsFiles] | 
         return None
     login = next((each for each in logins if certificate_file(folder, each).is_file()), logins[0])
     file = certificate_file(folder, login)
-    return login, TlsFiles(f"directory.clients_certificates ({file.name})", config.broker.ca_file, str(file))
+    return login, TlsFiles(
+        f"directory.clients_certificates ({file.name})", config.broker.ca_file, str(file)
+    )
 
 
 def certificate_file(folder: Path | str, name: str) -> Path:
-    """Return the file for the certificate and key of a common name. `%` and `/` are written as in a URL."""
+    """Return the file for the certificate and key of a common name. `%` and `/` are written as in a
+    URL."""
     return Path(folder, name.replace("%", "%25").replace("/", "%2F") + ".pem")
 
 
 def _context(path: str, ca_file: str, certificate_file: str, key_file: str) -> ssl.SSLContext:
-    """Build a context for TLS 1.2 or newer that verifies the server's name and its chain to `ca_file`.
+    """Build a context for TLS 1.2 or newer that verifies the server's name and its chain to
+    `ca_file`.
 
-    Raises ConfigError, which names the file's key in the configuration and nothing of the file's content.
+    Raises ConfigError, which names the file's key in the configuration and nothing of the file's
+    content.
     """
     try:
         context = ssl.create_default_context(ssl.Purpose.SERVER_AUTH, cafile=ca_file)
@@ -126,7 +151,11 @@ def _context(path: str, ca_file: str, certificate_file: str, key_file: str) -> s
 def _unusable(path: str, error: OSError, allowed: str) -> ConfigError:
     if not isinstance(error, ssl.SSLError):
         return ConfigError(SettingsFault(path, f"cannot be read ({error.strerror})", allowed))
-    reason = "the key is another certificate's" if error.reason == "KEY_VALUES_MISMATCH" else error.reason or "not PEM"
+    reason = (
+        "the key is another certificate's"
+        if error.reason == "KEY_VALUES_MISMATCH"
+        else error.reason or "not PEM"
+    )
     return ConfigError(SettingsFault(path, f"cannot be used ({reason})", allowed))
 
 
@@ -157,8 +186,9 @@ def handshake_failure(error: ssl.SSLError) -> str:
     return f"it does not speak TLS ({reason})"
 
 
-# ---- certificates from PEM files -------------------------------------------------------------------
-# `cryptography` takes a tenth of a second to import: only commands and checks that read certificates pay for it.
+# ---- certificates from PEM files -----------------------------------------------------------------
+# `cryptography` takes a tenth of a second to import: only commands and checks that read
+# certificates pay for it.
 
 
 def read_certificates(file: Path) -> "list[x509.Certificate]":
@@ -174,7 +204,8 @@ def read_certificates(file: Path) -> "list[x509.Certificate]":
 
 
 def file_ends(file: str, ca_file: str) -> int:
-    """Return when a certificate or one of its authorities ends, in seconds since 1970; 0 if there is none to read."""
+    """Return when a certificate or one of its authorities ends, in seconds since 1970; 0 if there
+    is none to read."""
     if not file:
         return 0
     from router.settings.chains import chain_ends
@@ -189,4 +220,6 @@ def common_names(certificate: "x509.Certificate") -> Sequence[str]:
     """Return every CN of the certificate's subject, usually one."""
     from cryptography.x509.oid import NameOID
 
-    return [str(each.value) for each in certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
+    return [
+        str(each.value) for each in certificate.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
+    ]

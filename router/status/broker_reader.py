@@ -1,7 +1,8 @@
-"""Reads the broker's state in the background. Health and metrics show the last reading, and never wait for the broker.
+"""Reads the broker's state in the background. Health and metrics show the last reading, and never
+wait for the broker.
 
-A slow or failed answer is no fault while the last good one is younger than `STALE_SECONDS`. After that health says
-"not known".
+A slow or failed answer is no fault while the last good one is younger than `STALE_SECONDS`. After
+that health says "not known".
 """
 
 import re
@@ -35,16 +36,20 @@ from router.status.watches import NAME, clock_part, watch_parts
 
 PERIOD_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 15.0
-"""The timeout of one request: longer than the net tick, for which a node waits for a silent peer."""
+"""The timeout of one request: longer than the net tick, for which a node waits for a silent
+peer."""
 STALE_SECONDS: Final = 45.0
 INBOXES_SECONDS: Final = 60.0
 """The interval at which the names of all inboxes are read."""
 PAUSE_SECONDS_PER_CLIENT: Final = 0.02
 PAUSE_MAX_SECONDS: Final = 20.0
-"""The figures of a client's queue cost the broker 1.4 ms. So a question about all queues is asked less often in a
-larger hub, and a router takes at most a tenth of a core of the broker (docs/how-to/scale.md#limits)."""
+"""The figures of a client's queue cost the broker 1.4 ms. So a question about all queues is asked
+less often in a larger hub, and a router takes at most a tenth of a core of the broker
+(docs/how-to/scale.md#limits).
+"""
 STANDSTILLS_NAMED: Final = 8
-"""Each name costs a question to the broker, and a worker that hangs may hold the queues of a hundred clients."""
+"""Each name costs a question to the broker, and a worker that hangs may hold the queues of a
+hundred clients."""
 _CLIENT_QUEUE: Final = re.compile(f"{INBOX_PATTERN}|{DISPATCH_PATTERN}")
 
 
@@ -60,8 +65,9 @@ class _Source(Struct):
 
 
 class BrokerReader:
-    """One thread calls `check`; any may call `parts`. `replica` is the name of this supervisor. `monitor`
-    None: no monitoring user is configured."""
+    """One thread calls `check`; any may call `parts`. `replica` is the name of this supervisor.
+    `monitor` None: no monitoring user is configured.
+    """
 
     def __init__(
         self,
@@ -71,12 +77,18 @@ class BrokerReader:
         layout: Callable[[], Layout],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._config, self._monitor, self._replica, self._layout, self._clock = config, monitor, replica, layout, clock
-        self._nodes, self._replicas = Nodes(), Replicas()
+        self._config = config
+        self._monitor = monitor
+        self._replica = replica
+        self._layout = layout
+        self._clock = clock
+        self._nodes = Nodes()
+        self._replicas = Replicas()
         self._inboxes: dict[str, tuple[float, set[str]]] = {}
         self.certificates = CertificateExpiry(config, monitor, clock)
         self.revocations: dict[str, Revocations] = {}
-        """By node, as of the last reading: an alert on them goes on while the broker does not answer."""
+        """By node, as of the last reading: an alert on them goes on while the broker does not
+        answer."""
         self.disconnected: list[tuple[str, str, int]] = []
         """Node, client and time of each disconnection by a guard in the last five minutes."""
         self._lock = threading.Lock()
@@ -87,7 +99,10 @@ class BrokerReader:
         """The questions for the directory as it is now. Each keeps its last answer."""
         with self._lock:
             asked = [] if self._monitor is None else self._questions(self._monitor)
-            self._kept = {(each.kind, each.name): self._kept.get((each.kind, each.name), each) for each in asked}
+            self._kept = {
+                (each.kind, each.name): self._kept.get((each.kind, each.name), each)
+                for each in asked
+            }
             return list(self._kept.values())
 
     def check(self) -> None:
@@ -96,7 +111,8 @@ class BrokerReader:
             if self._clock() - source.read_at < self._pause_seconds(source):
                 continue
             try:
-                source.last, source.read_at = source.read(), self._clock()
+                source.last = source.read()
+                source.read_at = self._clock()
                 source.error = f"the broker has not answered for {STALE_SECONDS:.0f} s"
             except ManagementError as error:
                 source.error = str(error)
@@ -104,8 +120,16 @@ class BrokerReader:
     def parts(self) -> list[Part]:
         """Return the parts of the health report that are about the broker."""
         if not self._sources:
-            return [Part(PartKind.NODE, "all", Health.DEGRADED, "not known: monitor.password_file is not set")]
-        now, parts = self._clock(), []
+            return [
+                Part(
+                    PartKind.NODE,
+                    "all",
+                    Health.DEGRADED,
+                    "not known: monitor.password_file is not set",
+                )
+            ]
+        now = self._clock()
+        parts = []
         for source in self._sources:
             unknown = Part(source.kind, source.name, Health.DEGRADED, f"not known: {source.error}")
             is_fresh = now - source.read_at < self._pause_seconds(source) + STALE_SECONDS
@@ -123,24 +147,42 @@ class BrokerReader:
         yield _Source(PartKind.REPLICA, "elsewhere", partial(self._read_replicas, monitor))
         yield _Source(PartKind.NODE, "all", partial(self._read_nodes, monitor))
         for vhost in (each.name for each in self._layout().vhosts):
-            yield _Source(PartKind.QUEUES, vhost, partial(self._read_queues, monitor, vhost, Movement()))
+            yield _Source(
+                PartKind.QUEUES, vhost, partial(self._read_queues, monitor, vhost, Movement())
+            )
             yield _Source(PartKind.POLICIES, vhost, partial(self._read_policies, monitor, vhost))
         yield _Source(PartKind.WATCH, NAME, partial(self._read_watch, monitor))
         host = socket.gethostname()
-        yield _Source(PartKind.CLOCK, host, lambda: [clock_part(host, "router", monitor.clock_ahead_seconds())])
+        yield _Source(
+            PartKind.CLOCK,
+            host,
+            lambda: [clock_part(host, "router", monitor.clock_ahead_seconds())],
+        )
         if self._layout().links:
             yield _Source(PartKind.LINK, "all", partial(self._read_links, monitor))
 
     def _read_replicas(self, monitor: Monitor) -> list[Part]:
-        listed = (each for vhost in self._layout().vhosts for each in self._list_workers(monitor, vhost.name))
-        # After a restore the API still lists the consumers of the deleted vhosts for a while, without a channel.
-        seen = group_by_queue((each for each in listed if each.channel_details.user), self._config.broker.user)
+        listed = (
+            each
+            for vhost in self._layout().vhosts
+            for each in self._list_workers(monitor, vhost.name)
+        )
+        # After a restore the API still lists the consumers of the deleted vhosts for a while,
+        # without a channel.
+        seen = group_by_queue(
+            (each for each in listed if each.channel_details.user), self._config.broker.user
+        )
         workers = {worker for queue in seen.values() for worker in queue.workers}
         return self._replicas.parts(workers, self._replica, self._clock())
 
     def _list_workers(self, monitor: Monitor, vhost: str) -> list[Consumer]:
-        """Return consumers that include every worker. Those of release 2.0 do not subscribe to `hub.probe`."""
-        return monitor.consumers_of(vhost, PROBE) if self._layout().has_client_queues else monitor.consumers(vhost)
+        """Return consumers that include every worker. Those of release 2.0 do not subscribe to
+        `hub.probe`."""
+        return (
+            monitor.consumers_of(vhost, PROBE)
+            if self._layout().has_client_queues
+            else monitor.consumers(vhost)
+        )
 
     def _read_watch(self, monitor: Monitor) -> list[Part]:
         consumers = monitor.consumers(self._config.hub.vhost)
@@ -174,38 +216,57 @@ class BrokerReader:
         found = sum(client_of_dispatch_queue(queue.name) is not None for queue in queues)
         missing = dict(layout.dispatch_queues).get(vhost, 0) - found
         if missing > 0 and layout.has_client_queues:
-            faults.append(f"clients without their dispatch queue: {missing}; run `hubex topology apply`")
+            faults.append(
+                f"clients without their dispatch queue: {missing}; run `hubex topology apply`"
+            )
         parts = [Part(PartKind.QUEUES, vhost, Health.DEGRADED, fault) for fault in faults]
         return parts or [Part(PartKind.QUEUES, vhost, Health.UP)]
 
     def _read_policies(self, monitor: Monitor, vhost: str) -> list[Part]:
-        """Check that the hub's policies are as configured, and that no foreign one could lose or refuse messages."""
+        """Check that the hub's policies are as configured, and that no foreign one could lose or
+        refuse messages."""
         layout = self._layout()
         ours = tuple(hub_policies(self._config, len(layout.vhosts)))
-        there, operators = (policies_in(monitor.policies(vhost, which)) for which in ("policies", "operator-policies"))
+        there, operators = (
+            policies_in(monitor.policies(vhost, which))
+            for which in ("policies", "operator-policies")
+        )
         faults = [
-            f"policy {policy.name} is not as this hub's configuration wants it: `hubex topology apply`"
+            f"policy {policy.name} is not as this hub's configuration wants it: "
+            "`hubex topology apply`"
             for policy in ours
-            if policy not in there and layout.has_client_queues  # until the upgrade, they are those of release 2.0
+            # Until the upgrade, they are those of release 2.0.
+            if policy not in there and layout.has_client_queues
         ]
         queues = (*hub_queues(()), *map(Queue, sorted(self._known_client_queues(monitor, vhost))))
         for fault in find_overruling_policies(vhost, ours, there, operators, queues):
             faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")
-        return [Part(PartKind.POLICIES, vhost, Health.DEGRADED if faults else Health.UP, "; ".join(faults))]
+        return [
+            Part(
+                PartKind.POLICIES,
+                vhost,
+                Health.DEGRADED if faults else Health.UP,
+                "; ".join(faults),
+            )
+        ]
 
     def _known_client_queues(self, monitor: Monitor, vhost: str) -> set[str]:
-        """Return every inbox and dispatch queue seen since the start, because a policy may have deleted one.
-        (`hubex topology plan` knows them all, from the directory.)"""
+        """Return every inbox and dispatch queue seen since the start, because a policy may have
+        deleted one. (`hubex topology plan` knows them all, from the directory.)
+        """
         read_at, inboxes = self._inboxes.get(vhost, (float("-inf"), set()))
         if self._clock() - read_at >= INBOXES_SECONDS:
-            inboxes.update(name for name in monitor.queue_names(vhost) if _CLIENT_QUEUE.search(name))
+            inboxes.update(
+                name for name in monitor.queue_names(vhost) if _CLIENT_QUEUE.search(name)
+            )
             self._inboxes[vhost] = self._clock(), inboxes
         return inboxes
 
     def _read_links(self, monitor: Monitor) -> list[Part]:
         parts = []
         for state in link_states(self._layout().links, monitor):
-            link, health = state.link, Health.DEGRADED if state.why else Health.UP
+            link = state.link
+            health = Health.DEGRADED if state.why else Health.UP
             why = state.why or host_and_port(link.host, link.port)
             parts.append(Part(PartKind.LINK, link.name, health, why))
         return parts

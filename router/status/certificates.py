@@ -1,5 +1,7 @@
-"""When certificates end. Each node and each of the hub's users reports its own, with its chain, so the answer is the
-same whichever node the balancer picks. Of a connected client, the broker shows the certificate alone."""
+"""When certificates end. Each node and each of the hub's users reports its own, with its chain, so
+the answer is the same whichever node the balancer picks. Of a connected client, the broker shows
+the certificate alone.
+"""
 
 import threading
 import time
@@ -27,18 +29,25 @@ Reports = Iterable[tuple[str, Ends]]
 
 
 class CertificateExpiry:
-    """Keeps the last report of whoever is silent, so that an alert on it goes on. Empty without TLS.
+    """Keeps the last report of whoever is silent, so that an alert on it goes on. Empty without
+    TLS.
 
     Thread-safe. `monitor` None: only the router's own files are read.
     """
 
-    def __init__(self, config: Config, monitor: Monitor | None, clock: Callable[[], float] = time.monotonic) -> None:
-        self._config, self._monitor, self._clock = config, monitor, clock
+    def __init__(
+        self, config: Config, monitor: Monitor | None, clock: Callable[[], float] = time.monotonic
+    ) -> None:
+        self._config = config
+        self._monitor = monitor
+        self._clock = clock
         self._seen: dict[str, tuple[Ends, float]] = {}
         self._lock = threading.Lock()
 
     def expiries(self) -> Mapping[tuple[str, str], float]:
-        return {owner: seconds for ends, _ in self._seen.values() for owner, seconds in ends.items()}
+        return {
+            owner: seconds for ends, _ in self._seen.values() for owner, seconds in ends.items()
+        }
 
     def check(self) -> None:
         """Read those of the router, the clients and the administrator."""
@@ -52,11 +61,16 @@ class CertificateExpiry:
 
     def take_nodes(self, nodes: Iterable[Node]) -> None:
         guards = ((node.name, node.guard()) for node in nodes)
-        self._take((name, _of_node(name, guard)) for name, guard in guards if guard and guard.certificates.server)
+        self._take(
+            (name, _of_node(name, guard))
+            for name, guard in guards
+            if guard and guard.certificates.server
+        )
 
     def take_watches(self, consumers: Iterable[Consumer]) -> None:
         """Take the first end among the watches, from the consumers of the hub's own vhost."""
-        user, states = self._config.watch.user, newest_states(each for each in consumers if each.channel_details.user)
+        user = self._config.watch.user
+        states = newest_states(each for each in consumers if each.channel_details.user)
         if ends := [each.certificate_ends for each in states if each.certificate_ends]:
             self._take([(user, {("client", user): min(ends)})])
 
@@ -65,7 +79,11 @@ class CertificateExpiry:
         found = {holder: (ends, now) for holder, ends in reports}
         with self._lock:
             # A new dictionary, because other threads read the old one.
-            self._seen = {holder: seen for holder, seen in self._seen.items() if now - seen[1] < FORGET_SECONDS} | found
+            self._seen = {
+                holder: seen
+                for holder, seen in self._seen.items()
+                if now - seen[1] < FORGET_SECONDS
+            } | found
 
 
 def own_authority(broker: BrokerConfig) -> str:
@@ -94,7 +112,11 @@ def _clients(config: Config, monitor: Monitor) -> Reports:
             # "2026-11-24T13:57:50Z - 2027-11-24T14:02:50Z"
             ends = datetime.fromisoformat(each.peer_cert_validity.partition(" - ")[2]).timestamp()
             latest[each.user] = max(ends, latest.get(each.user, 0.0))
-    return ((user, {("client", user): ends}) for user, ends in latest.items() if user not in config.own_users)
+    return (
+        (user, {("client", user): ends})
+        for user, ends in latest.items()
+        if user not in config.own_users
+    )
 
 
 def _administrator(config: Config, monitor: Monitor) -> Reports:
@@ -106,8 +128,13 @@ def _of_node(name: str, guard: Guard) -> Ends:
     from router.settings.chains import chain_ends
 
     trusted = list(_parsed(guard.certificates.trusted))
-    ends = _authorities([*trusted, *_parsed(guard.revocations.authorities if guard.revocations else ())], name)
-    for use, file in (("server", guard.certificates.server), ("cluster", guard.certificates.cluster)):
+    ends = _authorities(
+        [*trusted, *_parsed(guard.revocations.authorities if guard.revocations else ())], name
+    )
+    for use, file in (
+        ("server", guard.certificates.server),
+        ("cluster", guard.certificates.cluster),
+    ):
         if shown := list(_parsed(file)):
             ends[use, name] = chain_ends(shown, trusted)
     return ends
@@ -124,4 +151,7 @@ def _parsed(certificates: Sequence[bytes]) -> "Iterator[x509.Certificate]":
 def _authorities(trusted: "Sequence[x509.Certificate]", place: str) -> Ends:
     from router.settings.chains import authority_ends
 
-    return {("authority", f"{name} ({place})"): ends for name, ends in authority_ends(trusted, time.time()).items()}
+    return {
+        ("authority", f"{name} ({place})"): ends
+        for name, ends in authority_ends(trusted, time.time()).items()
+    }

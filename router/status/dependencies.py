@@ -1,6 +1,7 @@
 """The parts of a health report around the hub: balancer, log shipping, files, packs and the backup.
 
-A check waits for `PATIENCE_SECONDS` at most, and changes nothing. What cannot be checked is reported as not known.
+A check waits for `PATIENCE_SECONDS` at most, and changes nothing. What cannot be checked is
+reported as not known.
 """
 
 import os
@@ -24,7 +25,8 @@ from router.status.health import PATIENCE_SECONDS, Health, Layout, Part, PartKin
 from validators.manifest import MANIFEST, ManifestError, read_manifest
 
 LATE_SECONDS: Final = 60.0
-"""Log lines that Elasticsearch does not have after this time are late: rsyslog sends within seconds."""
+"""Log lines that Elasticsearch does not have after this time are late: rsyslog sends within
+seconds."""
 BACKUP_STAMP: Final = "last-backup"
 """Each successful backup touches this file beside the configuration (docs/how-to/back-up.md)."""
 BACKUP_OLD_SECONDS: Final = 24 * 3600.0
@@ -44,16 +46,19 @@ def dependency_parts(
     written_at: float,
     lists_refuse: bool,
 ) -> Iterable[Part]:
-    """Yield all of them. `config_file` is where `config` was read, None when all of it came from the environment; `tls`
-    are the router's certificate files."""
+    """Yield all of them. `config_file` is where `config` was read, None when all of it came from
+    the environment; `tls` are the router's certificate files.
+    """
     yield balancer_part(config.broker.host, config.broker.port, tls, lists_refuse)
     yield log_part(config, lost_lines, written_at, socket.gethostname())
     yield from file_parts(config, config_file, layout)
     if config_file is not None:
-        yield from backup_parts(config_file.with_name(BACKUP_STAMP), socket.gethostname(), time.time())
+        yield from backup_parts(
+            config_file.with_name(BACKUP_STAMP), socket.gethostname(), time.time()
+        )
 
 
-# ---- the balancer ----------------------------------------------------------------------------------
+# ---- the balancer --------------------------------------------------------------------------------
 
 
 class _Refused(Exception):
@@ -61,9 +66,11 @@ class _Refused(Exception):
 
 
 def balancer_part(host: str, port: int, tls: TlsFiles | None, lists_refuse: bool = False) -> Part:
-    """Check that the broker's address answers in AMQP, over TLS if the router uses it. Try no login.
+    """Check that the broker's address answers in AMQP, over TLS if the router uses it. Try no
+    login.
 
-    `lists_refuse`: a revocation list makes the broker refuse certificates, which is not the balancer's fault.
+    `lists_refuse`: a revocation list makes the broker refuse certificates, which is not the
+    balancer's fault.
     """
     name = host_and_port(host, port)
     try:
@@ -97,7 +104,8 @@ def _silence(host: str, port: int, tls: TlsFiles | None) -> str:
 
 def _no_amqp(connection: socket.socket, *, by_tls: bool) -> str:
     try:
-        with suppress(*GONE):  # a server that has closed the connection may have sent the reason before
+        # A server that has closed the connection may have sent the reason before.
+        with suppress(*GONE):
             connection.sendall(PROTOCOL_HEADER)
         answer = connection.recv(1)
     except GONE:
@@ -107,24 +115,29 @@ def _no_amqp(connection: socket.socket, *, by_tls: bool) -> str:
     if answer == TLS_ALERT and not by_tls:
         return "it speaks TLS, and the router does not: broker.ca_file is not set"
     if not answer and by_tls:
-        # With TLS 1.3 a broker refuses the certificate after the handshake, and may close without giving a reason.
+        # With TLS 1.3 a broker refuses the certificate after the handshake, and may close without
+        # giving a reason.
         raise _Refused("it hung up: it may refuse the router's certificate")
     if not answer:
         return "it hung up: no broker is behind it"
     return "what answers there is no AMQP broker"
 
 
-# ---- the log ---------------------------------------------------------------------------------------
+# ---- the log -------------------------------------------------------------------------------------
 
 
 def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> Part:
     """Check the log and its shipping.
 
-    Elasticsearch, if configured, must have this machine's last line, written at `written_at` (epoch seconds)."""
+    Elasticsearch, if configured, must have this machine's last line, written at `written_at` (epoch
+    seconds).
+    """
     target = config.log.target
     name = "standard output" if target == STDOUT_TARGET else target
     if lost_lines:
-        return Part(PartKind.LOG, name, Health.DEGRADED, f"{lost_lines} lines were lost in the last minutes")
+        return Part(
+            PartKind.LOG, name, Health.DEGRADED, f"{lost_lines} lines were lost in the last minutes"
+        )
     if not config.elasticsearch.url:
         return Part(PartKind.LOG, name, Health.UP, "no line was lost lately")
     try:
@@ -132,22 +145,29 @@ def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> P
     except (ElasticsearchError, SettingsError) as error:
         return Part(PartKind.LOG, name, Health.DEGRADED, str(error))
     if newest is None:
-        return Part(PartKind.LOG, name, Health.DEGRADED, "elasticsearch has no line of this machine")
+        return Part(
+            PartKind.LOG, name, Health.DEGRADED, "elasticsearch has no line of this machine"
+        )
     if (late_seconds := written_at - newest.timestamp()) > LATE_SECONDS:
         return Part(PartKind.LOG, name, Health.DEGRADED, f"shipping is {late_seconds:.0f} s behind")
     return Part(PartKind.LOG, name, Health.UP, "shipped")
 
 
-# ---- files -----------------------------------------------------------------------------------------
+# ---- files ---------------------------------------------------------------------------------------
 
 
 def file_parts(config: Config, config_file: Path | None, layout: Layout) -> Iterable[Part]:
-    """Check that a restart could read the configuration and the packs, and `topology apply` the directory's file."""
+    """Check that a restart could read the configuration and the packs, and `topology apply` the
+    directory's file."""
     if config_file is not None:
-        yield _file(config_file, "a restart would not take it", lambda path: load_config(path, os.environ))
+        yield _file(
+            config_file, "a restart would not take it", lambda path: load_config(path, os.environ)
+        )
     if config.directory.file.exists():
         refused = "topology apply would not take it"
-        yield _file(config.directory.file, refused, lambda path: read_directory_file(path, config.ids))
+        yield _file(
+            config.directory.file, refused, lambda path: read_directory_file(path, config.ids)
+        )
     for name in dict.fromkeys(vhost.pack for vhost in layout.vhosts):
         yield _pack(name, config.packs.folder)
 
@@ -161,13 +181,18 @@ def _file(path: Path, refused: str, read: Callable[[Path], object]) -> Part:
 
 
 def backup_parts(stamp: Path, host: str, now: float) -> Iterable[Part]:
-    """Yield the age of this machine's last backup, or nothing if it makes none. `now` is epoch seconds."""
+    """Yield the age of this machine's last backup, or nothing if it makes none. `now` is epoch
+    seconds."""
     try:
         age_seconds = max(0.0, now - stamp.stat().st_mtime)
     except OSError:
         return
     health = Health.DEGRADED if age_seconds > BACKUP_OLD_SECONDS else Health.UP
-    age = f"{age_seconds / 3600:.0f} hours" if age_seconds >= 2 * 3600 else f"{age_seconds / 60:.0f} minutes"
+    age = (
+        f"{age_seconds / 3600:.0f} hours"
+        if age_seconds >= 2 * 3600
+        else f"{age_seconds / 60:.0f} minutes"
+    )
     yield Part(PartKind.BACKUP, host, health, f"the last one succeeded {age} ago")
 
 
@@ -175,7 +200,14 @@ def _pack(name: str, imported: Path) -> Part:
     try:
         version = read_manifest((pack_folder(name, imported) / MANIFEST).read_bytes()).version
     except ManifestError as error:
-        return Part(PartKind.PACK, name, Health.DEGRADED, f"a restart would not take it: {'; '.join(error.faults)}")
+        return Part(
+            PartKind.PACK,
+            name,
+            Health.DEGRADED,
+            f"a restart would not take it: {'; '.join(error.faults)}",
+        )
     except OSError as error:
-        return Part(PartKind.PACK, name, Health.DEGRADED, f"a restart would not find it ({error.strerror})")
+        return Part(
+            PartKind.PACK, name, Health.DEGRADED, f"a restart would not find it ({error.strerror})"
+        )
     return Part(PartKind.PACK, name, Health.UP, f"version {version}")

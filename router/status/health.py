@@ -1,7 +1,8 @@
 """The state of the hub, and the health report: its parts, and what they mean for the whole. Pure.
 
-The whole is DOWN only when no message can pass. Anything less is DEGRADED, with the reason in words. Ready workers have
-their connections, so messages pass even while the balancer refuses new ones.
+The whole is DOWN only when no message can pass. Anything less is DEGRADED, with the reason in
+words. Ready workers have their connections, so messages pass even while the balancer refuses new
+ones.
 """
 
 from collections.abc import Iterable
@@ -22,8 +23,10 @@ STREAMS: Final = "streams"
 STREAM_SILENT_SECONDS: Final = 20.0
 """Longer than a stream needs to replace a leader that is lost."""
 STREAMS_SILENT: Final = (
-    f"{EVENTS} has confirmed nothing for {STREAM_SILENT_SECONDS:.0f} s. The streams ({EVENTS}, {DIRECTORY}, {CASES})"
-    " replicate over ports of their own, which queues do not need: if all nodes run, open 6000-6500 between them"
+    f"{EVENTS} has confirmed nothing for {STREAM_SILENT_SECONDS:.0f} s. The streams ({EVENTS}, "
+    f"{DIRECTORY}, {CASES})"
+    " replicate over ports of their own, which queues do not need: if all nodes run, "
+    "open 6000-6500 between them"
 )
 """The one fault of a worker that is not about the directory."""
 
@@ -43,7 +46,8 @@ class Cause(StrEnum):
 
 
 class Layout(Struct, frozen=True):
-    """What the supervisor needs of the directory, as a worker tells it. `number` is its version, 0 before the first."""
+    """What the supervisor needs of the directory, as a worker tells it. `number` is its version, 0
+    before the first."""
 
     number: int = 0
     vhosts: tuple[Vhost, ...] = ()
@@ -57,8 +61,9 @@ class Layout(Struct, frozen=True):
 
 
 class WorkerStatus(Struct, frozen=True):
-    """One worker. `pid` is None until it is started again; `why` says why it is not ready; `last_beat_at` is monotonic
-    seconds, None before the first heartbeat."""
+    """One worker. `pid` is None until it is started again; `why` says why it is not ready;
+    `last_beat_at` is monotonic seconds, None before the first heartbeat.
+    """
 
     index: int
     pid: int | None
@@ -83,7 +88,11 @@ class HubStatus(Struct, frozen=True):
     @property
     def layout(self) -> Layout:
         """The newest layout that any worker has reported."""
-        return max((worker.layout for worker in self.workers), key=lambda layout: layout.number, default=Layout())
+        return max(
+            (worker.layout for worker in self.workers),
+            key=lambda layout: layout.number,
+            default=Layout(),
+        )
 
     def reasons(self) -> list[str]:
         """Return why the hub is not ready, one reason for each worker; none when it is ready."""
@@ -91,10 +100,14 @@ class HubStatus(Struct, frozen=True):
             return ["the hub is stopping"]
         if not self.workers:
             return ["no worker was started yet"]
-        return [f"worker {w.index}: {w.why or 'not ready'}" for w in self.workers if not (w.live and w.ready)]
+        return [
+            f"worker {w.index}: {w.why or 'not ready'}"
+            for w in self.workers
+            if not (w.live and w.ready)
+        ]
 
 
-# ---- the report -----------------------------------------------------------------------------------
+# ---- the report ----------------------------------------------------------------------------------
 
 
 class Health(StrEnum):
@@ -144,7 +157,9 @@ class HealthReport(Struct, frozen=True):
 def report(parts: Iterable[Part]) -> HealthReport:
     parts = tuple(parts)
     bad = [part for part in parts if part.health is not Health.UP]
-    return HealthReport(_whole(parts, bad), tuple(f"{part.kind} {part.name}: {part.why}" for part in bad), parts)
+    return HealthReport(
+        _whole(parts, bad), tuple(f"{part.kind} {part.name}: {part.why}" for part in bad), parts
+    )
 
 
 def _whole(parts: tuple[Part, ...], bad: list[Part]) -> Health:
@@ -170,14 +185,21 @@ def hub_parts(status: HubStatus, now: float) -> list[Part]:
     elif not up:
         hub = Health.DOWN, "no worker is ready"
     else:
-        hub = (Health.UP if up == len(replicas) else Health.DEGRADED), f"{up} of {len(replicas)} workers ready"
+        hub = (
+            (Health.UP if up == len(replicas) else Health.DEGRADED),
+            f"{up} of {len(replicas)} workers ready",
+        )
     return [Part(PartKind.HUB, "hubex", *hub), *replicas, *_directory_parts(status)]
 
 
 def _directory_parts(status: HubStatus) -> list[Part]:
     number = status.layout.number
     faults = dict.fromkeys(fault for worker in status.workers for fault in worker.faults)
-    parts = [Part(PartKind.DIRECTORY, DIRECTORY, Health.DEGRADED, fault) for fault in faults if fault != STREAMS_SILENT]
+    parts = [
+        Part(PartKind.DIRECTORY, DIRECTORY, Health.DEGRADED, fault)
+        for fault in faults
+        if fault != STREAMS_SILENT
+    ]
     if number and not parts:
         parts.append(Part(PartKind.DIRECTORY, DIRECTORY, Health.UP, f"version {number}"))
     if STREAMS_SILENT in faults:

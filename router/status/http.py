@@ -1,7 +1,8 @@
-"""The HTTP server of `hubex run` and `hubex watch`: Starlette and uvicorn, in a thread of their own.
+"""The HTTP server of `hubex run` and `hubex watch`: Starlette and uvicorn, in a thread of their
+own.
 
-No client can hold the hub up: connections are few, serve one request each and end after 5 s. An error in a page is a
-500 without details.
+No client can hold the hub up: connections are few, serve one request each and end after 5 s. An
+error in a page is a 500 without details.
 """
 
 import asyncio
@@ -24,7 +25,11 @@ REQUEST_SECONDS: Final = 5.0
 MOST_CONNECTIONS: Final = 16
 REQUEST_HEAD_MAX_BYTES: Final = 64 * 1024
 STOP_SECONDS: Final = 1.0
-_HEADERS: Final = [("Connection", "close"), ("Cache-Control", "no-store"), ("X-Content-Type-Options", "nosniff")]
+_HEADERS: Final = [
+    ("Connection", "close"),
+    ("Cache-Control", "no-store"),
+    ("X-Content-Type-Options", "nosniff"),
+]
 
 
 class HttpServer:
@@ -38,8 +43,11 @@ class HttpServer:
         most_connections: int = MOST_CONNECTIONS,
         request_seconds: float = REQUEST_SECONDS,
     ) -> None:
-        """Open the port, or raise OSError. A connection is cut after `request_seconds`, answered or not."""
-        family, _, _, _, address = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
+        """Open the port, or raise OSError. A connection is cut after `request_seconds`, answered or
+        not."""
+        family, _, _, _, address = socket.getaddrinfo(
+            host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+        )[0]
         self._socket = socket.socket(family)
         try:
             self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -53,7 +61,8 @@ class HttpServer:
         self._running: tuple[uvicorn.Server, threading.Thread] | None = None
 
     def serve(self, routes: Sequence[Route]) -> None:
-        """Start to answer. Handlers that are plain functions may block: Starlette runs them in threads."""
+        """Start to answer. Handlers that are plain functions may block: Starlette runs them in
+        threads."""
 
         async def not_found(request: Request, error: Exception) -> Response:
             return json_response({"paths": [route.path for route in routes]}, 404)
@@ -89,7 +98,8 @@ class HttpServer:
 
 
 def _limited_protocol(most_connections: int, request_seconds: float) -> type[H11Protocol]:
-    """Return uvicorn's protocol with two limits. Its own apply only once a client has sent a whole request."""
+    """Return uvicorn's protocol with two limits. Its own apply only once a client has sent a whole
+    request."""
 
     class Limited(H11Protocol):
         def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]

@@ -26,7 +26,9 @@ class LinkState(Struct, frozen=True):
 def link_states(links: Sequence[LinkShovels], monitor: Monitor) -> Iterable[LinkState]:
     """Return the state of each link, in order. Raises ManagementError."""
     vhosts = {each.link.vhost for each in links}
-    found = {(vhost, shovel.name): shovel.state for vhost in vhosts for shovel in monitor.shovels(vhost)}
+    found = {
+        (vhost, shovel.name): shovel.state for vhost in vhosts for shovel in monitor.shovels(vhost)
+    }
     for each in links:
         sending = [found.get((each.link.vhost, name)) for name in each.sending]
         fetching = [found.get((each.link.vhost, name)) for name in each.fetching]
@@ -34,14 +36,22 @@ def link_states(links: Sequence[LinkShovels], monitor: Monitor) -> Iterable[Link
 
 
 def _why(states: list[str | None]) -> str:
-    """Explain why shovels do not all run, or return "". None is a missing one. RabbitMQ gives the cause only in the
-    connecting node's log."""
+    """Explain why shovels do not all run, or return "". None is a missing one. RabbitMQ gives the
+    cause only in the connecting node's log.
+    """
     if all(state is None for state in states):
         return "it has no shovels: `hubex topology apply`, or the client is blocked"
     if BLOCKED in states:
-        return "blocked by a disk or memory alarm: of the partner's broker, unless this one has an alarm"
+        return (
+            "blocked by a disk or memory alarm: of the partner's broker, "
+            "unless this one has an alarm"
+        )
     running = sum(state in MOVING for state in states)
     if running == len(states):
         return ""
     told = "the broker's log says why (address, certificates, or the partner's rights and queues)"
-    return f"not connected: {told}" if not running else f"{running} of {len(states)} shovels run: {told}"
+    return (
+        f"not connected: {told}"
+        if not running
+        else f"{running} of {len(states)} shovels run: {told}"
+    )

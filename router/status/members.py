@@ -1,7 +1,7 @@
 """What health says of the members of quorum queues and streams. Pure.
 
-Each node reports the queues that lack their member on it (hubex_members.erl). A node that does not run
-is DOWN itself, and has no part here.
+Each node reports the queues that lack their member on it (hubex_members.erl). A node that does not
+run is DOWN itself, and has no part here.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -10,9 +10,12 @@ from typing import Final
 from router.broker.monitor import Node
 from router.status.health import Health, Part, PartKind
 
-TWO_NODES: Final = "the cluster has two nodes, and the loss of either stops the hub: start the third"
+TWO_NODES: Final = (
+    "the cluster has two nodes, and the loss of either stops the hub: start the third"
+)
 NOT_REPORTED: Final = (
-    "not known: it has just started, or it lacks the files of deploy/rabbitmq: install them and restart it"
+    "not known: it has just started, or it lacks the files of deploy/rabbitmq: "
+    "install them and restart it"
 )
 DRAINED: Final = "it is in maintenance: restart it when the work is done"
 
@@ -36,6 +39,10 @@ def _why(node: Node, vhosts: Collection[str]) -> str:
     lacks = {vhost: guard.lacks[vhost] for vhost in sorted(guard.lacks) if vhost in vhosts}
     if not lacks:
         return ""
-    vhost, count = next(iter(lacks)), sum(each.count for each in lacks.values())
+    vhost = next(iter(lacks))
+    count = sum(each.count for each in lacks.values())
     example = f"{lacks[vhost].first} of {vhost}"
-    return f"queues and streams without their member here: {count}, such as {example}: `hubex topology apply`"
+    return (
+        f"queues and streams without their member here: {count}, such as {example}: "
+        "`hubex topology apply`"
+    )

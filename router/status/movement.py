@@ -1,7 +1,8 @@
 """Finds dispatch queues, and queues of dead letters or notices, that stand still. Pure.
 
-A queue stands still when every reading of the last 30 s showed messages in it, ready or unacknowledged, and none was
-settled in between. One settled message starts the time anew, however many wait.
+A queue stands still when every reading of the last 30 s showed messages in it, ready or
+unacknowledged, and none was settled in between. One settled message starts the time anew, however
+many wait.
 """
 
 from collections.abc import Iterable
@@ -39,26 +40,44 @@ class Movement:
 
     def standstills(self, queues: Iterable[QueueFlow], now: float) -> list[Standstill]:
         """Take a new reading, and return the queues that stand still."""
-        earlier, self._waiting = self._waiting, {}
+        earlier = self._waiting
+        self._waiting = {}
         for queue in queues:
-            messages, acknowledged = queue.messages_ready + queue.messages_unacknowledged, queue.message_stats.ack
-            if not messages or not (queue.name.startswith(DISPATCH_PREFIX) or queue.name in _OTHER_QUEUES):
+            messages = queue.messages_ready + queue.messages_unacknowledged
+            acknowledged = queue.message_stats.ack
+            if not messages or not (
+                queue.name.startswith(DISPATCH_PREFIX) or queue.name in _OTHER_QUEUES
+            ):
                 continue
             before = earlier.get(queue.name)
             # Not `>`: the count falls when a node that has kept a part of it restarts.
-            still = before is not None and acknowledged == before.acknowledged and messages >= before.messages
-            self._waiting[queue.name] = _Waiting(before.since if before and still else now, messages, acknowledged)
-        found = (Standstill(name, each.messages, now - each.since) for name, each in self._waiting.items())
+            still = (
+                before is not None
+                and acknowledged == before.acknowledged
+                and messages >= before.messages
+            )
+            self._waiting[queue.name] = _Waiting(
+                before.since if before and still else now, messages, acknowledged
+            )
+        found = (
+            Standstill(name, each.messages, now - each.since)
+            for name, each in self._waiting.items()
+        )
         return [each for each in found if each.seconds >= STANDSTILL_SECONDS]
 
 
 def holder(consumers: Iterable[Consumer], router_user: str) -> str:
-    """Return who gets the messages of a queue, in words, with what an operator needs to close its connection."""
-    return " and ".join(sorted(_described(each, router_user) for each in consumers if each.active)) or "no consumer"
+    """Return who gets the messages of a queue, in words, with what an operator needs to close its
+    connection."""
+    return (
+        " and ".join(sorted(_described(each, router_user) for each in consumers if each.active))
+        or "no consumer"
+    )
 
 
 def _described(consumer: Consumer, router_user: str) -> str:
-    worker, channel = worker_behind(consumer, router_user), consumer.channel_details
+    worker = worker_behind(consumer, router_user)
+    channel = consumer.channel_details
     who = "a foreign consumer" if worker is None else f"worker {worker}"
     if not channel.user:
         return f"{who} (without a channel)"

@@ -1,4 +1,5 @@
-"""What health says of each node of the broker: alarms, cut links, and what its guard reports. Pure."""
+"""What health says of each node of the broker: alarms, cut links, and what its guard reports.
+Pure."""
 
 from collections.abc import Collection, Iterable, Sequence
 from itertools import combinations
@@ -9,7 +10,8 @@ from router.settings.sections import MIB
 from router.status.health import Health, Part, PartKind
 
 CUT_SECONDS: Final = 12.0
-"""A node's list of peers may be 10 s old, so a node that stops or starts looks like a cut link for that long."""
+"""A node's list of peers may be 10 s old, so a node that stops or starts looks like a cut link for
+that long."""
 UNREACHED: Final = "it is stopped, or cut off from the other nodes"
 STARTING: Final = "it does not serve, although the other nodes reach it: it is starting or stopping"
 BLOCKED: Final = "publishers are blocked"
@@ -17,8 +19,12 @@ NO_GUARD: Final = (
     "it has no guard, so a client can stop the hub by a transaction, and perhaps by AMQP 1.0: "
     "install the files of deploy/rabbitmq and restart it"
 )
-ACCEPTS_AMQP10: Final = "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
-IN_CLEAR: Final = "it sends messages to the other nodes in clear: see docs/how-to/renew-a-certificate.md"
+ACCEPTS_AMQP10: Final = (
+    "it accepts AMQP 1.0: install deploy/rabbitmq/advanced.config and restart it"
+)
+IN_CLEAR: Final = (
+    "it sends messages to the other nodes in clear: see docs/how-to/renew-a-certificate.md"
+)
 APPROVED_TAG: Final = "hubex-approved"
 """The user tag by which an operator vouches for an administrator that is not the hub's."""
 DEFAULT_ADMINISTRATOR: Final = "guest"
@@ -36,8 +42,10 @@ class Nodes:
         self._earlier: set[tuple[str, str, int]] | None = None
 
     def disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
-        """Return node, user and time of each client that a guard has disconnected lately. What the first reading shows
-        is left out: it happened before this router ran, perhaps to another hub on the same broker."""
+        """Return node, user and time of each client that a guard has disconnected lately. What the
+        first reading shows is left out: it happened before this router ran, perhaps to another hub
+        on the same broker.
+        """
         guards = [(node.name, guard) for node in nodes if (guard := node.guard())]
         closed = {(name, user, at) for name, guard in guards for user, at in guard.closed.items()}
         if self._earlier is None:
@@ -45,12 +53,17 @@ class Nodes:
         return sorted(closed - self._earlier)
 
     def parts(self, nodes: Sequence[Node], now: float) -> list[Part]:
-        """Return a part for each node. One that has disconnected a client says so and stays UP: otherwise any client
-        could page the team, and hide a real fault of the node behind that alert."""
+        """Return a part for each node. One that has disconnected a client says so and stays UP:
+        otherwise any client could page the team, and hide a real fault of the node behind that
+        alert.
+        """
         self._cut_since = {link: self._cut_since.get(link, now) for link in _cut_links(nodes)}
         cut = [link for link, since in self._cut_since.items() if now - since >= CUT_SECONDS]
-        self._starting_since = {name: self._starting_since.get(name, now) for name in _reached_by_all(nodes)}
-        closed, parts = self.disconnected(nodes), []
+        self._starting_since = {
+            name: self._starting_since.get(name, now) for name in _reached_by_all(nodes)
+        }
+        closed = self.disconnected(nodes)
+        parts = []
         for node in nodes:
             ends = sorted(end for link in cut if node.name in link for end in link - {node.name})
             faults = [f"its link to {end} is cut" for end in ends]
@@ -58,45 +71,74 @@ class Nodes:
                 faults += _faults(node, nodes)
             if node.running or faults:
                 users = (user for name, user, _ in closed if name == node.name)
-                facts = (f"it has disconnected {user}, which held too much of its memory or disk" for user in users)
+                facts = (
+                    f"it has disconnected {user}, which held too much of its memory or disk"
+                    for user in users
+                )
                 health = Health.DEGRADED if faults else Health.UP
                 parts.append(Part(PartKind.NODE, node.name, health, "; ".join((*faults, *facts))))
             else:
                 is_starting = now - self._starting_since.get(node.name, now) >= CUT_SECONDS
-                parts.append(Part(PartKind.NODE, node.name, Health.DOWN, STARTING if is_starting else UNREACHED))
+                parts.append(
+                    Part(
+                        PartKind.NODE,
+                        node.name,
+                        Health.DOWN,
+                        STARTING if is_starting else UNREACHED,
+                    )
+                )
         return parts
 
 
 def pinned_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Part]:
-    """Yield a part for each queue of `vhosts` whose log is pinned. The name of an inbox begins with its client's id."""
+    """Yield a part for each queue of `vhosts` whose log is pinned. The name of an inbox begins with
+    its client's id."""
     guards = (guard for node in nodes if node.running and (guard := node.guard()))
     for log in (log for guard in guards for log in guard.pinned if log.vhost in vhosts):
-        oldest = "a dead letter that has not left" if log.is_dead_letter else "a message that is not acknowledged"
+        oldest = (
+            "a dead letter that has not left"
+            if log.is_dead_letter
+            else "a message that is not acknowledged"
+        )
         why = f"on {log.vhost} it keeps {log.bytes // MIB} MiB of the broker's disk behind {oldest}"
         yield Part(PartKind.PINNED_LOG, log.queue, Health.DEGRADED, why)
 
 
 def administrator_parts(nodes: Sequence[Node], own: str) -> Iterable[Part]:
-    """Yield a part for each administrator of the broker but `own`. Nobody can vouch for RabbitMQ's default one."""
+    """Yield a part for each administrator of the broker but `own`. Nobody can vouch for RabbitMQ's
+    default one."""
     guards = (guard for node in nodes if node.running and (guard := node.guard()))
     tags = {name: its for guard in guards for name, its in guard.administrators.items()}
     for name in sorted(tags.keys() - {own}):
         is_approved = APPROVED_TAG in tags[name] and name != DEFAULT_ADMINISTRATOR
-        yield Part(PartKind.ADMINISTRATOR, name, Health.UP if is_approved else Health.DEGRADED, FOREIGN)
+        yield Part(
+            PartKind.ADMINISTRATOR, name, Health.UP if is_approved else Health.DEGRADED, FOREIGN
+        )
 
 
 def _reached_by_all(nodes: Sequence[Node]) -> list[str]:
-    """Return the nodes that do not run and are connected to all that do. The broker says that a node runs only when it
-    has recovered all its queues, which takes minutes with hundreds of clients."""
+    """Return the nodes that do not run and are connected to all that do. The broker says that a
+    node runs only when it has recovered all its queues, which takes minutes with hundreds of
+    clients.
+    """
     peers = [guard.peers for node in nodes if node.running and (guard := node.guard())]
-    return [node.name for node in nodes if not node.running and peers and all(node.name in each for each in peers)]
+    return [
+        node.name
+        for node in nodes
+        if not node.running and peers and all(node.name in each for each in peers)
+    ]
 
 
 def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
-    """Yield the pairs of living nodes that are not connected. A node lives if the one that answers reaches it, or if
-    another one does."""
+    """Yield the pairs of living nodes that are not connected. A node lives if the one that answers
+    reaches it, or if another one does.
+    """
     peers = {node.name: guard.peers for node in nodes if node.running and (guard := node.guard())}
-    living = [node.name for node in nodes if node.running or any(node.name in each for each in peers.values())]
+    living = [
+        node.name
+        for node in nodes
+        if node.running or any(node.name in each for each in peers.values())
+    ]
     for pair in combinations(living, 2):
         if any(one in peers and other not in peers[one] for one, other in (pair, pair[::-1])):
             yield frozenset(pair)

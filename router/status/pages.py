@@ -25,7 +25,9 @@ def router_routes(
     async def readyz(request: Request) -> Response:
         now = status()
         reasons = now.reasons()
-        workers = [{"worker": w.index, "live": w.live, "ready": w.ready, "why": w.why} for w in now.workers]
+        workers = [
+            {"worker": w.index, "live": w.live, "ready": w.ready, "why": w.why} for w in now.workers
+        ]
         body = {"ready": not reasons, "phase": now.phase, "why": reasons, "workers": workers}
         return json_response(body, 503 if reasons else 200)
 
@@ -33,4 +35,9 @@ def router_routes(
         found = report()
         return json_response(found, 503 if found.health is Health.DOWN else 200)
 
-    return [metrics_route(registry), Route("/livez", livez), Route("/readyz", readyz), Route("/health", health)]
+    return [
+        metrics_route(registry),
+        Route("/livez", livez),
+        Route("/readyz", readyz),
+        Route("/health", health),
+    ]

@@ -1,5 +1,6 @@
-"""Makes the health report. The dependencies are checked for a report, every 3 s at most, and in the background for
-the metrics. The hub's own state is always the present one."""
+"""Makes the health report. The dependencies are checked for a report, every 3 s at most, and in the
+background for the metrics. The hub's own state is always the present one.
+"""
 
 import threading
 import time
@@ -23,8 +24,9 @@ _WRITTEN_AT: Final = "hubex_log_written_seconds"
 
 
 class Probe:
-    """Called by the HTTP threads. `broker` returns the parts of the last reading of the broker. Raises ConfigError when
-    the router's certificate cannot be used."""
+    """Called by the HTTP threads. `broker` returns the parts of the last reading of the broker.
+    Raises ConfigError when the router's certificate cannot be used.
+    """
 
     def __init__(
         self,
@@ -34,8 +36,11 @@ class Probe:
         registry: CollectorRegistry,
         status: Callable[[], HubStatus],
     ) -> None:
-        self._config, self._config_file = config, config_file
-        self._broker, self._registry, self._status = broker, registry, status
+        self._config = config
+        self._config_file = config_file
+        self._broker = broker
+        self._registry = registry
+        self._status = status
         self._tls = broker_tls(config.broker)
         self._lock = threading.Lock()
         self._dependencies: tuple[Part, ...] = ()
@@ -63,15 +68,21 @@ class Probe:
                 lost = self._lost_lately(now, sum(figures.get(name, 0.0) for name in _LOST))
                 written_at = figures.get(_WRITTEN_AT, 0.0)
                 layout = self._status().layout
-                refuse = (PartKind.REVOCATION_LIST, Health.DOWN) in {(p.kind, p.health) for p in self._broker()}
-                parts = dependency_parts(self._config, self._config_file, layout, self._tls, lost, written_at, refuse)
+                refuse = (PartKind.REVOCATION_LIST, Health.DOWN) in {
+                    (p.kind, p.health) for p in self._broker()
+                }
+                parts = dependency_parts(
+                    self._config, self._config_file, layout, self._tls, lost, written_at, refuse
+                )
                 self._dependencies = tuple(parts)
                 self._asked_at = time.monotonic()
 
     def _figures(self) -> dict[str, float]:
         """Return the metrics of the log by name."""
         samples = (sample for family in self._registry.collect() for sample in family.samples)
-        return {sample.name: sample.value for sample in samples if sample.name in (*_LOST, _WRITTEN_AT)}
+        return {
+            sample.name: sample.value for sample in samples if sample.name in (*_LOST, _WRITTEN_AT)
+        }
 
     def _lost_lately(self, now: float, total: float) -> int:
         """Return how many log lines were lost in the last 5 min, as far as earlier checks show."""

@@ -1,6 +1,8 @@
-"""Puts each node's verdict on its revocation lists into words (deploy/rabbitmq/hubex/hubex_tls.erl). Pure.
+"""Puts each node's verdict on its revocation lists into words
+(deploy/rabbitmq/hubex/hubex_tls.erl). Pure.
 
-A node refuses every new connection of an authority's clients when no list is in force for them. Open connections go on.
+A node refuses every new connection of an authority's clients when no list is in force for them.
+Open connections go on.
 """
 
 from collections.abc import Iterator, Sequence
@@ -12,9 +14,16 @@ from router.status.health import Health, Part, PartKind
 
 LOCKED_OUT: Final = "no list is in force for its certificates: the broker refuses new connections"
 TURNED_AWAY: Final = "a certificate was refused, because no list covers it: add it to the sources"
-REVOKED: Final = "this authority is revoked, and its clients are refused: replace it in ca.pem and the sources"
-BY_ANOTHER_KEY: Final = "the list of another key answers for its certificates: give each key a source"
-NOT_TRIED: Final = "not tried, because its authority is unknown or not valid: add that to ca.pem, or delete the list"
+REVOKED: Final = (
+    "this authority is revoked, and its clients are refused: replace it in ca.pem and the sources"
+)
+BY_ANOTHER_KEY: Final = (
+    "the list of another key answers for its certificates: give each key a source"
+)
+NOT_TRIED: Final = (
+    "not tried, because its authority is unknown or not valid: add that to ca.pem, "
+    "or delete the list"
+)
 NO_JUDGE: Final = "handshakes use lists that were not tried: install this release's advanced.config"
 
 
@@ -42,7 +51,9 @@ def revocation_parts(by_node: dict[str, Revocations], own_authority: str = "") -
         for finding in _findings(found, own_authority):
             saying.setdefault(finding, []).append(node)
     for (name, health, why), nodes in saying.items():
-        where = "" if health is Health.UP and len(nodes) == len(by_node) else f"on {', '.join(nodes)}: "
+        where = (
+            "" if health is Health.UP and len(nodes) == len(by_node) else f"on {', '.join(nodes)}: "
+        )
         yield Part(PartKind.REVOCATION_LIST, name, health, where + why)
 
 
@@ -53,7 +64,11 @@ def _findings(found: Revocations, own_authority: str) -> Iterator[tuple[str, Hea
     for name in found.locked_out:
         yield name, Health.DOWN, LOCKED_OUT + failed
     # A handshake may give the name in lower case.
-    for name in (each for each in found.turned_away if each.casefold() not in map(str.casefold, found.locked_out)):
+    for name in (
+        each
+        for each in found.turned_away
+        if each.casefold() not in map(str.casefold, found.locked_out)
+    ):
         has_list = any(each.authority == own_authority and not each.refusal for each in found.lists)
         stops_routers = name.casefold() == own_authority.casefold() and not has_list
         yield name, Health.DOWN if stops_routers else Health.DEGRADED, TURNED_AWAY
@@ -63,7 +78,11 @@ def _findings(found: Revocations, own_authority: str) -> Iterator[tuple[str, Hea
         yield name, Health.DEGRADED, BY_ANOTHER_KEY
     for each in found.lists:
         if each.refusal:
-            yield _name(each), Health.DEGRADED, f"the broker does not take this file: {each.refusal}"
+            yield (
+                _name(each),
+                Health.DEGRADED,
+                f"the broker does not take this file: {each.refusal}",
+            )
         elif not each.is_tried:
             yield _name(each), Health.DEGRADED, NOT_TRIED
         else:

@@ -35,7 +35,9 @@ def test_a_message_with_a_bcc_header_arrives_once_scenario_29(hub: Hub) -> None:
 
 @pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize("header", ["CC", "BCC"])
-def test_the_broker_refuses_cc_or_bcc_with_the_routing_key_of_another_client_scenario_29(hub: Hub, header: str) -> None:
+def test_the_broker_refuses_cc_or_bcc_with_the_routing_key_of_another_client_scenario_29(
+    hub: Hub, header: str
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     with pytest.raises(Closed) as refused:
         a.send(a.message(b), headers={header: [b.key("message")]})
@@ -108,7 +110,9 @@ def test_forged_hub_headers_do_not_alter_or_redirect_an_error_report_scenario_29
     hub.quiet(a, s)
 
 
-def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report_scenario_29(hub: Hub) -> None:
+def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report_scenario_29(
+    hub: Hub,
+) -> None:
     """The 500 goes to the true sender and names the true death."""
     a, b, s = hub.party(A), hub.party(A2), hub.party(S)
     body = a.message(b)
@@ -119,7 +123,9 @@ def test_forged_hub_headers_do_not_alter_or_redirect_a_dead_letter_report_scenar
     hub.quiet(a, b, s)
 
 
-def test_a_message_that_hits_the_inbox_delivery_limit_is_reported_and_not_parked_as_poison(hub: Hub) -> None:
+def test_a_message_that_hits_the_inbox_delivery_limit_is_reported_and_not_parked_as_poison(
+    hub: Hub,
+) -> None:
     """The dead letter comes with the count of its inbox, above the hub's own limit."""
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
@@ -133,7 +139,9 @@ def test_a_message_that_hits_the_inbox_delivery_limit_is_reported_and_not_parked
     hub.quiet(a, b)
 
 
-def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate_scenario_29(hub: Hub) -> None:
+def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate_scenario_29(
+    hub: Hub,
+) -> None:
     """The hub marks, it does not drop: it cannot know whether the first copy was read."""
     a, b = hub.party(A), hub.party(A2)
     sent = a.send(a.message(b))
@@ -143,14 +151,19 @@ def test_a_message_sent_twice_is_forwarded_again_as_a_possible_duplicate_scenari
     hub.quiet(a, b)
 
 
-def test_an_expired_message_is_reported_only_after_the_unread_one_before_it_scenario_29b(hub: Hub) -> None:
+def test_an_expired_message_is_reported_only_after_the_unread_one_before_it_scenario_29b(
+    hub: Hub,
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     older = a.send(a.message(b))
     late = a.message(b, expires_in_seconds=5.0)
     a.send(late)
     hub.wait_event("forwarded", distribution_id=late["distributionID"])
-    time.sleep(max(0.0, datetime.fromisoformat(late["dateTimeExpires"]).timestamp() - time.time()) + 0.5)
-    # It is expired, not at the head, and not reported: the next thing in A's inbox comes from a fence.
+    time.sleep(
+        max(0.0, datetime.fromisoformat(late["dateTimeExpires"]).timestamp() - time.time()) + 0.5
+    )
+    # It is expired, not at the head, and not reported: the next thing in A's inbox comes from a
+    # fence.
     fence = hub.party("fr.health.fence")
     a.receives(fence.send(fence.message(a, "Error")), "info")
     assert hub.admin.depth(b.inbox("message")) == 2
@@ -168,17 +181,26 @@ KEYS_OF_NOBODY = ("fr.health.gone.out.message", "", "fr.health.hub.samu050.out",
 def test_a_message_with_an_unknown_routing_key_is_parked_scenario_30(hub: Hub, key: str) -> None:
     a = hub.party(A)
     before = hub.metric("hubex_messages_parked_total", reason="unknown_key")
-    body = message("fr.health.gone", A, identifier=f"fr.health.gone_{KEYS_OF_NOBODY.index(key) * 'x'}")
+    body = message(
+        "fr.health.gone", A, identifier=f"fr.health.gone_{KEYS_OF_NOBODY.index(key) * 'x'}"
+    )
     payload = encoded(body)
     given = Properties(
-        content_type="application/json", delivery_mode=2, message_id="m-30", headers=FORGED | {"tracestate": "kept"}
+        content_type="application/json",
+        delivery_mode=2,
+        message_id="m-30",
+        headers=FORGED | {"tracestate": "kept"},
     )
     hub.admin.publish("hubsante", key, payload, given)
     assert hub.admin.confirm()
     parked = hub.admin.take("hub.parked")
     assert parked is not None and parked.body == payload
     headers, properties = parked.headers, parked.properties
-    assert (properties.content_type, properties.message_id, properties.delivery_mode) == ("application/json", "m-30", 2)
+    assert (properties.content_type, properties.message_id, properties.delivery_mode) == (
+        "application/json",
+        "m-30",
+        2,
+    )
     assert headers["tracestate"] == "kept"
     assert headers["x-hub-reason"] == "unknown_key"
     assert headers["x-hub-client"] == sender_of(key)[0]
@@ -193,7 +215,9 @@ def test_a_message_with_an_unknown_routing_key_is_parked_scenario_30(hub: Hub, k
     hub.quiet(a)
 
 
-def test_arbitrary_bytes_with_an_unknown_routing_key_are_parked_unchanged_scenario_30(hub: Hub) -> None:
+def test_arbitrary_bytes_with_an_unknown_routing_key_are_parked_unchanged_scenario_30(
+    hub: Hub,
+) -> None:
     for payload in (b"", b"\xff", b"null", b"x" * 500_000):
         hub.admin.publish("hubsante", "nobody", payload, Properties())
         assert hub.admin.confirm()
@@ -204,10 +228,17 @@ def test_arbitrary_bytes_with_an_unknown_routing_key_are_parked_unchanged_scenar
     hub.nothing_waits()
 
 
-def test_a_message_expiring_in_a_thousand_years_is_parked_for_a_day_at_most_scenario_30(hub: Hub) -> None:
+def test_a_message_expiring_in_a_thousand_years_is_parked_for_a_day_at_most_scenario_30(
+    hub: Hub,
+) -> None:
     """An expiration that the broker would not take costs neither the message nor the channel."""
     body = message("fr.health.gone", A, expires_in_seconds=7000 * 365 * 86_400.0)
-    hub.admin.publish("hubsante", "nobody", encoded(body), Properties(content_type="application/json", delivery_mode=2))
+    hub.admin.publish(
+        "hubsante",
+        "nobody",
+        encoded(body),
+        Properties(content_type="application/json", delivery_mode=2),
+    )
     assert hub.admin.confirm()
     parked = hub.admin.take("hub.parked")
     assert parked is not None and json.loads(parked.body) == body

@@ -37,8 +37,12 @@ def test_an_expired_message_is_refused_with_400_scenario_08(hub: Hub) -> None:
 # ---- content types and bytes ---------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("content_type", [None, "", "application/octet-stream", "text/plain", "application/jsonx"])
-def test_an_unsupported_content_type_is_refused_with_101_scenario_11(hub: Hub, content_type: str | None) -> None:
+@pytest.mark.parametrize(
+    "content_type", [None, "", "application/octet-stream", "text/plain", "application/jsonx"]
+)
+def test_an_unsupported_content_type_is_refused_with_101_scenario_11(
+    hub: Hub, content_type: str | None
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     sent = a.message(b)
     a.send(sent, content_type=content_type)
@@ -46,7 +50,9 @@ def test_an_unsupported_content_type_is_refused_with_101_scenario_11(hub: Hub, c
     hub.quiet(a, b)
 
 
-def test_json_from_a_partner_hub_without_a_content_type_is_refused_as_bad_xml_scenario_11(hub: Hub) -> None:
+def test_json_from_a_partner_hub_without_a_content_type_is_refused_as_bad_xml_scenario_11(
+    hub: Hub,
+) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     sent = partner.message(a)
     partner.send(sent, content_type=None)
@@ -96,12 +102,28 @@ def test_invalid_json_is_refused_with_102_and_the_id_found_in_it_scenario_13(
 @pytest.mark.parametrize(
     ("payload", "code"),
     [
-        *((payload, 300) for payload in (b"[]", b"null", b"{}", b'"distributionID"', b"[" * 100_000)),
+        *(
+            (payload, 300)
+            for payload in (b"[]", b"null", b"{}", b'"distributionID"', b"[" * 100_000)
+        ),
         *((payload, 102) for payload in (b"", b"\xff\xfe", b"\0", b"   ", b'{"a":' * 20_000)),
     ],
-    ids=["list", "null", "object", "string", "deep-list", "empty", "utf-16-mark", "nul", "blanks", "deep-object"],
+    ids=[
+        "list",
+        "null",
+        "object",
+        "string",
+        "deep-list",
+        "empty",
+        "utf-16-mark",
+        "nul",
+        "blanks",
+        "deep-object",
+    ],
 )
-def test_a_body_without_an_id_is_refused_with_a_placeholder_id_scenario_13(hub: Hub, payload: bytes, code: int) -> None:
+def test_a_body_without_an_id_is_refused_with_a_placeholder_id_scenario_13(
+    hub: Hub, payload: bytes, code: int
+) -> None:
     a = hub.party(A)
     a.send(payload)
     a.reported(code, UNAVAILABLE)
@@ -123,7 +145,9 @@ ENVELOPE = (
 
 
 @pytest.mark.parametrize("name", ENVELOPE)
-def test_a_missing_envelope_field_is_refused_with_300_and_its_path_scenario_14(hub: Hub, name: str) -> None:
+def test_a_missing_envelope_field_is_refused_with_300_and_its_path_scenario_14(
+    hub: Hub, name: str
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
     reference = body["distributionID"] if name != "distributionID" else UNAVAILABLE
@@ -190,14 +214,19 @@ def test_a_refusal_gives_the_path_of_an_invalid_field_but_not_its_value_scenario
     path = spoil(inner(body))
     a.send(body)
     error = a.reported(300, body["distributionID"], CONTENT + path)
-    assert "ATLANTIS" not in error["errorCause"] and "blue" not in error["errorCause"], "a value of the payload"
+    assert "ATLANTIS" not in error["errorCause"] and "blue" not in error["errorCause"], (
+        "a value of the payload"
+    )
     hub.quiet(a, b)
 
 
 def test_a_refusal_lists_all_schema_errors_of_the_content_scenario_15(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
     body = a.message(b)
-    paths = [CONTENT + spoil(inner(body)) for spoil in (_unknown_field, _wrong_type, _bad_code, _bad_pattern)]
+    paths = [
+        CONTENT + spoil(inner(body))
+        for spoil in (_unknown_field, _wrong_type, _bad_code, _bad_pattern)
+    ]
     a.send(body)
     a.reported(300, body["distributionID"], *paths)
     hub.quiet(a, b)
@@ -219,7 +248,9 @@ def _a_second_element_without(body: Body) -> None:
     body["content"].append({"jsonContent": {"embeddedJsonContent": {"message": {}}}})
 
 
-@pytest.mark.parametrize("spoil", [_no_use_case, _an_unknown_use_case, _two_use_cases, _a_second_element_without])
+@pytest.mark.parametrize(
+    "spoil", [_no_use_case, _an_unknown_use_case, _two_use_cases, _a_second_element_without]
+)
 def test_content_without_exactly_one_known_use_case_is_refused_with_300_scenario_16(
     hub: Hub, spoil: Callable[[Body], None]
 ) -> None:
@@ -235,7 +266,9 @@ def test_content_without_exactly_one_known_use_case_is_refused_with_300_scenario
 
 
 @pytest.mark.parametrize("sender", [A2, S, "fr.health.hub.samu0500", "fr.health.hub"])
-def test_a_sender_id_that_does_not_match_the_routing_key_is_refused_with_200_scenario_17(hub: Hub, sender: str) -> None:
+def test_a_sender_id_that_does_not_match_the_routing_key_is_refused_with_200_scenario_17(
+    hub: Hub, sender: str
+) -> None:
     a, b, others = hub.party(A), hub.party("fr.health.samu001"), (hub.party(A2), hub.party(S))
     body = message(sender, b.id)
     a.send(body)
@@ -244,7 +277,9 @@ def test_a_sender_id_that_does_not_match_the_routing_key_is_refused_with_200_sce
 
 
 @pytest.mark.parametrize("mode", [1, None])
-def test_a_transient_message_from_a_health_client_is_refused_with_100_scenario_20(hub: Hub, mode: int | None) -> None:
+def test_a_transient_message_from_a_health_client_is_refused_with_100_scenario_20(
+    hub: Hub, mode: int | None
+) -> None:
     a, b = hub.party(A), hub.party(S)
     body = a.message(b)
     a.send(body, delivery_mode=mode)
@@ -252,7 +287,9 @@ def test_a_transient_message_from_a_health_client_is_refused_with_100_scenario_2
     hub.quiet(a, b)
 
 
-def test_a_transient_message_from_a_partner_hub_is_forwarded_and_logged_scenario_20(hub: Hub) -> None:
+def test_a_transient_message_from_a_partner_hub_is_forwarded_and_logged_scenario_20(
+    hub: Hub,
+) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     body = partner.message(a)
     sent = partner.send(body, delivery_mode=1)
@@ -262,9 +299,13 @@ def test_a_transient_message_from_a_partner_hub_is_forwarded_and_logged_scenario
 
 
 @pytest.mark.parametrize(
-    "identifier", ["{other}_1", "{id}-1", "{id}", "1", "", "{upper}_1", " {id}_1", "x{id}_1"], ids=str
+    "identifier",
+    ["{other}_1", "{id}-1", "{id}", "1", "", "{upper}_1", " {id}_1", "x{id}_1"],
+    ids=str,
 )
-def test_a_distribution_id_without_the_sender_prefix_is_refused_with_300_scenario_21(hub: Hub, identifier: str) -> None:
+def test_a_distribution_id_without_the_sender_prefix_is_refused_with_300_scenario_21(
+    hub: Hub, identifier: str
+) -> None:
     a, b = hub.party(A), hub.party(S)
     identifier = identifier.format(id=A, other=A2, upper=A.upper())
     a.send(a.message(b, identifier=identifier))
@@ -273,7 +314,9 @@ def test_a_distribution_id_without_the_sender_prefix_is_refused_with_300_scenari
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack"])
-def test_a_message_to_an_unknown_recipient_is_refused_with_501_scenario_22(hub: Hub, kind: str) -> None:
+def test_a_message_to_an_unknown_recipient_is_refused_with_501_scenario_22(
+    hub: Hub, kind: str
+) -> None:
     a = hub.party(A)
     for recipient in ("fr.health.nobody", "fr.health.hub", "fr.fire.nexsis.sdis-51"):
         body = a.message(recipient, kind)
@@ -283,9 +326,12 @@ def test_a_message_to_an_unknown_recipient_is_refused_with_501_scenario_22(hub: 
 
 
 @pytest.mark.parametrize(
-    "recipient", ["", " ", "a" * 300, "é" * 200, "fr.health.\0", "#", "*", f"dispatch.{A}", "hub.parked"]
+    "recipient",
+    ["", " ", "a" * 300, "é" * 200, "fr.health.\0", "#", "*", f"dispatch.{A}", "hub.parked"],
 )
-def test_a_message_with_a_malformed_recipient_id_is_refused_with_501_scenario_22(hub: Hub, recipient: str) -> None:
+def test_a_message_with_a_malformed_recipient_id_is_refused_with_501_scenario_22(
+    hub: Hub, recipient: str
+) -> None:
     a = hub.party(A)
     body = a.message(recipient)
     a.send(body)
@@ -293,7 +339,9 @@ def test_a_message_with_a_malformed_recipient_id_is_refused_with_501_scenario_22
     hub.quiet(a)
 
 
-@pytest.mark.parametrize("recipient", [S, "fr.fire.nobody", "fr.health", "fr.healthy.x", "xfr.health.y"])
+@pytest.mark.parametrize(
+    "recipient", [S, "fr.fire.nobody", "fr.health", "fr.healthy.x", "xfr.health.y"]
+)
 def test_a_message_without_a_health_sender_or_recipient_is_refused_with_501_scenario_23(
     hub: Hub, recipient: str
 ) -> None:
@@ -304,7 +352,9 @@ def test_a_message_without_a_health_sender_or_recipient_is_refused_with_501_scen
     hub.quiet(police, fire)
 
 
-def test_an_unroutable_partner_message_without_an_id_is_reported_with_a_placeholder_scenario_22(hub: Hub) -> None:
+def test_an_unroutable_partner_message_without_an_id_is_reported_with_a_placeholder_scenario_22(
+    hub: Hub,
+) -> None:
     partner = hub.party(PARTNER)
     partner.send(partner.message("fr.health.nobody", identifier=""))
     partner.reported(501, UNAVAILABLE, "fr.health.nobody is unknown")
@@ -312,7 +362,9 @@ def test_an_unroutable_partner_message_without_an_id_is_reported_with_a_placehol
 
 
 @pytest.mark.parametrize("sender", [PARTNER, *BEHIND_PARTNER])
-def test_a_partner_hub_may_send_on_behalf_of_its_listed_senders_scenario_24(hub: Hub, sender: str) -> None:
+def test_a_partner_hub_may_send_on_behalf_of_its_listed_senders_scenario_24(
+    hub: Hub, sender: str
+) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     a.receives(partner.send(message(sender, A)))
     # Its own ids are its own matter.
@@ -321,9 +373,12 @@ def test_a_partner_hub_may_send_on_behalf_of_its_listed_senders_scenario_24(hub:
 
 
 @pytest.mark.parametrize(
-    "sender", ["fr.police.pn76", A, "fr.firefly.x", "fr.fire", "fr.fire.sdis34", "fr.health.hub", ""]
+    "sender",
+    ["fr.police.pn76", A, "fr.firefly.x", "fr.fire", "fr.fire.sdis34", "fr.health.hub", ""],
 )
-def test_a_partner_hub_sending_for_an_unlisted_sender_is_refused_with_200_scenario_24(hub: Hub, sender: str) -> None:
+def test_a_partner_hub_sending_for_an_unlisted_sender_is_refused_with_200_scenario_24(
+    hub: Hub, sender: str
+) -> None:
     partner, a = hub.party(PARTNER), hub.party(A)
     body = message(sender, A)
     partner.send(body)
@@ -353,8 +408,12 @@ def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_with_300_
     hub.quiet(a, b)
 
 
-@pytest.mark.parametrize(("recipient", "used", "code"), [("fr.health.nobody", "info", 501), (S, "message", 300)])
-def test_a_refused_error_report_is_parked_and_not_answered(hub: Hub, recipient: str, used: str, code: int) -> None:
+@pytest.mark.parametrize(
+    ("recipient", "used", "code"), [("fr.health.nobody", "info", 501), (S, "message", 300)]
+)
+def test_a_refused_error_report_is_parked_and_not_answered(
+    hub: Hub, recipient: str, used: str, code: int
+) -> None:
     """Two programs that answer each report by a report would never end."""
     a, b = hub.party(A), hub.party(S)
     body = a.message(recipient, "Error")
@@ -363,7 +422,10 @@ def test_a_refused_error_report_is_parked_and_not_answered(hub: Hub, recipient: 
     assert (parked["status_code"], parked["reason"]) == (code, "report_refused")
     assert body["distributionID"] in hub.hubex("parked", "list", "--config", str(hub.config)).stdout
     assert hub.hubex("parked", "replay", "--all", "--config", str(hub.config)).returncode == 0
-    wait_until("it is parked again", lambda: len(hub.events("parked", distribution_id=body["distributionID"])) == 2)
+    wait_until(
+        "it is parked again",
+        lambda: len(hub.events("parked", distribution_id=body["distributionID"])) == 2,
+    )
     assert hub.clear() == {"hub.parked": 1}
     hub.quiet(a, b)
 
@@ -418,8 +480,12 @@ ORDER: list[tuple[Spoil, int]] = [
 ]
 
 
-@pytest.mark.parametrize("first", range(len(ORDER) - 1), ids=[spoil.__name__ for spoil, _ in ORDER[:-1]])
-def test_a_message_with_several_errors_is_refused_for_the_first_check_in_protocol_order(hub: Hub, first: int) -> None:
+@pytest.mark.parametrize(
+    "first", range(len(ORDER) - 1), ids=[spoil.__name__ for spoil, _ in ORDER[:-1]]
+)
+def test_a_message_with_several_errors_is_refused_for_the_first_check_in_protocol_order(
+    hub: Hub, first: int
+) -> None:
     """A message with a fault and all that are checked after it is refused for the first."""
     a, b = hub.party(A), hub.party(S)
     body = a.message(b)
@@ -435,7 +501,9 @@ def test_a_message_with_several_errors_is_refused_for_the_first_check_in_protoco
     hub.quiet(a, b)
 
 
-def test_an_error_report_goes_to_the_routing_key_owner_and_not_to_the_claimed_sender(hub: Hub) -> None:
+def test_an_error_report_goes_to_the_routing_key_owner_and_not_to_the_claimed_sender(
+    hub: Hub,
+) -> None:
     a, other = hub.party(A), hub.party(A2)
     body = other.message(a, expires_in_seconds=-1)
     a.send(body)
@@ -470,7 +538,11 @@ def test_a_case_is_delivered_to_the_fire_service_without_its_custom_map(hub: Hub
     a, sdis = hub.party(A), hub.party(S)
     body = a.message(sdis)
     expected = encoded(body)
-    inner(body)["createCase"]["additionalInformation"] = {"customMap": [{"key": "nom", "value": "Verdurel"}]}
+    inner(body)["createCase"]["additionalInformation"] = {
+        "customMap": [{"key": "nom", "value": "Verdurel"}]
+    }
     a.send(body)
-    assert sdis.receives(expected).headers["x-hub-conversion"] == "json; lost: additionalInformation"
+    assert (
+        sdis.receives(expected).headers["x-hub-conversion"] == "json; lost: additionalInformation"
+    )
     hub.quiet(a, sdis)

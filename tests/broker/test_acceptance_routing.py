@@ -19,7 +19,8 @@ DAY_SECONDS = 86_400
 
 
 def odd_bytes(body: Body) -> bytes:
-    """The same message, written as no library of ours would: blanks, escapes, a number with a zero too many."""
+    """The same message, written as no library of ours would: blanks, escapes, a number with a zero
+    too many."""
     text = json.dumps(body, ensure_ascii=True, indent=3)
     return text.replace('": ', '" :\t').replace("/", "\\/").encode() + b"\r\n"
 
@@ -31,7 +32,9 @@ def test_the_sample_messages_of_the_routing_tests_are_schema_valid(hub: Hub) -> 
 
 # 3, in both namings
 @pytest.mark.parametrize(("sender", "recipient"), [(A, A2), (A2, A)])
-def test_a_json_body_is_delivered_byte_for_byte_scenario_03(hub: Hub, sender: str, recipient: str) -> None:
+def test_a_json_body_is_delivered_byte_for_byte_scenario_03(
+    hub: Hub, sender: str, recipient: str
+) -> None:
     a, b = hub.party(sender), hub.party(recipient)
     body = odd_bytes(a.message(b))
     a.send(
@@ -52,7 +55,9 @@ def test_a_json_body_is_delivered_byte_for_byte_scenario_03(hub: Hub, sender: st
     hub.quiet(a, b)
 
 
-def test_a_fire_service_and_a_samu_exchange_a_case_and_its_acknowledgement_scenario_04(hub: Hub) -> None:
+def test_a_fire_service_and_a_samu_exchange_a_case_and_its_acknowledgement_scenario_04(
+    hub: Hub,
+) -> None:
     sdis, samu = hub.party(S), hub.party(A)
     case = sdis.message(samu)
     sent = sdis.send(case, key="fr.fire.nexsis.sdis-50.out.message")
@@ -69,7 +74,13 @@ def test_a_fire_service_and_a_samu_exchange_a_case_and_its_acknowledgement_scena
 @pytest.mark.parametrize("recipient", [S, A2])
 @pytest.mark.parametrize(
     ("kind", "inbox"),
-    [("Ack", "ack"), ("Error", "info"), ("Report", "message"), ("Update", "message"), ("Cancel", "message")],
+    [
+        ("Ack", "ack"),
+        ("Error", "info"),
+        ("Report", "message"),
+        ("Update", "message"),
+        ("Cancel", "message"),
+    ],
 )
 def test_each_message_kind_is_delivered_to_the_matching_inbox_scenario_05(
     hub: Hub, kind: str, inbox: str, recipient: str
@@ -80,7 +91,9 @@ def test_each_message_kind_is_delivered_to_the_matching_inbox_scenario_05(
     hub.quiet(a, b)
 
 
-def test_a_message_expires_in_the_inbox_at_its_expiry_date_and_is_reported_with_500_scenario_06(hub: Hub) -> None:
+def test_a_message_expires_in_the_inbox_at_its_expiry_date_and_is_reported_with_500_scenario_06(
+    hub: Hub,
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     read, unread = a.message(b, expires_in_seconds=100.0), a.message(b, expires_in_seconds=5.0)
     a.send(read)
@@ -96,7 +109,9 @@ def test_a_message_expires_in_the_inbox_at_its_expiry_date_and_is_reported_with_
 
 
 @pytest.mark.parametrize("days", [1.01, 3])
-def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration_scenario_07(hub: Hub, days: float) -> None:
+def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration_scenario_07(
+    hub: Hub, days: float
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     arrived = b.receives(a.send(a.message(b, expires_in_seconds=days * DAY_SECONDS)))
     assert arrived.properties.expiration is None
@@ -109,13 +124,17 @@ def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration_scenario_07
 
 def test_an_amqp_expiration_set_by_the_client_is_not_forwarded_scenario_07(hub: Hub) -> None:
     a, b = hub.party(A), hub.party(A2)
-    arrived = b.receives(a.send(a.message(b, expires_in_seconds=3 * DAY_SECONDS), expiration="86400000"))
+    arrived = b.receives(
+        a.send(a.message(b, expires_in_seconds=3 * DAY_SECONDS), expiration="86400000")
+    )
     assert arrived.properties.expiration is None
     hub.quiet(a, b)
 
 
 @pytest.mark.parametrize("kind", ["Report", "Ack"])
-def test_a_message_rejected_by_its_recipient_is_reported_with_500_scenario_09(hub: Hub, kind: str) -> None:
+def test_a_message_rejected_by_its_recipient_is_reported_with_500_scenario_09(
+    hub: Hub, kind: str
+) -> None:
     a, b = hub.party(A), hub.party(S)
     inbox = "ack" if kind == "Ack" else "message"
     sent = a.message(b, kind)
@@ -138,7 +157,9 @@ def _dead_report(hub: Hub, party: Party) -> None:
     refused = party.message("fr.health.nobody")
     party.send(refused)
     report = party.take("info", settle="reject")
-    hub.wait_event("discarded", distribution_id=json.loads(report.body)["distributionID"], reason="dead_report")
+    hub.wait_event(
+        "discarded", distribution_id=json.loads(report.body)["distributionID"], reason="dead_report"
+    )
     hub.quiet(party)
 
 
@@ -149,7 +170,9 @@ def test_a_dead_lettered_hub_error_report_is_discarded_scenario_10(hub: Hub) -> 
     hub.wait_metric("hubex_messages_discarded_total", before + 3, reason="dead_report")
 
 
-def test_a_rejected_client_error_report_is_discarded_without_a_further_report_scenario_10(hub: Hub) -> None:
+def test_a_rejected_client_error_report_is_discarded_without_a_further_report_scenario_10(
+    hub: Hub,
+) -> None:
     a, b = hub.party(A), hub.party(S)
     error = a.message(b, "Error")
     a.send(error)
@@ -158,27 +181,38 @@ def test_a_rejected_client_error_report_is_discarded_without_a_further_report_sc
     hub.quiet(a, b)
 
 
-def test_a_rejected_dead_letter_report_is_discarded_without_a_further_report_scenario_10(hub: Hub) -> None:
+def test_a_rejected_dead_letter_report_is_discarded_without_a_further_report_scenario_10(
+    hub: Hub,
+) -> None:
     a, b = hub.party(A), hub.party(S)
     sent = a.message(b)
     a.send(sent)
     b.take("message", settle="reject")
     report = a.take("info", settle="reject")
-    hub.wait_event("discarded", distribution_id=json.loads(report.body)["distributionID"], reason="dead_report")
+    hub.wait_event(
+        "discarded", distribution_id=json.loads(report.body)["distributionID"], reason="dead_report"
+    )
     hub.quiet(a, b)
 
 
 @pytest.fixture
 def unbound(hub: Hub) -> Iterator[Party]:
-    """A client whose inbox has lost its binding, so that the broker returns what the router publishes to it."""
+    """A client whose inbox has lost its binding, so that the broker returns what the router
+    publishes to it."""
     party = hub.party("fr.health.samu008")
-    binding = {"queue": party.inbox("message"), "exchange": "hub.inbox", "routing_key": party.inbox("message")}
+    binding = {
+        "queue": party.inbox("message"),
+        "exchange": "hub.inbox",
+        "routing_key": party.inbox("message"),
+    }
     hub.admin.call("queue_unbind", **binding)
     yield party
     hub.admin.call("queue_bind", **binding)
 
 
-def test_two_in_flight_messages_with_one_amqp_message_id_are_not_confused_scenario_27(hub: Hub, unbound: Party) -> None:
+def test_two_in_flight_messages_with_one_amqp_message_id_are_not_confused_scenario_27(
+    hub: Hub, unbound: Party
+) -> None:
     a, b = hub.party(A), hub.party(A2)
     # Many pairs at once: the unroutable one comes first in every other pair.
     pairs = [(a.message(b), a.message(unbound)) for _ in range(100)]
@@ -191,7 +225,9 @@ def test_two_in_flight_messages_with_one_amqp_message_id_are_not_confused_scenar
     for number, (routable, _) in enumerate(pairs):
         arrived = b.receives(payloads[routable["distributionID"]])
         assert arrived.properties.message_id == f"the-same-{number // 2}"
-    references = [a.report(501, unbound.inbox("message"))["referencedDistributionID"] for _ in pairs]
+    references = [
+        a.report(501, unbound.inbox("message"))["referencedDistributionID"] for _ in pairs
+    ]
     assert len(set(references)) == len(pairs)
     assert set(references) == {unroutable["distributionID"] for _, unroutable in pairs}
     hub.quiet(a, b)
@@ -277,9 +313,13 @@ def _reports(party: Party, amount: int) -> Counter[tuple[int, str]]:
     return found
 
 
-def test_a_thousand_messages_with_ten_percent_invalid_are_each_delivered_or_reported_scenario_26(hub: Hub) -> None:
+def test_a_thousand_messages_with_ten_percent_invalid_are_each_delivered_or_reported_scenario_26(
+    hub: Hub,
+) -> None:
     # More than half of the hub's clients, so that neither worker has them all.
-    senders = [hub.party(f"fr.health.samu{number:03d}") for number in range(1, 9)] + [hub.party(TWIN)]
+    senders = [hub.party(f"fr.health.samu{number:03d}") for number in range(1, 9)] + [
+        hub.party(TWIN)
+    ]
     recipients = [hub.party(A), hub.party(A2), hub.party(S)]
     valid: dict[str, list[bytes]] = {recipient.id: [] for recipient in recipients}
     refused: dict[str, Counter[tuple[int, str]]] = {sender.id: Counter() for sender in senders}
@@ -306,7 +346,9 @@ def test_a_thousand_messages_with_ten_percent_invalid_are_each_delivered_or_repo
         consumer = amqp.consume(recipient.inbox("message"), prefetch=100)
         while len(arrived) < len(valid[recipient.id]):
             each = amqp.next()
-            assert each is not None, f"{recipient.id}: {len(arrived)} of {len(valid[recipient.id])} arrived"
+            assert each is not None, (
+                f"{recipient.id}: {len(arrived)} of {len(valid[recipient.id])} arrived"
+            )
             amqp.ack(each)
             assert not is_marked(each) and not each.redelivered
             arrived.append(each.body)
@@ -314,7 +356,9 @@ def test_a_thousand_messages_with_ten_percent_invalid_are_each_delivered_or_repo
         assert Counter(arrived) == Counter(valid[recipient.id]), "missing, twice, or another's"
         for sender in senders:
             own = [body for body in arrived if sender.id.encode() in body[:80]]
-            assert own == [body for body in valid[recipient.id] if sender.id.encode() in body[:80]], "out of order"
+            assert own == [
+                body for body in valid[recipient.id] if sender.id.encode() in body[:80]
+            ], "out of order"
     for sender in senders:
         assert _reports(sender, refused[sender.id].total()) == refused[sender.id]
     # None missing; and none twice, nor anything else, behind all that was sent:

@@ -1,4 +1,5 @@
-"""Each recipient reads its own format, and what is different in XML: refusals, reports, dead letters, replay."""
+"""Each recipient reads its own format, and what is different in XML: refusals, reports, dead
+letters, replay."""
 
 import json
 from typing import Any
@@ -19,7 +20,8 @@ EDXL = "urn:oasis:names:tc:emergency:EDXL:DE:2.0"
 
 
 def same(value: Any, elements: list[Any], where: str = "$") -> None:
-    """The elements say what a JSON value says, no more and no less: names, texts and repeats, one by one."""
+    """The elements say what a JSON value says, no more and no less: names, texts and repeats, one
+    by one."""
     values = value if isinstance(value, list) else [value]
     assert len(values) == len(elements), where
     for one, element in zip(values, elements, strict=True):
@@ -27,7 +29,9 @@ def same(value: Any, elements: list[Any], where: str = "$") -> None:
         for child in element:
             children.setdefault(etree.QName(child).localname, []).append(child)
         if isinstance(one, dict):
-            assert list(children) == [name for name in children if name in one] and len(children) == len(one), where
+            assert list(children) == [name for name in children if name in one] and len(
+                children
+            ) == len(one), where
             for name, inside in one.items():
                 same(inside, children[name], f"{where}.{name}")
         elif isinstance(one, bool):
@@ -45,7 +49,10 @@ def same_message(body: Body, xml: bytes) -> None:
     for name, value in to_the_second(body).items():
         if name != "content":
             same(value, root.findall(f"{{{EDXL}}}{name}"), name)
-    place = "/".join(f"{{{EDXL}}}{name}" for name in ("content", "contentObject", "contentXML", "embeddedXMLContent"))
+    place = "/".join(
+        f"{{{EDXL}}}{name}"
+        for name in ("content", "contentObject", "contentXML", "embeddedXMLContent")
+    )
     (embedded,) = root.findall(place)
     same({"message": inner(body)}, [embedded])
 
@@ -61,12 +68,18 @@ def in_xml(hub: Hub, body: Body) -> bytes:
 def test_a_json_message_is_converted_for_an_xml_recipient_scenario_01(hub: Hub, kind: str) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b, kind)
-    a.send(body, headers={"tracestate": "kept"}, message_id="m-1", content_encoding="utf-8", priority=3)
+    a.send(
+        body, headers={"tracestate": "kept"}, message_id="m-1", content_encoding="utf-8", priority=3
+    )
     arrived = b.take(KIND_OF[kind])
     same_message(body, arrived.body)
     properties = arrived.properties
     assert (properties.content_type, properties.content_encoding) == (XML_TYPE, None)
-    assert (properties.message_id, properties.priority, properties.delivery_mode) == ("m-1", None, 2)
+    assert (properties.message_id, properties.priority, properties.delivery_mode) == (
+        "m-1",
+        None,
+        2,
+    )
     assert (arrived.headers["tracestate"], arrived.headers["x-hub-conversion"]) == ("kept", "xml")
     hub.quiet(a, b)
 
@@ -78,13 +91,20 @@ def test_an_xml_message_is_converted_for_a_json_recipient_scenario_02(hub: Hub, 
     b.send(in_xml(hub, body), content_type=XML_TYPE, key=b.key(KIND_OF[kind]))
     arrived = a.take(KIND_OF[kind])
     assert json.loads(arrived.body) == to_the_second(body)
-    assert (arrived.properties.content_type, arrived.headers["x-hub-conversion"]) == ("application/json", "json")
+    assert (arrived.properties.content_type, arrived.headers["x-hub-conversion"]) == (
+        "application/json",
+        "json",
+    )
     hub.quiet(a, b)
 
 
 def test_an_xml_message_reaches_an_xml_recipient_byte_for_byte_scenario_03(hub: Hub) -> None:
     b = hub.party(B)
-    odd = in_xml(hub, b.message(b)).replace(b"><", b">\r\n\t<").replace(b"\r\n\t</senderID", b"</senderID")
+    odd = (
+        in_xml(hub, b.message(b))
+        .replace(b"><", b">\r\n\t<")
+        .replace(b"\r\n\t</senderID", b"</senderID")
+    )
     b.send(odd, content_type="application/xml; charset=UTF-8")
     arrived = b.receives(odd)
     assert arrived.properties.content_type == XML_TYPE
@@ -139,7 +159,9 @@ BOMB = "".join(f'<!ENTITY e{n} "{f"&e{n - 1};" * 10 if n else "x"}">' for n in r
         f"<!DOCTYPE edxlDistribution [{BOMB}]>",
     ],
 )
-def test_an_xml_message_with_a_doctype_or_entities_is_refused_scenario_25(hub: Hub, doctype: str) -> None:
+def test_an_xml_message_with_a_doctype_or_entities_is_refused_scenario_25(
+    hub: Hub, doctype: str
+) -> None:
     b = hub.party(B)
     body = b.message(A)
     text = in_xml(hub, body).decode()
@@ -151,13 +173,18 @@ def test_an_xml_message_with_a_doctype_or_entities_is_refused_scenario_25(hub: H
     hub.quiet(b, hub.party(A))
 
 
-def test_conversion_to_xml_replaces_control_characters_and_refuses_fields_that_xml_lacks(hub: Hub) -> None:
+def test_conversion_to_xml_replaces_control_characters_and_refuses_fields_that_xml_lacks(
+    hub: Hub,
+) -> None:
     a, b = hub.party(A), hub.party(B)
     body = a.message(b)
     inner(body)["createCase"]["location"]["name"] = "porte\vcour"
     a.send(body)
     arrived = b.take("message")
-    assert b"porte\ncour" in arrived.body and arrived.headers["x-hub-conversion"] == "xml; lost: location.name"
+    assert (
+        b"porte\ncour" in arrived.body
+        and arrived.headers["x-hub-conversion"] == "xml; lost: location.name"
+    )
     body = a.message(b)
     inner(body)["beside"] = "x"
     a.send(body)
@@ -200,7 +227,9 @@ def test_a_rejected_xml_error_report_causes_no_further_report_scenario_10(hub: H
     hub.quiet(a, b)
 
 
-def test_a_json_client_and_an_xml_client_exchange_a_case_and_its_acknowledgement_scenario_04(hub: Hub) -> None:
+def test_a_json_client_and_an_xml_client_exchange_a_case_and_its_acknowledgement_scenario_04(
+    hub: Hub,
+) -> None:
     """S is in JSON in this hub's directory; here it is B that answers in its own format."""
     sdis, b = hub.party(S), hub.party(B)
     case = message(sdis.id, b.id)

@@ -1,4 +1,5 @@
-"""The benches as a whole, small: every forwarder moves everything, once and in order, and the figures are of that."""
+"""The benches as a whole, small: every forwarder moves everything, once and in order, and the
+figures are of that."""
 
 from pathlib import Path
 
@@ -21,19 +22,34 @@ def test_the_benchmark_drains_the_same_backlog_through_the_router_and_a_shovel(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
     options = Options(
-        messages=MESSAGES, run_up=160, rounds=1, clients=6, workers=2, prefetch=100, seed=1, mix="first",
+        messages=MESSAGES,
+        run_up=160,
+        rounds=1,
+        clients=6,
+        workers=2,
+        prefetch=100,
+        seed=1,
+        mix="first",
         forwarders=(ROUTER, SHOVEL),
-    )  # fmt: skip
+    )
     seen: list[Round] = []
     result = Bench(cluster, tmp_path, options, lambda *_: None).run(seen.append)
     assert list(result.rounds) == seen and [each.forwarder for each in seen] == [ROUTER, SHOVEL]
     assert result.faults == ()
     for each in seen:
         verdict = each.verdict
-        assert verdict.published == verdict.confirmed == verdict.delivered == MESSAGES and verdict.reported == 0
+        assert (
+            verdict.published == verdict.confirmed == verdict.delivered == MESSAGES
+            and verdict.reported == 0
+        )
         assert verdict.in_order and verdict.marked_duplicates == verdict.resent == 0
-        # Between the markers lie all messages, the markers themselves and what was left of the run-up.
-        assert MESSAGES + options.clients <= each.messages <= MESSAGES + options.run_up + 2 * options.clients
+        # Between the markers lie all messages, the markers themselves and what was left of the
+        # run-up.
+        assert (
+            MESSAGES + options.clients
+            <= each.messages
+            <= MESSAGES + options.run_up + 2 * options.clients
+        )
         assert each.seconds > 0 and each.broker_cpu_seconds > 0
     router = seen[0]
     assert router.cpu_seconds > 0 and len(router.workers_rss_bytes) == 2
@@ -64,7 +80,12 @@ def test_a_fixed_rate_benchmark_measures_latency_for_json_xml_and_error_reports(
     assert result.body_bytes_mean > 3500 and each.ready_seconds > 0
     # What was due in the second has a latency, nothing of the run-up, and nothing twice.
     assert sum(latency.count for latency in each.latencies.values()) in range(290, 400)
-    assert abs(each.messages - 300) < 150 and each.seconds >= 1 and each.cpu_seconds > 0 and each.broker_cpu_seconds > 0
+    assert (
+        abs(each.messages - 300) < 150
+        and each.seconds >= 1
+        and each.cpu_seconds > 0
+        and each.broker_cpu_seconds > 0
+    )
     for latency in each.latencies.values():
         assert 0 < latency.lowest_ms <= latency.percentiles_ms["50"] <= latency.percentiles_ms["99"]
         assert latency.percentiles_ms["99.99"] <= latency.highest_ms < 30_000
@@ -83,7 +104,10 @@ def test_each_forwarder_in_the_comparison_benchmark_delivers_the_same_messages(
     assert [each.forwarder for each in result.rounds] == list(chosen)
     for each in result.rounds:
         verdict = each.verdict
-        assert verdict.confirmed == verdict.delivered == 300 and verdict.lost == verdict.unmarked_duplicates == 0
+        assert (
+            verdict.confirmed == verdict.delivered == 300
+            and verdict.lost == verdict.unmarked_duplicates == 0
+        )
         assert all(size > 10e6 for size in each.workers_rss_bytes)
         assert len(each.workers_rss_bytes) == 2
     assert chosen[0] == NULL and result.rounds[0].verdict.in_order, "the null forwarder keeps order"

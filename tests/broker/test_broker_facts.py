@@ -1,5 +1,7 @@
-"""What the hub relies on in RabbitMQ, tried without the hub. A failure here means that this version of the broker
-differs: read the section of docs/delivery.md that the test names before you change anything."""
+"""What the hub relies on in RabbitMQ, tried without the hub. A failure here means that this version
+of the broker differs: read the section of docs/delivery.md that the test names before you change
+anything.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack
@@ -22,7 +24,12 @@ Connect = Callable[[], Amqp]
 def api(cluster: LocalCluster) -> Iterator[Management]:
     api = Management(cluster.management_url, cluster.admin_user, cluster.admin_password)
     api.put("vhosts", VHOST, body={})
-    api.put("permissions", VHOST, cluster.admin_user, body={"configure": ".*", "write": ".*", "read": ".*"})
+    api.put(
+        "permissions",
+        VHOST,
+        cluster.admin_user,
+        body={"configure": ".*", "write": ".*", "read": ".*"},
+    )
     yield api
     api.delete("vhosts", VHOST)
 
@@ -35,8 +42,12 @@ def connect(cluster: LocalCluster, api: Management) -> Iterator[Connect]:
 
 
 def declare(amqp: Amqp, queue: str, **arguments: Any) -> None:
-    """Declare a quorum queue, unless `queue_type` says otherwise. `delivery_limit` stands for `x-delivery-limit`."""
-    table = {f"x-{name.replace('_', '-')}": value for name, value in {"queue_type": "quorum", **arguments}.items()}
+    """Declare a quorum queue, unless `queue_type` says otherwise. `delivery_limit` stands for
+    `x-delivery-limit`."""
+    table = {
+        f"x-{name.replace('_', '-')}": value
+        for name, value in {"queue_type": "quorum", **arguments}.items()
+    }
     amqp.call("queue_declare", queue=queue, durable=True, arguments=table)
 
 
@@ -54,7 +65,9 @@ def bodies(messages: list[Arrived]) -> bytes:
     return b"".join(message.body for message in messages)
 
 
-def test_rabbitmq_returns_and_then_confirms_an_unroutable_mandatory_message(connect: Connect) -> None:
+def test_rabbitmq_returns_and_then_confirms_an_unroutable_mandatory_message(
+    connect: Connect,
+) -> None:
     """docs/delivery.md#settlement"""
     amqp = connect()
     amqp.publish("", "nowhere", b"a", Properties(), mandatory=True)
@@ -62,7 +75,9 @@ def test_rabbitmq_returns_and_then_confirms_an_unroutable_mandatory_message(conn
     assert amqp.returned == [b"a"]
 
 
-def test_rabbitmq_expires_a_message_only_at_the_queue_head_and_never_delivers_it_late(connect: Connect) -> None:
+def test_rabbitmq_expires_a_message_only_at_the_queue_head_and_never_delivers_it_late(
+    connect: Connect,
+) -> None:
     """docs/delivery.md#retries"""
     amqp = connect()
     declare(amqp, "expired")
@@ -79,7 +94,9 @@ def test_rabbitmq_expires_a_message_only_at_the_queue_head_and_never_delivers_it
 
 
 @pytest.mark.needs(RABBITMQ_4)
-def test_rabbitmq_restarts_the_x_death_count_when_a_dead_letter_is_republished(connect: Connect) -> None:
+def test_rabbitmq_restarts_the_x_death_count_when_a_dead_letter_is_republished(
+    connect: Connect,
+) -> None:
     """docs/delivery.md#retries"""
     amqp = connect()
     declare(amqp, "dead")
@@ -99,16 +116,30 @@ def test_rabbitmq_keeps_an_unroutable_dead_letter_only_with_overflow_reject_publ
     amqp = connect()
     queues = ("reject-publish", "drop-head")
     for queue in queues:
-        declare(amqp, queue, overflow=queue, dead_letter_exchange="missing", dead_letter_strategy="at-least-once")
+        declare(
+            amqp,
+            queue,
+            overflow=queue,
+            dead_letter_exchange="missing",
+            dead_letter_strategy="at-least-once",
+        )
         store(amqp, queue, b"a")
-    wait_until("the statistics show both", lambda: all(cluster.depths(VHOST).get(queue) == 1 for queue in queues))
+    wait_until(
+        "the statistics show both",
+        lambda: all(cluster.depths(VHOST).get(queue) == 1 for queue in queues),
+    )
     for queue in queues:
         assert amqp.take(queue, settle="reject")
-    depths = wait_until("drop-head loses it", lambda: now if (now := cluster.depths(VHOST))["drop-head"] == 0 else None)
+    depths = wait_until(
+        "drop-head loses it",
+        lambda: now if (now := cluster.depths(VHOST))["drop-head"] == 0 else None,
+    )
     assert depths["reject-publish"] == 1
 
 
-def test_rabbitmq_requeues_a_message_at_its_old_position_when_a_delivery_limit_is_set(connect: Connect) -> None:
+def test_rabbitmq_requeues_a_message_at_its_old_position_when_a_delivery_limit_is_set(
+    connect: Connect,
+) -> None:
     """docs/delivery.md#queue-limits"""
     amqp = connect()
     declare(amqp, "requeued", delivery_limit=20)
@@ -136,13 +167,20 @@ def test_a_single_active_consumer_handover_keeps_order_only_without_basic_cancel
 
 
 @pytest.mark.needs(RABBITMQ_4)
-@pytest.mark.parametrize(("key", "applies"), [("delivery-limit", False), ("consumer-timeout", True)])
+@pytest.mark.parametrize(
+    ("key", "applies"), [("delivery-limit", False), ("consumer-timeout", True)]
+)
 def test_only_some_policy_keys_stop_rabbitmq_from_applying_a_policy_to_a_stream(
     cluster: LocalCluster, api: Management, connect: Connect, key: str, applies: bool
 ) -> None:
     """router/broker/foreign_policies.py lists them."""
     declare(connect(), "stream", queue_type="stream")
     definition = {"max-age": "1D", key: 300_000}
-    api.put("policies", VHOST, "foreign", body={"pattern": "^stream$", "apply-to": "queues", "definition": definition})
+    api.put(
+        "policies",
+        VHOST,
+        "foreign",
+        body={"pattern": "^stream$", "apply-to": "queues", "definition": definition},
+    )
     stream = cluster.nodes[0].api(f"queues/{VHOST}/stream?disable_stats=true")
     assert (stream.get("policy") == "foreign") is applies

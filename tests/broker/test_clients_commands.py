@@ -17,7 +17,19 @@ from tests.support.site import Site
 PREFIX = "fr.health.cmd."
 A, B, NEW = (PREFIX + name for name in ("a", "b", "new"))
 VHOSTS = ("commands", "commands/2")
-ADD = ("clients", "add", NEW, "--editor", "X", "--format", "json", "--naming", "in-out", "--vhost", "commands")
+ADD = (
+    "clients",
+    "add",
+    NEW,
+    "--editor",
+    "X",
+    "--format",
+    "json",
+    "--naming",
+    "in-out",
+    "--vhost",
+    "commands",
+)
 
 
 @pytest.fixture
@@ -49,13 +61,20 @@ def audited(site: Site) -> list[dict[str, Any]]:
 
 def into_inbox(site: Site, vhost: str, inbox: str) -> None:
     """As the router forwards."""
-    message = {"properties": {"delivery_mode": 2}, "routing_key": inbox, "payload": "1", "payload_encoding": "string"}
+    message = {
+        "properties": {"delivery_mode": 2},
+        "routing_key": inbox,
+        "payload": "1",
+        "payload_encoding": "string",
+    }
     site.api.post("exchanges", vhost, "hub.inbox", "publish", body=message)
 
 
 def test_topology_apply_does_what_plan_listed_and_a_second_plan_is_empty(site: Site) -> None:
     *planned, total = site.done("topology", "plan", "--all")
-    assert not site.api.get("permissions") or "commands" not in {vhost["name"] for vhost in site.api.get("vhosts")}
+    assert not site.api.get("permissions") or "commands" not in {
+        vhost["name"] for vhost in site.api.get("vhosts")
+    }
     done = site.done("topology", "apply")
     operations = [line for line in planned if not line.startswith("directory: ")]
     assert total.startswith(f"{len(operations)} changes on the broker: ")
@@ -70,13 +89,26 @@ def test_topology_apply_does_what_plan_listed_and_a_second_plan_is_empty(site: S
     assert line["directory"] == added
 
     site.api.put("queues", "commands", "tap", body={"durable": True, "arguments": {}})
-    assert site.done("topology", "plan") == ["nothing to change", "  left alone: [commands] queue tap: not the hub's"]
+    assert site.done("topology", "plan") == [
+        "nothing to change",
+        "  left alone: [commands] queue tap: not the hub's",
+    ]
 
 
-def test_topology_and_client_commands_never_print_or_audit_a_password(site: Site, cluster: LocalCluster) -> None:
-    said = "\n".join((*site.done("topology", "apply"), *site.done(*ADD), (site.folder / "audit.log").read_text()))
-    secrets = [site.config.broker.secret(), site.config.monitor.secret(), site.config.watch.secret()]
-    assert not any(secret in said for secret in (*secrets, cluster.admin_password, cluster.clients_password))
+def test_topology_and_client_commands_never_print_or_audit_a_password(
+    site: Site, cluster: LocalCluster
+) -> None:
+    said = "\n".join(
+        (*site.done("topology", "apply"), *site.done(*ADD), (site.folder / "audit.log").read_text())
+    )
+    secrets = [
+        site.config.broker.secret(),
+        site.config.monitor.secret(),
+        site.config.watch.secret(),
+    ]
+    assert not any(
+        secret in said for secret in (*secrets, cluster.admin_password, cluster.clients_password)
+    )
 
 
 def test_clients_add_creates_the_client_and_is_idempotent(site: Site) -> None:
@@ -110,13 +142,22 @@ def test_adding_a_client_to_a_vhost_keeps_its_other_vhosts_and_prints_them_all(s
     assert set(site.rights("new")) == set(site.vhosts)
 
 
-@pytest.mark.parametrize("text", [None, "[[client", "client = 1\n"], ids=["no file", "no TOML", "no directory"])
-def test_client_commands_work_with_a_missing_or_broken_directory_file(site: Site, text: str | None) -> None:
+@pytest.mark.parametrize(
+    "text", [None, "[[client", "client = 1\n"], ids=["no file", "no TOML", "no directory"]
+)
+def test_client_commands_work_with_a_missing_or_broken_directory_file(
+    site: Site, text: str | None
+) -> None:
     site.done("topology", "apply")
     site.directory.unlink()
     if text is not None:
         site.directory.write_text(text)
-    for command in (ADD, ("clients", "block", A), ("clients", "unblock", A), ("clients", "remove", B)):
+    for command in (
+        ADD,
+        ("clients", "block", A),
+        ("clients", "unblock", A),
+        ("clients", "remove", B),
+    ):
         code, out, err = site(*command)
         assert code == 0 and ("does not say so yet" in "\n".join((*out, err))) is (text is not None)
     assert site.clients() == ["a", "new"] and set(site.rights("a")) == set(site.vhosts)
@@ -126,7 +167,9 @@ def test_client_commands_work_with_a_missing_or_broken_directory_file(site: Site
     else:
         assert site.directory.read_text() == text
         site.directory.unlink()
-        assert all(line.startswith("into the file: ") for line in site.done("topology", "apply", "--take"))
+        assert all(
+            line.startswith("into the file: ") for line in site.done("topology", "apply", "--take")
+        )
         assert [client.id for client in read_directory(site.directory)] == [A, NEW]
 
 
@@ -135,7 +178,9 @@ def test_clients_add_works_on_an_empty_hub_once_the_directory_names_a_vhost(site
     assert site.refused(*ADD) == "unknown vhost 'commands'; the directory has: none"
     site.write()
     site.done(*ADD)
-    assert [client.id for client in read_directory(site.directory)] == [NEW] and site.clients() == ["new"]
+    assert [client.id for client in read_directory(site.directory)] == [NEW] and site.clients() == [
+        "new"
+    ]
 
 
 def test_clients_add_with_invalid_arguments_changes_nothing(site: Site) -> None:
@@ -159,17 +204,27 @@ def test_clients_remove_is_all_or_nothing_and_needs_force_for_non_empty_inboxes(
 
     into_inbox(site, "commands", f"{NEW}.in.ack")
     told = site.refused("clients", "remove", A, NEW, NEW)
-    assert told.startswith(f"[commands] client {NEW} is kept: {NEW}.in.ack holds 1 messages") and "--force" in told
-    assert site.clients() == ["b", "new"] and [client.id for client in read_directory(site.directory)] == [B, NEW]
+    assert (
+        told.startswith(f"[commands] client {NEW} is kept: {NEW}.in.ack holds 1 messages")
+        and "--force" in told
+    )
+    assert site.clients() == ["b", "new"] and [
+        client.id for client in read_directory(site.directory)
+    ] == [B, NEW]
     assert not site.rights("a") and site.rights("new")
     assert audited(site)[-1]["client"] == [A, NEW, NEW]
     assert site.done("topology", "plan") == ["nothing to change"]
     out = site.done("clients", "remove", A, NEW, "--force")
-    assert f"  [commands] 1 messages of {NEW}.in.ack go back to their senders" in out and site.clients() == ["b"]
+    assert (
+        f"  [commands] 1 messages of {NEW}.in.ack go back to their senders" in out
+        and site.clients() == ["b"]
+    )
 
 
 @pytest.mark.parametrize("vhosts", [VHOSTS])
-def test_topology_apply_keeps_a_removed_client_with_messages_and_applies_the_other_changes(site: Site) -> None:
+def test_topology_apply_keeps_a_removed_client_with_messages_and_applies_the_other_changes(
+    site: Site,
+) -> None:
     """And the file says what its operator wrote: the next apply tries again."""
     site.done("topology", "apply")
     for client in (A, B):
@@ -181,7 +236,9 @@ def test_topology_apply_keeps_a_removed_client_with_messages_and_applies_the_oth
     told = site.refused("topology", "apply")
     assert f"[commands/2] client {A} is kept" in told and f"[commands/2] client {B} is kept" in told
     on_both = {
-        (client.id, client.blocked) for client in site.version().content.clients if {*client.vhosts} == {*VHOSTS}
+        (client.id, client.blocked)
+        for client in site.version().content.clients
+        if {*client.vhosts} == {*VHOSTS}
     }
     assert on_both == {(A, True), (B, False)}
     assert site.directory.read_text() == f"version = {first + 1}\n\n{wanted}"
@@ -193,12 +250,19 @@ def test_topology_apply_keeps_a_removed_client_with_messages_and_applies_the_oth
 def test_a_blocked_client_regains_its_rights_only_through_clients_unblock(site: Site) -> None:
     site.done("topology", "apply")
     rights = site.rights("a")
-    assert site.done("clients", "block", A)[0] == f"{A}: no rights on the broker, 0 connections closed"
+    assert (
+        site.done("clients", "block", A)[0] == f"{A}: no rights on the broker, 0 connections closed"
+    )
     assert site.done("topology", "apply") == site.done("topology", "plan") == ["nothing to change"]
     site.done("clients", "add", A, "--vhost", "commands")
     site.done(*ADD)
-    assert not site.rights("a") and {f"a.in.{kind}" for kind in ("message", "ack", "info")} <= site.queues()
-    (listed,) = (line for line in site.done("clients", "list") if line.startswith(A) and " commands " in line)
+    assert (
+        not site.rights("a")
+        and {f"a.in.{kind}" for kind in ("message", "ack", "info")} <= site.queues()
+    )
+    (listed,) = (
+        line for line in site.done("clients", "list") if line.startswith(A) and " commands " in line
+    )
     assert " blocked " in listed
     site.done("clients", "unblock", A)
     assert site.rights("a") == rights
@@ -251,7 +315,9 @@ def test_clients_remove_refuses_a_client_named_in_the_sharing_policy(site: Site)
     site.directory.write_text(site.directory.read_text() + f'\n[sharing]\nexercise = ["{A}"]\n')
     site.done("topology", "apply")
     before = site.directory.read_bytes(), site.version()
-    assert f"sharing.exercise[0]: {A!r} is not in the directory" in site.refused("clients", "remove", A)
+    assert f"sharing.exercise[0]: {A!r} is not in the directory" in site.refused(
+        "clients", "remove", A
+    )
     assert (site.directory.read_bytes(), site.version()) == before
 
 
@@ -289,7 +355,9 @@ def test_topology_apply_fails_when_the_broker_silently_ignores_a_change(
 
     monkeypatch.setattr(Management, "put", skipping)
     monkeypatch.setattr("admin.topology.apply.READ_BACK_ATTEMPTS", 2)
-    assert "the broker did not keep: + [commands] policy hub-shard" in site.refused("topology", "apply")
+    assert "the broker did not keep: + [commands] policy hub-shard" in site.refused(
+        "topology", "apply"
+    )
     monkeypatch.undo()
     assert len(site.done("topology", "apply")) == 1
 
@@ -315,10 +383,17 @@ def test_topology_plan_waits_for_node_disk_figures_and_fails_if_they_never_come(
     assert "disk_budget_bytes" in site.refused("topology", "plan")
 
 
-def test_a_queue_of_the_wrong_type_stops_topology_plan_and_apply_before_any_change(site: Site) -> None:
+def test_a_queue_of_the_wrong_type_stops_topology_plan_and_apply_before_any_change(
+    site: Site,
+) -> None:
     site.done("topology", "apply")
     site.api.delete("queues", "commands", "hub.parked")
-    site.api.put("queues", "commands", "hub.parked", body={"durable": True, "arguments": {"x-queue-type": "classic"}})
+    site.api.put(
+        "queues",
+        "commands",
+        "hub.parked",
+        body={"durable": True, "arguments": {"x-queue-type": "classic"}},
+    )
     version = site.version()
     site.write(A, B, NEW)
     for command in ("plan", "apply"):
@@ -326,18 +401,30 @@ def test_a_queue_of_the_wrong_type_stops_topology_plan_and_apply_before_any_chan
     assert site.version() == version and "new.in.ack" not in site.queues()
 
 
-def test_topology_apply_prints_and_audits_each_manual_edit_of_the_directory_file(site: Site) -> None:
+def test_topology_apply_prints_and_audits_each_manual_edit_of_the_directory_file(
+    site: Site,
+) -> None:
     site.done("topology", "apply")
     rule = '[[sharing.rule]]\nname = "{}"\nallow = false\nto = ["fr.fire.*"]\n'
-    text = site.directory.read_text().replace(f'id = "{B}"', f'id = "{B}"\ngroups = ["g"]\ntest = true')
+    text = site.directory.read_text().replace(
+        f'id = "{B}"', f'id = "{B}"\ngroups = ["g"]\ntest = true'
+    )
     first = site.version().number
-    for number, (more, told) in enumerate((
-        (rule.format("one") + rule.format("two"), f"~ client {B} (test, groups), + rule one, + rule two"),
-        (rule.format("two") + rule.format("one"), "~ order of the rules"),
-        (rule.format("two").replace("false", "true"), "~ rule two (allow), - rule one"),
-        ('[sharing]\nexercise = ["group:g"]\n', "- rule two, ~ sharing.exercise"),
-    ), start=first + 1):  # fmt: skip
-        site.directory.write_text(f"{text}\n{more}".replace(f"version = {first}", f"version = {number - 1}"))
+    for number, (more, told) in enumerate(
+        (
+            (
+                rule.format("one") + rule.format("two"),
+                f"~ client {B} (test, groups), + rule one, + rule two",
+            ),
+            (rule.format("two") + rule.format("one"), "~ order of the rules"),
+            (rule.format("two").replace("false", "true"), "~ rule two (allow), - rule one"),
+            ('[sharing]\nexercise = ["group:g"]\n', "- rule two, ~ sharing.exercise"),
+        ),
+        start=first + 1,
+    ):
+        site.directory.write_text(
+            f"{text}\n{more}".replace(f"version = {first}", f"version = {number - 1}")
+        )
         planned = [line.removeprefix("directory: ") for line in site.done("topology", "plan")]
         assert ", ".join(planned) == told
         assert site.done("topology", "apply") == [f"version {number} of the directory: {told}"]

@@ -1,8 +1,9 @@
-"""Commands that die between two of their requests to the broker: nobody else notices, and the next command finishes.
+"""Commands that die between two of their requests to the broker: nobody else notices, and the next
+command finishes.
 
-The law: whoever was on the hub before and is not the command's subject sends and receives as ever, from the same
-connections; the same command once more does the rest, and leaves nothing to change; whatever was confirmed meanwhile
-arrives or is reported.
+The law: whoever was on the hub before and is not the command's subject sends and receives as ever,
+from the same connections; the same command once more does the rest, and leaves nothing to change;
+whatever was confirmed meanwhile arrives or is reported.
 """
 
 import itertools
@@ -39,20 +40,26 @@ _numbers = itertools.count(1)
 
 
 def arrives(payload: bytes, recipient: Party) -> None:
-    """What comes before it is a marked copy: a router that was just started shares out its queues."""
+    """What comes before it is a marked copy: a router that was just started shares out its
+    queues."""
     while (arrived := recipient.take("message")).body != payload:
         assert is_marked(arrived), arrived.body
 
 
 class Stage:
-    """A hub with two vhosts and a running router. `sent` has what the witness and the subjects sent to each other, by
-    vhost and distributionID, until it is found."""
+    """A hub with two vhosts and a running router. `sent` has what the witness and the subjects sent
+    to each other, by vhost and distributionID, until it is found.
+    """
 
     def __init__(self, hub: Hub, cutter: Cutter) -> None:
         self.hub, self._cutter = hub, cutter
         self.sent: dict[str, str] = {}
         self._subjects: list[str] = []
-        self._residents = {(vhost, client.id): self._party(client, vhost) for vhost in VHOSTS for client in RESIDENTS}
+        self._residents = {
+            (vhost, client.id): self._party(client, vhost)
+            for vhost in VHOSTS
+            for client in RESIDENTS
+        }
 
     def close(self) -> None:
         for party in self._residents.values():
@@ -69,8 +76,13 @@ class Stage:
     def write(self, *changed: Client, without: str = "") -> None:
         """These clients into the file, in their places or at its end."""
         new = {client.id: client for client in changed}
-        there = [new.pop(client.id, client) for client in read_directory(self.hub.folder / "clients.toml")]
-        self.hub.write_clients([client for client in (*there, *new.values()) if client.id != without])
+        there = [
+            new.pop(client.id, client)
+            for client in read_directory(self.hub.folder / "clients.toml")
+        ]
+        self.hub.write_clients(
+            [client for client in (*there, *new.values()) if client.id != without]
+        )
 
     def forget(self) -> None:
         """Takes all but the residents off the hub, with what a client leaves for a day."""
@@ -79,9 +91,13 @@ class Stage:
             writer.lock()
             now = writer.read()
             assert now is not None
-            clients = tuple(client for client in now.content.clients if not client.id.startswith(SUBJECTS))
+            clients = tuple(
+                client for client in now.content.clients if not client.id.startswith(SUBJECTS)
+            )
             content = replace(now.content, clients=clients)
-            writer.write(replace(now, number=now.number + 1, content=content, former=(), changes=()))
+            writer.write(
+                replace(now, number=now.number + 1, content=content, former=(), changes=())
+            )
             for vhost in VHOSTS:
                 for queue in api.get("queues", vhost):
                     if queue["name"].removeprefix(DISPATCH_PREFIX).startswith(SUBJECTS):
@@ -92,18 +108,24 @@ class Stage:
 
     def _party(self, client: Client, vhost: str) -> Party:
         cluster = self.hub.cluster
-        return Party(client, (cluster.address, cluster.amqp_port, vhost, secret_of(cluster, client.id)), self.hub.pack)
+        return Party(
+            client,
+            (cluster.address, cluster.amqp_port, vhost, secret_of(cluster, client.id)),
+            self.hub.pack,
+        )
 
     # ---- what becomes of messages ----------------------------------------------------------------
 
     def residents_work(self) -> None:
-        """From connections that are open since the beginning. They send on both vhosts, and receive on the first."""
+        """From connections that are open since the beginning. They send on both vhosts, and receive
+        on the first."""
         for vhost, (one, other) in itertools.product(VHOSTS, itertools.permutations(RESIDENTS[:2])):
             sender = self._residents[vhost, one.id]
             arrives(sender.send(sender.message(other.id)), self._residents[ONE, other.id])
 
     def to_and_fro(self, *subjects: Client) -> None:
-        """The witness writes to each of them on each vhost, and each to the witness, as far as the broker lets it."""
+        """The witness writes to each of them on each vhost, and each to the witness, as far as the
+        broker lets it."""
         for vhost, subject in itertools.product(VHOSTS, subjects):
             self._subjects.append(subject.id)
             witness = self._residents[vhost, WITNESS.id]
@@ -124,17 +146,28 @@ class Stage:
         self.sent[body["distributionID"]] = f"{vhost}: {what}"
 
     def all_found(self, removed: Sequence[Client] = ()) -> None:
-        """Each message is in an inbox that somebody may read, or its sender has a report about it."""
+        """Each message is in an inbox that somebody may read, or its sender has a report about
+        it."""
         gone = {client.id for client in removed}
-        clients = [WITNESS.id, *(client for client in dict.fromkeys(self._subjects) if client not in gone)]
+        clients = [
+            WITNESS.id,
+            *(client for client in dict.fromkeys(self._subjects) if client not in gone),
+        ]
         cluster, admin = self.hub.cluster, self.hub.cluster.admin_user
         with ExitStack() as stack:
             inboxes = []
             for vhost in VHOSTS:
-                amqp = Amqp(cluster.address, cluster.amqp_port, vhost, admin, secret_of(cluster, admin))
+                amqp = Amqp(
+                    cluster.address, cluster.amqp_port, vhost, admin, secret_of(cluster, admin)
+                )
                 stack.enter_context(amqp)
                 queues = {queue["name"] for queue in self.hub.management.get("queues", vhost)}
-                inboxes += [(amqp, name) for client in clients for name in all_inboxes(client) if name in queues]
+                inboxes += [
+                    (amqp, name)
+                    for client in clients
+                    for name in all_inboxes(client)
+                    if name in queues
+                ]
             wait_until("all is found", lambda: self._found(inboxes))
 
     def _found(self, inboxes: Sequence[tuple[Amqp, str]]) -> bool:
@@ -143,7 +176,11 @@ class Stage:
             while (arrived := amqp.get(inbox)) is not None:
                 body = json.loads(arrived.body)
                 is_report = body["senderID"] == "fr.health.hub"
-                reference = error_of(body)["referencedDistributionID"] if is_report else body["distributionID"]
+                reference = (
+                    error_of(body)["referencedDistributionID"]
+                    if is_report
+                    else body["distributionID"]
+                )
                 self.sent.pop(reference, None)
                 amqp.ack(arrived)
         return not self.sent
@@ -153,7 +190,10 @@ class Stage:
 def stage(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
     folder = tmp_path_factory.mktemp("cut")
     others, room = [{"name": TWO, "pack": "v3"}], {"disk_budget_bytes": 4096 * MIB}
-    with Hub(cluster, folder, RESIDENTS, vhost=ONE, other_vhosts=others, topology=room) as hub, Cutter() as cutter:
+    with (
+        Hub(cluster, folder, RESIDENTS, vhost=ONE, other_vhosts=others, topology=room) as hub,
+        Cutter() as cutter,
+    ):
         made = Stage(hub, cutter)
         made.succeeds("topology", "apply")
         try:
@@ -179,7 +219,9 @@ class Cuts:
         if self._nightly:
             return list(range(1, last + 1, -(-last // most_by_night)))
         written = whole.requests.index(VERSION_WRITTEN) + 1
-        return sorted({written, (written + last) // 2, written // 2}, key=lambda cut: cut < written)[:most]
+        return sorted(
+            {written, (written + last) // 2, written // 2}, key=lambda cut: cut < written
+        )[:most]
 
 
 @pytest.fixture
@@ -240,7 +282,9 @@ def test_an_interrupted_client_command_harms_no_other_client_and_can_be_complete
     stage.hub.nothing_waits()
 
 
-def test_an_interrupted_topology_apply_harms_no_other_client_and_can_be_completed(stage: Stage, cuts: Cuts) -> None:
+def test_an_interrupted_topology_apply_harms_no_other_client_and_can_be_completed(
+    stage: Stage, cuts: Cuts
+) -> None:
     """A client added, one removed, one renamed, one blocked, one taken off a vhost."""
 
     def changed() -> list[Client]:
@@ -266,7 +310,10 @@ class Fresh:
     def __init__(self, cluster: LocalCluster, folder: Path, cutter: Cutter) -> None:
         clients = [Client(f"fr.health.fresh.{name}") for name in "ab"]
         port = cluster.ports.watch_http  # the other hub has its own
-        self.hub, self._cutter = Hub(cluster, folder, clients, vhost="fresh", http={"port": port}), cutter
+        self.hub, self._cutter = (
+            Hub(cluster, folder, clients, vhost="fresh", http={"port": port}),
+            cutter,
+        )
         self.hub.http_port = port
 
     def run(self, after: int = 0) -> Ended:
@@ -281,11 +328,25 @@ class Fresh:
     def state(self) -> dict[str, list[str]]:
         """All that the broker has for it, but for the numbers."""
         api, vhost = self.hub.management, self.hub.vhost
-        paths: list[tuple[str, ...]] = [(kind, vhost) for kind in ("exchanges", "queues", "bindings", "policies")]
+        paths: list[tuple[str, ...]] = [
+            (kind, vhost) for kind in ("exchanges", "queues", "bindings", "policies")
+        ]
         paths += [("vhosts", vhost, kind) for kind in ("permissions", "topic-permissions")]
-        kept = ("name", "arguments", "source", "destination", "routing_key", "definition", "user", "write", "read")
+        kept = (
+            "name",
+            "arguments",
+            "source",
+            "destination",
+            "routing_key",
+            "definition",
+            "user",
+            "write",
+            "read",
+        )
         return {
-            "/".join(path): sorted(json.dumps([each.get(key) for key in kept]) for each in api.get(*path))
+            "/".join(path): sorted(
+                json.dumps([each.get(key) for key in kept]) for each in api.get(*path)
+            )
             for path in paths
         }
 

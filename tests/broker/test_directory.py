@@ -1,4 +1,5 @@
-"""The clients directory of a running hub: a sharing policy in force, a client put on the hub and taken off again."""
+"""The clients directory of a running hub: a sharing policy in force, a client put on the hub and
+taken off again."""
 
 import json
 from collections.abc import Iterator
@@ -35,7 +36,10 @@ VHOST = "directory"
 
 @pytest.fixture(scope="module")
 def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
-    with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=VHOST) as made, removed_afterwards(made):
+    with (
+        Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=VHOST) as made,
+        removed_afterwards(made),
+    ):
         with (made.folder / "clients.toml").open("a") as file:
             file.write(POLICY)
         made.apply()
@@ -47,7 +51,16 @@ def test_a_use_case_denied_by_a_sharing_rule_is_refused_with_501_and_counted(hub
     a2, s, a = hub.party(A2), hub.party(S), hub.party(A)
     case = a2.message(s)
     a2.send(case)
-    a2.reported(501, case["distributionID"], "cases-stay", "RC-EDA", A2, S, "politique de partage", "sharing policy")
+    a2.reported(
+        501,
+        case["distributionID"],
+        "cases-stay",
+        "RC-EDA",
+        A2,
+        S,
+        "politique de partage",
+        "sharing policy",
+    )
     hub.wait_metric("hubex_sharing_refusals_total", 1.0, rule="cases-stay")
     refused = hub.wait_event("refused", distribution_id=case["distributionID"])
     assert (refused["rule"], refused["status_code"]) == ("cases-stay", 501)
@@ -68,14 +81,18 @@ def test_exercise_messages_pass_only_between_the_listed_clients(hub: Hub) -> Non
     for sender, recipient in ((a, a2), (a2, a)):
         sent = exercise(sender, recipient)
         sender.send(sent)
-        sender.reported(501, str(sent["distributionID"]), "Exercise", "exercice", sender.id, recipient.id)
+        sender.reported(
+            501, str(sent["distributionID"]), "Exercise", "exercice", sender.id, recipient.id
+        )
     hub.wait_metric("hubex_sharing_refusals_total", 2.0, rule="exercise")
     a.send(exercise(a, b))
     assert b"<distributionStatus>Exercise<" in b.take("message").body
     hub.quiet(a, a2, b)
 
 
-def test_an_invalid_sharing_policy_is_rejected_and_the_previous_one_stays_in_force(hub: Hub) -> None:
+def test_an_invalid_sharing_policy_is_rejected_and_the_previous_one_stays_in_force(
+    hub: Hub,
+) -> None:
     file = hub.folder / "clients.toml"
     text = file.read_text()
     a2, s = hub.party(A2), hub.party(S)
@@ -95,7 +112,7 @@ def test_an_invalid_sharing_policy_is_rejected_and_the_previous_one_stays_in_for
     hub.quiet(a2, s)
 
 
-# ---- one command to come, one to go ---------------------------------------------------------------
+# ---- one command to come, one to go --------------------------------------------------------------
 
 
 def clients(hub: Hub, *arguments: str) -> str:
@@ -122,10 +139,14 @@ def test_clients_add_and_clients_remove_change_a_running_hub_and_are_audited(hub
     assert (hub.folder / "clients.toml").read_text() == text
 
     def listed(client_id: str) -> str:
-        return next(line for line in clients(hub, "list").splitlines() if line.startswith(client_id + " "))
+        return next(
+            line for line in clients(hub, "list").splitlines() if line.startswith(client_id + " ")
+        )
 
     wait_until("the broker tells of the connection", lambda: "not connected" not in listed(NEW))
-    assert "127.0.0.1:" in listed(NEW) and "Pika Python" in listed(NEW), "from where, and with what it says it is"
+    assert "127.0.0.1:" in listed(NEW) and "Pika Python" in listed(NEW), (
+        "from where, and with what it says it is"
+    )
     hub.disconnect()
     hub.quiet(hub.party(A))
     assert f"- user {NEW}" in clients(hub, "remove", NEW)

@@ -1,5 +1,6 @@
-"""The clients directory where not all is as it should be: many who change it at once, old files, the hub of an older
-release, a newer release's version, a broker that was made anew."""
+"""The clients directory where not all is as it should be: many who change it at once, old files,
+the hub of an older release, a newer release's version, a broker that was made anew.
+"""
 
 import json
 import threading
@@ -28,7 +29,9 @@ VHOST = "directory/changes"
 class Sites:
     """Folders of several operators of one hub."""
 
-    def __init__(self, cluster: LocalCluster, folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    def __init__(
+        self, cluster: LocalCluster, folder: Path, capsys: pytest.CaptureFixture[str]
+    ) -> None:
         self._cluster, self._folder, self._capsys = cluster, folder, capsys
         self.made: list[Site] = []
 
@@ -42,7 +45,9 @@ class Sites:
 
 
 @pytest.fixture
-def sites(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Sites]:
+def sites(
+    cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> Iterator[Sites]:
     made = Sites(cluster, tmp_path, capsys)
     yield made
     for site in made.made:
@@ -58,16 +63,27 @@ def site(sites: Sites) -> Site:
     return made
 
 
-# ---- several who change it ------------------------------------------------------------------------
+# ---- several who change it -----------------------------------------------------------------------
 
 
-def test_ten_concurrent_directory_changes_from_two_machines_are_all_kept(site: Site, sites: Sites) -> None:
+def test_ten_concurrent_directory_changes_from_two_machines_are_all_kept(
+    site: Site, sites: Sites
+) -> None:
     other = sites.another()
     other.done("topology", "apply", "--take")
     first = site.version().number
-    commands = [("clients", "add", f"{PREFIX}s{n}", "--vhost", VHOST, "--config", str(site.file)) for n in range(4)]
-    commands += [("clients", "add", f"{PREFIX}o{n}", "--vhost", VHOST, "--config", str(other.file)) for n in range(4)]
-    removals = [("clients", "remove", client, "--config", str(each.file)) for client, each in ((A, site), (B, other))]
+    commands = [
+        ("clients", "add", f"{PREFIX}s{n}", "--vhost", VHOST, "--config", str(site.file))
+        for n in range(4)
+    ]
+    commands += [
+        ("clients", "add", f"{PREFIX}o{n}", "--vhost", VHOST, "--config", str(other.file))
+        for n in range(4)
+    ]
+    removals = [
+        ("clients", "remove", client, "--config", str(each.file))
+        for client, each in ((A, site), (B, other))
+    ]
     with Cutter() as cutter:
         for ended in cutter.run_at_once(*commands, *removals):
             assert ended.code == 0, ended.text
@@ -77,17 +93,23 @@ def test_ten_concurrent_directory_changes_from_two_machines_are_all_kept(site: S
 
     for where, own in ((site, "s"), (other, "o")):
         there = {client.id.removeprefix(PREFIX) for client in read_directory(where.directory)}
-        assert {name for name in wanted if name[0] == own} <= there, "each file has what its own commands did"
+        assert {name for name in wanted if name[0] == own} <= there, (
+            "each file has what its own commands did"
+        )
         where.done("topology", "apply", "--take")
         assert site.version().number == first + 10
-        assert sorted(client.id.removeprefix(PREFIX) for client in read_directory(where.directory)) == wanted
+        assert (
+            sorted(client.id.removeprefix(PREFIX) for client in read_directory(where.directory))
+            == wanted
+        )
         assert where.done("topology", "plan") == ["nothing to change"]
 
 
 def test_a_command_that_has_lost_the_directory_lock_changes_nothing(
     site: Site, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As one that was suspended: the broker ends its connection, and another command may change the same client."""
+    """As one that was suspended: the broker ends its connection, and another command may change the
+    same client."""
 
     def cut() -> Person:
         cluster.ctl("close_all_user_connections", cluster.admin_user, "suspended")
@@ -99,7 +121,9 @@ def test_a_command_that_has_lost_the_directory_lock_changes_nothing(
     assert (site.rights("a"), site.version()) == (rights, version)
 
 
-def test_an_outdated_directory_file_is_refused_unless_merged_or_forced(site: Site, sites: Sites) -> None:
+def test_an_outdated_directory_file_is_refused_unless_merged_or_forced(
+    site: Site, sites: Sites
+) -> None:
     other, first = sites.another(), site.version().number
     other.done("clients", "block", A)
     other.done("clients", "add", PREFIX + "c", "--vhost", VHOST)
@@ -109,31 +133,47 @@ def test_an_outdated_directory_file_is_refused_unless_merged_or_forced(site: Sit
         site.directory.write_text(text)
         for command in ("plan", "apply"):
             told = site.refused("topology", command)
-            assert A in told and f"{PREFIX}c" in told and " changed " in told and " UTC" in told and B not in told
+            assert (
+                A in told
+                and f"{PREFIX}c" in told
+                and " changed " in told
+                and " UTC" in told
+                and B not in told
+            )
         assert site.directory.read_text() == text and site.version().number == first + 2
     site.directory.write_text(f'{old}\n# mine\n[[client]]\nid = "{PREFIX}mine"\n')
     assert site.done("topology", "plan", "--take") == site.done("topology", "plan", "--take") != []
     site.done("topology", "apply", "--take")
     assert site.clients() == ["a", "b", "c", "mine"] and site.version().content.clients[0].blocked
-    assert "# mine" in site.directory.read_text() and site.done("topology", "plan") == ["nothing to change"]
+    assert "# mine" in site.directory.read_text() and site.done("topology", "plan") == [
+        "nothing to change"
+    ]
     site.directory.write_text(old)
     site.done("topology", "apply", "--replace")
     assert site.clients() == ["a", "b"] and site.version().content.clients[0].blocked
 
 
-def test_an_edit_made_to_the_directory_file_during_apply_is_kept_for_the_next_apply(site: Site) -> None:
+def test_an_edit_made_to_the_directory_file_during_apply_is_kept_for_the_next_apply(
+    site: Site,
+) -> None:
     """For the next apply."""
-    site.directory.write_text(site.directory.read_text().replace(f'id = "{B}"', f'id = "{B}"\neditor = "X"'))
+    site.directory.write_text(
+        site.directory.read_text().replace(f'id = "{B}"', f'id = "{B}"\neditor = "X"')
+    )
     with Writer(site.config, print) as writer:
         writer.lock()
         applying = threading.Thread(target=site.done, args=("topology", "apply"))
         applying.start()
         applying.join(1.0)
-        site.directory.write_text(site.directory.read_text() + f'\n[[client]]\nid = "{PREFIX}late"\n')
+        site.directory.write_text(
+            site.directory.read_text() + f'\n[[client]]\nid = "{PREFIX}late"\n'
+        )
     applying.join()
     assert site.clients() == ["a", "b"] and site.version().content.clients[1].editor == "X"
     file = read_directory_file(site.directory)
-    assert file.version == site.version().number and [client.id for client in file.content.clients] == [
+    assert file.version == site.version().number and [
+        client.id for client in file.content.clients
+    ] == [
         A,
         B,
         PREFIX + "late",
@@ -162,7 +202,8 @@ def test_a_command_waiting_for_the_directory_lock_says_so_and_eventually_times_o
 
 def test_the_directory_lock_is_released_at_once_when_its_holder_is_killed(site: Site) -> None:
     with Cutter() as cutter:
-        killed = cutter.run("topology", "apply", "--config", str(site.file), after=1)  # which is the lock
+        # Which is the lock.
+        killed = cutter.run("topology", "apply", "--config", str(site.file), after=1)
         assert killed.code == CUT
         again = cutter.run("topology", "apply", "--config", str(site.file))
     assert (again.code, again.text) == (0, "nothing to change\n"), "and nobody waited"
@@ -176,7 +217,9 @@ def test_a_command_run_with_an_outdated_file_does_not_remove_a_newer_vhost(sites
     assert tuple(vhost.name for vhost in both.version().content.vhosts) == both.vhosts
     assert both.clients() == ["a", "b", "c"] and set(both.rights("a")) == set(both.vhosts)
     assert f"{PREFIX}c was added since" in both.refused("topology", "apply")
-    assert one.done("topology", "plan") == ["nothing to change"], "its file has got the other vhost too"
+    assert one.done("topology", "plan") == ["nothing to change"], (
+        "its file has got the other vhost too"
+    )
 
 
 def test_one_topology_apply_adds_a_vhost_and_removes_a_client(site: Site) -> None:
@@ -192,10 +235,12 @@ def test_an_administrator_without_rights_on_the_hub_vhost_is_told_to_get_them(si
     site.api.delete("permissions", site.own_vhost, site.config.management.user)
     for command in ("plan", "apply"):
         told = site.refused("topology", command)
-        assert told.startswith(f"'hubex-admin' may not enter the vhost '{site.own_vhost}': give it all rights")
+        assert told.startswith(
+            f"'hubex-admin' may not enter the vhost '{site.own_vhost}': give it all rights"
+        )
 
 
-# ---- what other releases and accidents leave ------------------------------------------------------
+# ---- what other releases and accidents leave -----------------------------------------------------
 
 
 def older(site: Site) -> None:
@@ -208,13 +253,17 @@ def is_new(site: Site) -> bool:
     return site.done("topology", "plan") == ["nothing to change"]
 
 
-def test_topology_apply_adopts_the_broker_of_an_older_release_with_all_its_clients(site: Site, sites: Sites) -> None:
+def test_topology_apply_adopts_the_broker_of_an_older_release_with_all_its_clients(
+    site: Site, sites: Sites
+) -> None:
     rights = site.api.get("permissions")
     older(site)
     stranger = sites.another()
     stranger.write(A)
     for command in (("topology", "apply"), ("clients", "add", PREFIX + "c", "--vhost", VHOST)):
-        assert f"client {B}: is on the broker, and not in the directory here" in stranger.refused(*command)
+        assert f"client {B}: is on the broker, and not in the directory here" in stranger.refused(
+            *command
+        )
     assert "hubex topology apply" in site.refused("clients", "remove", B)
     site.done("topology", "apply")
     assert site.clients() == ["a", "b"] and is_new(site)
@@ -228,7 +277,9 @@ def test_a_client_command_also_adopts_the_broker_of_an_older_release(site: Site)
     assert site.version().content.clients[0].blocked and is_new(site)
 
 
-def test_an_interrupted_adoption_of_an_older_broker_is_completed_by_the_next_apply(site: Site) -> None:
+def test_an_interrupted_adoption_of_an_older_broker_is_completed_by_the_next_apply(
+    site: Site,
+) -> None:
     older(site)
     with Cutter() as cutter:
         arguments = ("topology", "apply", "--config", str(site.file))
@@ -239,11 +290,18 @@ def test_an_interrupted_adoption_of_an_older_broker_is_completed_by_the_next_app
 
 
 def admin(cluster: LocalCluster, vhost: str = VHOST) -> Amqp:
-    return Amqp(cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password)
+    return Amqp(
+        cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password
+    )
 
 
-def test_commands_refuse_to_change_a_directory_written_by_a_newer_release(site: Site, cluster: LocalCluster) -> None:
-    newer = json.loads(msgspec.json.encode(site.version())) | {"number": 2, "key_of_a_newer_release": True}
+def test_commands_refuse_to_change_a_directory_written_by_a_newer_release(
+    site: Site, cluster: LocalCluster
+) -> None:
+    newer = json.loads(msgspec.json.encode(site.version())) | {
+        "number": 2,
+        "key_of_a_newer_release": True,
+    }
     with admin(cluster, site.own_vhost) as amqp:
         amqp.publish("", names.DIRECTORY, json.dumps(newer).encode(), Properties(delivery_mode=2))
         assert amqp.confirm()
@@ -263,7 +321,9 @@ def test_commands_refuse_to_change_a_directory_written_by_a_newer_release(site: 
 
 
 @pytest.mark.parametrize("lost", [names.DIRECTORY, names.DIRECTORY_COPY])
-def test_topology_apply_stores_the_version_again_if_only_the_stream_or_its_copy_is_lost(site: Site, lost: str) -> None:
+def test_topology_apply_stores_the_version_again_if_only_the_stream_or_its_copy_is_lost(
+    site: Site, lost: str
+) -> None:
     site.done("clients", "block", A)
     before = site.version()
     site.api.delete("queues", site.own_vhost, lost)
@@ -283,7 +343,10 @@ def test_topology_apply_recreates_a_lost_directory_stream_from_the_file(
     site.api.delete("queues", site.own_vhost, names.DIRECTORY_COPY)
     if is_there:
         site.api.put(
-            "queues", site.own_vhost, names.DIRECTORY, body={"durable": True, "arguments": stream["arguments"]}
+            "queues",
+            site.own_vhost,
+            names.DIRECTORY,
+            body={"durable": True, "arguments": stream["arguments"]},
         )
         monkeypatch.setattr("router.directory.reader.ANSWER_SECONDS", 1.0)
     assert any(line.startswith("the directory was lost") for line in site.done("topology", "apply"))

@@ -1,4 +1,5 @@
-"""The directory loses no edit or block; `test` changes only over empty inboxes (docs/delivery.md#the-directory)."""
+"""The directory loses no edit or block; `test` changes only over empty inboxes
+(docs/delivery.md#the-directory)."""
 
 import shutil
 from collections.abc import Iterator
@@ -24,7 +25,9 @@ RULE = '\n[[sharing.rule]]\nname = "{}"\nallow = {}\nto = ["' + B + '"]\n'
 
 
 @pytest.fixture
-def site(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[Site]:
+def site(
+    cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> Iterator[Site]:
     """A hub with A and B, which are real and on two vhosts."""
     made = Site(cluster, tmp_path, capsys, PREFIX, ONE, TWO)
     made.write(A, B)
@@ -34,7 +37,9 @@ def site(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[st
 
 
 @pytest.fixture
-def other(site: Site, cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Site:
+def other(
+    site: Site, cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> Site:
     """Another operator's folder, with a copy of the file."""
     (tmp_path / "other").mkdir()
     made = Site(cluster, tmp_path / "other", capsys, PREFIX, ONE, TWO)
@@ -44,7 +49,10 @@ def other(site: Site, cluster: LocalCluster, tmp_path: Path, capsys: pytest.Capt
 
 def edit(site: Site, client_id: str, **keys: Any) -> None:
     clients = read_directory(site.directory)
-    write_directory(site.directory, [replace(each, **keys) if each.id == client_id else each for each in clients])
+    write_directory(
+        site.directory,
+        [replace(each, **keys) if each.id == client_id else each for each in clients],
+    )
 
 
 def append(site: Site, text: str) -> None:
@@ -56,7 +64,9 @@ def in_force(site: Site, client_id: str) -> Client:
 
 
 def admin(cluster: LocalCluster, vhost: str) -> Amqp:
-    return Amqp(cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password)
+    return Amqp(
+        cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password
+    )
 
 
 def deliver(amqp: Amqp, inbox: str) -> None:
@@ -79,7 +89,11 @@ def test_topology_apply_with_the_take_option_merges_concurrent_edits_and_refuses
     edit(site, A, blocked=True)
     append(site, RULE.format("mine", "false"))
     assert f"into the file: ~ client {A} (editor)" in site.done("topology", "apply", "--take")
-    assert (in_force(site, A).editor, in_force(site, A).blocked, site.rights("a")) == ("Y", True, {})
+    assert (in_force(site, A).editor, in_force(site, A).blocked, site.rights("a")) == (
+        "Y",
+        True,
+        {},
+    )
     assert [rule.name for rule in site.version().content.sharing.rule] == ["theirs", "mine"]
     assert site.done("topology", "plan") == ["nothing to change"]
 
@@ -90,11 +104,16 @@ def test_topology_apply_with_the_take_option_merges_concurrent_edits_and_refuses
     for command in ("plan", "apply"):
         told = other.refused("topology", command, "--take")
         assert f'{B}, editor: the file has "Z", the hub has "X" (last changed by ' in told
-        assert 'order of the rules: the file has ["theirs", "open"], the hub has ["theirs", "mine"]' in told
+        assert (
+            'order of the rules: the file has ["theirs", "open"], the hub has ["theirs", "mine"]'
+            in told
+        )
     assert (other.directory.read_text(), site.version()) == before
 
 
-def test_an_outdated_directory_file_does_not_unblock_a_blocked_client(site: Site, other: Site) -> None:
+def test_an_outdated_directory_file_does_not_unblock_a_blocked_client(
+    site: Site, other: Site
+) -> None:
     """Its login goes on acting for another client, so the login's rights alone do not tell."""
     for client in (A, B):
         edit(site, client, logins=(LOGIN,))
@@ -103,7 +122,10 @@ def test_an_outdated_directory_file_does_not_unblock_a_blocked_client(site: Site
     site.done("clients", "block", A)
     rights = site.rights("login")
     assert rights
-    assert any(line.startswith(f"{A} is blocked: ") for line in site.done("clients", "add", A, "--vhost", ONE))
+    assert any(
+        line.startswith(f"{A} is blocked: ")
+        for line in site.done("clients", "add", A, "--vhost", ONE)
+    )
     for is_lost, *command in (
         (False, "topology", "apply", "--replace"),
         (True, "topology", "apply"),
@@ -114,7 +136,9 @@ def test_an_outdated_directory_file_does_not_unblock_a_blocked_client(site: Site
         other.directory.write_text(old)
         if is_lost:
             lose_directory(site)
-        assert any(line.startswith(f"{A} stays blocked: ") for line in other.done(*map(str, command))), command
+        assert any(
+            line.startswith(f"{A} stays blocked: ") for line in other.done(*map(str, command))
+        ), command
         assert in_force(site, A).blocked and site.rights("login") == rights
         assert [each.blocked for each in read_directory(other.directory)] == [True, False]
 
@@ -132,7 +156,9 @@ def test_a_client_with_reports_disabled_can_move_vhost_without_an_info_consumer(
     site.done("topology", "apply")
     with admin(cluster, TWO) as amqp:
         amqp.consume(Client(A).inbox(names.MESSAGE))
-        assert f"nobody reads {Client(A).inbox(names.ACK)} in" in site.refused("clients", "move", A, "--to", TWO)
+        assert f"nobody reads {Client(A).inbox(names.ACK)} in" in site.refused(
+            "clients", "move", A, "--to", TWO
+        )
         amqp.consume(Client(A).inbox(names.ACK))
         site.done("clients", "move", A, "--to", TWO)
     assert in_force(site, A).receives_on(TWO)
@@ -146,13 +172,21 @@ def test_a_client_switches_between_test_and_real_only_when_its_inboxes_are_empty
         deliver(amqp, inbox)
         edit(site, A, test=True)
         for command in (("plan",), ("apply",), ("apply", "--force", "--replace")):
-            assert f"it was a real client and [{TWO}] {inbox} holds 1 messages" in site.refused("topology", *command)
+            assert f"it was a real client and [{TWO}] {inbox} holds 1 messages" in site.refused(
+                "topology", *command
+            )
         edit(site, A, test=False)
         site.done("clients", "remove", A, "--force")
-        assert f"{inbox} holds 1 messages" in site.refused("clients", "add", A, "--test", "--vhost", ONE)
+        assert f"{inbox} holds 1 messages" in site.refused(
+            "clients", "add", A, "--test", "--vhost", ONE
+        )
         assert amqp.take(inbox) is not None
     site.done("clients", "add", A, "--test", "--vhost", ONE)
-    assert in_force(site, A).test and site.rights("a") and site.done("topology", "plan") == ["nothing to change"]
+    assert (
+        in_force(site, A).test
+        and site.rights("a")
+        and site.done("topology", "plan") == ["nothing to change"]
+    )
 
 
 def test_an_unacked_inbox_message_prevents_a_test_client_from_becoming_real(
@@ -162,7 +196,10 @@ def test_an_unacked_inbox_message_prevents_a_test_client_from_becoming_real(
     site.done("clients", "add", C, "--test", "--vhost", ONE)
     site.api.put("users", C, body={"password": "secret", "tags": ""})
     inbox, audit = Client(C).inbox(names.MESSAGE), apply._audit
-    with admin(cluster, ONE) as amqp, Amqp(cluster.address, cluster.amqp_port, ONE, C, "secret") as reader:
+    with (
+        admin(cluster, ONE) as amqp,
+        Amqp(cluster.address, cluster.amqp_port, ONE, C, "secret") as reader,
+    ):
 
         def deliver_late(*arguments: Any) -> None:
             deliver(amqp, inbox)
@@ -171,6 +208,10 @@ def test_an_unacked_inbox_message_prevents_a_test_client_from_becoming_real(
 
         monkeypatch.setattr(apply, "_audit", deliver_late)
         edit(site, C, test=False)
-        assert f"it was a test client and [{ONE}] {inbox} holds 1 messages" in site.refused("topology", "apply")
+        assert f"it was a test client and [{ONE}] {inbox} holds 1 messages" in site.refused(
+            "topology", "apply"
+        )
     edit(site, C, test=True)
-    assert in_force(site, C).test and site.done("topology", "plan") == ["nothing to change"], "it is open again"
+    assert in_force(site, C).test and site.done("topology", "plan") == ["nothing to change"], (
+        "it is open again"
+    )

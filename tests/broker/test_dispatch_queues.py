@@ -1,4 +1,5 @@
-"""Each client has a dispatch queue of its own. It comes and goes with its client, and its trouble is nobody else's."""
+"""Each client has a dispatch queue of its own. It comes and goes with its client, and its trouble
+is nobody else's."""
 
 import os
 import signal
@@ -43,7 +44,8 @@ def test_adding_and_removing_a_client_under_traffic_needs_no_restart_and_loses_n
         newcomer, recipient = hub.party(NEW), hub.party(TWIN)
         recipient.receives(newcomer.send(newcomer.message(recipient)))
 
-        # The router stands still, so that the last messages are in the queue when their client is removed.
+        # The router stands still, so that the last messages are in the queue when their client is
+        # removed.
         queue = newcomer.client.dispatch_queue
         with standing_still(processes):
             last_messages = [newcomer.publish(newcomer.message(recipient)) for _ in range(200)]
@@ -51,7 +53,9 @@ def test_adding_and_removing_a_client_under_traffic_needs_no_restart_and_loses_n
             newcomer.close()
             hub.write_clients(residents)
             hub.bench.apply()
-        assert [arrived.body for arrived in recipient.take_many("message", len(last_messages))] == last_messages
+        assert [
+            arrived.body for arrived in recipient.take_many("message", len(last_messages))
+        ] == last_messages
         assert queue in hub.dispatch_queues(), "a former client keeps its queue for a day"
     verdict = of_resident.verdict()
     assert verdict.ok and verdict.in_order and verdict.marked_duplicates == 0, verdict
@@ -60,7 +64,9 @@ def test_adding_and_removing_a_client_under_traffic_needs_no_restart_and_loses_n
     assert hub.stop() == 0 and hub.waiting() == {}
 
 
-def test_the_dispatch_queue_of_a_partner_hub_is_four_times_as_large(make_hub: Callable[..., Hub]) -> None:
+def test_the_dispatch_queue_of_a_partner_hub_is_four_times_as_large(
+    make_hub: Callable[..., Hub],
+) -> None:
     plain, partner = Client(A), Client(PARTNER, format=Format.JSON, speaks_for=("fr.fire",))
     hub = make_hub([plain, partner], topology={"disk_budget_bytes": 0})
 
@@ -68,7 +74,9 @@ def test_the_dispatch_queue_of_a_partner_hub_is_four_times_as_large(make_hub: Ca
         """The broker tells it with its statistics, which are late at times."""
         return wait_until(
             f"{client.dispatch_queue} is told with its policy",
-            lambda: hub.management.get("queues", hub.vhost, client.dispatch_queue).get("effective_policy_definition"),
+            lambda: hub.management.get("queues", hub.vhost, client.dispatch_queue).get(
+                "effective_policy_definition"
+            ),
         )
 
     usual = policy_in_force(plain)

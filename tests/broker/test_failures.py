@@ -1,5 +1,6 @@
-"""What goes wrong around the hub: bad configuration, a broker that is not there or does not let it in, a full disk, a
-full inbox; and what is done to it under load: a reload, a stop."""
+"""What goes wrong around the hub: bad configuration, a broker that is not there or does not let it
+in, a full disk, a full inbox; and what is done to it under load: a reload, a stop.
+"""
 
 import json
 import os
@@ -25,7 +26,9 @@ SENDERS = tuple(f"fr.health.samu{number:03d}" for number in range(1, 5))
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _leave_nothing(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+def _leave_nothing(
+    cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[None]:
     """The tests share a vhost, which is there as soon as one has applied its topology."""
     yield
     Hub(cluster, tmp_path_factory.mktemp("last"), vhost=VHOST).remove()
@@ -53,12 +56,16 @@ def why(hub: Hub) -> str:
 def waits_visibly(hub: Hub) -> str:
     """It is alive, not ready, and says why on its page and in its log."""
     for worker in (0, 1):
-        assert hub.wait_event("notice", name="directory_unread", worker=worker)["level"] == "warning"
+        assert (
+            hub.wait_event("notice", name="directory_unread", worker=worker)["level"] == "warning"
+        )
     told = hub.events("notice", name="directory_unread")[0]["text"]
     assert hub.get("/livez")[0] == 200
     assert hub.events("notice", name="session_ready") == []
     assert hub.events("notice", name="worker_ended") == [], "it waits, it does not die"
-    return wait_until("its page says the same", lambda: text if told in (text := why(hub)) else None)
+    return wait_until(
+        "its page says the same", lambda: text if told in (text := why(hub)) else None
+    )
 
 
 # ---- configuration -------------------------------------------------------------------------------
@@ -91,9 +98,13 @@ def test_hubex_run_reports_an_invalid_value_or_environment_variable_in_one_line(
     assert "cuont" in one_line(hub, "run", HUBEX_WORKERS__CUONT="2").lower()
 
 
-def test_topology_apply_reports_an_invalid_directory_in_one_line(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_topology_apply_reports_an_invalid_directory_in_one_line(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     hub = Hub(cluster, tmp_path, vhost=VHOST)
-    (tmp_path / "clients.toml").write_text('[[client]]\nid = "fr.health.A"\n[[client]]\nid = "hub.x"\n')
+    (tmp_path / "clients.toml").write_text(
+        '[[client]]\nid = "fr.health.A"\n[[client]]\nid = "hub.x"\n'
+    )
     line = one_line(hub, "topology", "apply")
     assert "fr.health.A" in line and "hub.x" in line
 
@@ -101,7 +112,9 @@ def test_topology_apply_reports_an_invalid_directory_in_one_line(cluster: LocalC
 # ---- the broker ----------------------------------------------------------------------------------
 
 
-def test_the_hub_waits_for_a_missing_vhost_and_starts_once_it_exists(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_hub_waits_for_a_missing_vhost_and_starts_once_it_exists(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     with Hub(cluster, tmp_path, vhost="failures-later") as hub, removed_afterwards(hub):
         hub.start(ready=False)
         text = waits_visibly(hub)
@@ -112,7 +125,9 @@ def test_the_hub_waits_for_a_missing_vhost_and_starts_once_it_exists(cluster: Lo
         assert hub.stop() == 0
 
 
-def test_the_hub_keeps_retrying_with_a_wrong_password_and_never_shows_it(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_hub_keeps_retrying_with_a_wrong_password_and_never_shows_it(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     secret = "not-the-password-4711"
     (tmp_path / "secret").write_text(secret)
     wrong = {"password_file": str(tmp_path / "secret")}
@@ -121,14 +136,21 @@ def test_the_hub_keeps_retrying_with_a_wrong_password_and_never_shows_it(cluster
         hub.start(ready=False)
         text = waits_visibly(hub)
         assert "refuses the login: wrong password" in text
-        shown = hub.log.read_text() + hub.output.read_text() + hub.get("/readyz")[1] + hub.get("/metrics")[1]
+        shown = (
+            hub.log.read_text()
+            + hub.output.read_text()
+            + hub.get("/readyz")[1]
+            + hub.get("/metrics")[1]
+        )
         assert secret not in shown
         assert hub.stop() == 0
     hub = Hub(cluster, tmp_path, vhost=VHOST, management=wrong)
     assert secret not in one_line(hub, "topology", "apply")
 
 
-def test_the_hub_waits_for_a_broker_that_is_down_at_startup(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_the_hub_waits_for_a_broker_that_is_down_at_startup(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     with Hub(cluster, tmp_path, vhost=VHOST) as hub:
         hub.apply()
         cluster.nodes[0].kill9()
@@ -150,7 +172,9 @@ def test_the_hub_waits_for_a_broker_that_is_down_at_startup(cluster: LocalCluste
 # ---- disks and limits ----------------------------------------------------------------------------
 
 
-def test_messages_are_still_routed_when_the_log_disk_is_full(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_messages_are_still_routed_when_the_log_disk_is_full(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     with Hub(cluster, tmp_path, vhost=VHOST, log={"target": "/dev/full"}) as hub:
         hub.apply()
         hub.start()
@@ -209,17 +233,23 @@ def test_each_message_to_an_overflowing_inbox_is_either_delivered_or_parked_and_
         parked: Counter[str] = Counter()
         for each in admin.take_many("hub.parked", 1000 - delivered.total()):
             assert each.headers["x-hub-reason"] == "publish_nacked"
-            assert each.headers["x-hub-history"].count("publish_nacked") == 4  # three retry queues, and the end of them
+            # Three retry queues, and the end of them.
+            assert each.headers["x-hub-history"].count("publish_nacked") == 4
             parked[json.loads(each.body)["distributionID"]] += 1
         reported: Counter[str] = Counter()
         for sender in senders:
             for report in sender.take_many("info", admin.depth(sender.inbox("info"))):
                 error = error_of(json.loads(report.body))
                 assert error["errorCode"]["statusCode"] == 500
-                assert "parked" in error["errorCause"] and "may still be delivered" in error["errorCause"]
+                assert (
+                    "parked" in error["errorCause"]
+                    and "may still be delivered" in error["errorCause"]
+                )
                 assert sent[error["referencedDistributionID"]] == sender.id
                 reported[error["referencedDistributionID"]] += 1
-        assert delivered + parked == Counter(sent.keys()), "missing, twice, or both delivered and parked"
+        assert delivered + parked == Counter(sent.keys()), (
+            "missing, twice, or both delivered and parked"
+        )
         assert reported == parked
         assert 10 <= delivered.total() < 500, "the limit did not hold"
         # The inbox has room again, and its client gets what comes.
@@ -232,7 +262,8 @@ def test_each_message_to_an_overflowing_inbox_is_either_delivered_or_parked_and_
 def test_a_message_that_expires_while_no_worker_runs_is_reported_to_its_sender(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    """A client may give it an AMQP expiration, and the broker keeps to it in the dispatch queue too."""
+    """A client may give it an AMQP expiration, and the broker keeps to it in the dispatch queue
+    too."""
     with Hub(cluster, tmp_path, vhost=VHOST) as hub:
         hub.apply()
         a, b = hub.party(A), hub.party(A2)
@@ -249,10 +280,16 @@ def test_a_message_that_expires_while_no_worker_runs_is_reported_to_its_sender(
 def test_a_full_parking_queue_causes_error_reports_and_does_not_block_other_clients(
     cluster: LocalCluster, tmp_path: Path
 ) -> None:
-    """Each message is in the inbox, parked and reported so, or reported as kept by nobody. The others do not notice."""
+    """Each message is in the inbox, parked and reported so, or reported as kept by nobody. The
+    others do not notice."""
     with Hub(cluster, tmp_path, vhost=VHOST) as hub, Policies(hub) as policies:
         hub.apply()
-        full, sender, other, b = hub.party(S), hub.party(SENDERS[0]), hub.party(SENDERS[1]), hub.party(A2)
+        full, sender, other, b = (
+            hub.party(S),
+            hub.party(SENDERS[0]),
+            hub.party(SENDERS[1]),
+            hub.party(A2),
+        )
         policies.change(full.inbox("message"), "hub-inbox", **{"max-length": 1})
         policies.change("hub.parked", "hub-parked", **{"max-length": 1})
         policies.shorten_the_delays()
@@ -263,12 +300,20 @@ def test_a_full_parking_queue_causes_error_reports_and_does_not_block_other_clie
             payload = other.send(other.message(b))
             assert b.take("message").body == payload
         kept = wait_until("each has its end", lambda: ends(hub, full, sender, len(sent)))
-        reports = [error_of(json.loads(one.body)) for one in sender.take_many("info", len(sent) - kept["inbox"])]
+        reports = [
+            error_of(json.loads(one.body))
+            for one in sender.take_many("info", len(sent) - kept["inbox"])
+        ]
         given_back = [error for error in reports if "will not be delivered" in error["errorCause"]]
         assert {error["errorCode"]["statusCode"] for error in reports} == {500}
         assert len(given_back) == len(sent) - kept["inbox"] - kept["parked"] > 0
-        found = [json.loads(one.body)["distributionID"] for one in full.take_many("message", kept["inbox"])]
-        assert sorted(found + [error["referencedDistributionID"] for error in reports]) == sorted(sent)
+        found = [
+            json.loads(one.body)["distributionID"]
+            for one in full.take_many("message", kept["inbox"])
+        ]
+        assert sorted(found + [error["referencedDistributionID"] for error in reports]) == sorted(
+            sent
+        )
         assert hub.events("notice", name="session_down") == []
         hub.quiet(sender, other, b)
         assert hub.stop() == 0
@@ -277,15 +322,22 @@ def test_a_full_parking_queue_causes_error_reports_and_does_not_block_other_clie
 
 
 def ends(hub: Hub, recipient: Party, sender: Party, sent: int) -> dict[str, int] | None:
-    """How many are in the recipient's inbox and parked, once the sender has a report about each of the others."""
+    """How many are in the recipient's inbox and parked, once the sender has a report about each of
+    the others."""
     inbox, parked = hub.admin.depth(recipient.inbox("message")), hub.admin.depth("hub.parked")
-    return {"inbox": inbox, "parked": parked} if inbox + hub.admin.depth(sender.inbox("info")) == sent else None
+    return (
+        {"inbox": inbox, "parked": parked}
+        if inbox + hub.admin.depth(sender.inbox("info")) == sent
+        else None
+    )
 
 
 # ---- under load ----------------------------------------------------------------------------------
 
 
-def test_a_client_added_under_load_sends_at_once_and_drops_no_message(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_a_client_added_under_load_sends_at_once_and_drops_no_message(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     with Hub(cluster, tmp_path, vhost="failures-newcomer") as hub, removed_afterwards(hub):
         hub.apply()
         hub.start()
@@ -301,13 +353,20 @@ def test_a_client_added_under_load_sends_at_once_and_drops_no_message(cluster: L
             wait_until("more load", lambda: load.confirmed >= before + 200)
         verdict = load.verdict()
         assert verdict.ok and verdict.in_order, verdict
-        assert (verdict.delivered, verdict.reported, verdict.marked_duplicates) == (load.confirmed, 0, 0), verdict
+        assert (verdict.delivered, verdict.reported, verdict.marked_duplicates) == (
+            load.confirmed,
+            0,
+            0,
+        ), verdict
         hub.quiet(newcomer, b, *(hub.party(sender) for sender in SENDERS))
-        # No file on the hub's machine says who is on it: a wrong one stops nobody, also not a worker that starts anew.
+        # No file on the hub's machine says who is on it: a wrong one stops nobody, also not a
+        # worker that starts anew.
         (tmp_path / "clients.toml").write_text('[[client]]\nid = "Bad Id"\n')
         for pid in [process.pid for process in tree(hub.running_pid)[1:]]:
             os.kill(pid, signal.SIGKILL)
-        wait_until("both workers are new", lambda: len(hub.events("notice", name="worker_started")) == 4)
+        wait_until(
+            "both workers are new", lambda: len(hub.events("notice", name="worker_started")) == 4
+        )
         hub.wait_ready()
         b.receives(newcomer.send(newcomer.message(b)))
         assert hub.stop() == 0

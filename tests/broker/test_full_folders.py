@@ -1,4 +1,5 @@
-"""Each folder that a hub might write to while it runs is full or read-only: every message is delivered all the same.
+"""Each folder that a hub might write to while it runs is full or read-only: every message is
+delivered all the same.
 
 The hub runs in a mount namespace of its own, so that no neighbour has less room.
 """
@@ -13,7 +14,10 @@ from deploy.local import LocalCluster
 from tests.support.hub import A2, A, Hub, S, wait_until
 from tests.support.needs import need_mounts
 
-SMALL = 'for folder in /dev/shm /var/tmp "$TMPDIR"; do mount -t tmpfs -o {} tmpfs "$folder" || exit; done'
+SMALL = (
+    'for folder in /dev/shm /var/tmp "$TMPDIR"; do mount -t tmpfs -o {} tmpfs "$folder" || exit; '
+    "done"
+)
 MOUNTS = {
     "no room": SMALL.format("size=4k"),
     "no room for a file": SMALL.format("size=4k,nr_inodes=1"),
@@ -27,7 +31,9 @@ def hub(cluster: LocalCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     need_mounts()
     (tmp_path / "own").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "own"))
-    with Hub(cluster, tmp_path, vhost="full", log={"target": str(tmp_path / "own" / "hub.log")}) as hub:
+    with Hub(
+        cluster, tmp_path, vhost="full", log={"target": str(tmp_path / "own" / "hub.log")}
+    ) as hub:
         hub.apply()
         yield hub
         hub.remove()

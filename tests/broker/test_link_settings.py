@@ -1,4 +1,5 @@
-"""A link to a partner whose certificate has a wildcard. A TLS listener stands in for the partner's broker."""
+"""A link to a partner whose certificate has a wildcard. A TLS listener stands in for the partner's
+broker."""
 
 import socket
 import ssl
@@ -14,14 +15,18 @@ from tests.support.waiting import PATIENCE_SECONDS
 PARTNER = Client("fr.fire.hub", speaks_for=("fr.fire",))
 
 
-@pytest.mark.parametrize("tls_name, connects", (("*.fire.example.org", True), ("*.police.example.org", False)))
+@pytest.mark.parametrize(
+    "tls_name, connects", (("*.fire.example.org", True), ("*.police.example.org", False))
+)
 def test_the_link_checks_the_partners_certificate_against_its_tls_name(
     make_hub: Callable[..., Hub], tls_cluster: LocalCluster, tls_name: str, connects: bool
 ) -> None:
     certificates = tls_cluster.certificates
     assert certificates is not None
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(certificates.authority.issue(f"wildcard-{connects}".lower(), ("*.fire.example.org",)))
+    context.load_cert_chain(
+        certificates.authority.issue(f"wildcard-{connects}".lower(), ("*.fire.example.org",))
+    )
     with socket.create_server(("127.0.0.1", 0)) as partner:
         partner.settimeout(PATIENCE_SECONDS)
         link = {

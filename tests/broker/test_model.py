@@ -1,4 +1,5 @@
-"""Random stories on a real hub, judged by a model (docs/how-to/contributors/run-the-tests.md#the-model-test)."""
+"""Random stories on a real hub, judged by a model
+(docs/how-to/contributors/run-the-tests.md#the-model-test)."""
 
 import faulthandler
 import secrets
@@ -16,7 +17,18 @@ from router.core.routing.crash_markers import POISON_CRASHES
 from tests.support.hub import MIB, Hub
 from tests.support.model.ledger import OWN_QUOTA_ONLY, READER_NEVER_REFUSED, Violation
 from tests.support.model.machine import NOBODY, Step, explore
-from tests.support.model.oracle import HOSTILE, INBOX_MAX_BYTES, KIB, SDIS, A, B, C, E, Inbox, Message
+from tests.support.model.oracle import (
+    HOSTILE,
+    INBOX_MAX_BYTES,
+    KIB,
+    SDIS,
+    A,
+    B,
+    C,
+    E,
+    Inbox,
+    Message,
+)
 from tests.support.model.site import WORKERS
 from tests.support.model.words import IN_TIME, NOTICE, TRACE, VERDICT
 from tests.support.model.world import LOSS_TOLD, NOTHING_WAITS, SERVED, World
@@ -30,20 +42,25 @@ BY_A_WRONG_ROUTE = {
     "a report goes where its sender reads",
     "a report is true",
 }
-"""What a wrong route breaks: a message or a report arrives in the wrong vhost, or a message is refused because it may
-not go there."""
+"""What a wrong route breaks: a message or a report arrives in the wrong vhost, or a message is
+refused because it may not go there.
+"""
 MakeWorld = Callable[..., World]
 
 
 @pytest.fixture
-def make_world(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Iterator[MakeWorld]:
-    """Return `make_world(sabotage)`, to be called once. By default the router's only fault is that poison kills it."""
+def make_world(
+    cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> Iterator[MakeWorld]:
+    """Return `make_world(sabotage)`, to be called once. By default the router's only fault is that
+    poison kills it."""
     limits = {"inbox_max_bytes": INBOX_MAX_BYTES, "disk_budget_bytes": 8192 * MIB}
     hub = Hub(cluster, tmp_path, (), vhost="model", topology=limits, workers={"count": WORKERS})
     made: list[World] = []
 
     def make(sabotage: str = "poisoned", watch_sabotage: str = "") -> World:
-        faulthandler.cancel_dump_traceback_later()  # a run may be long, and each of its waits has a deadline
+        # A run may be long, and each of its waits has a deadline.
+        faulthandler.cancel_dump_traceback_later()
         made.append(World(hub, Shell(tmp_path, capsys), sabotage, watch_sabotage))
         return made[-1]
 
@@ -52,19 +69,31 @@ def make_world(cluster: LocalCluster, tmp_path: Path, capsys: pytest.CaptureFixt
         world.close()
 
 
-def test_a_fixed_seed_scenario_using_every_model_rule_keeps_the_delivery_invariants(make_world: MakeWorld) -> None:
+def test_a_fixed_seed_scenario_using_every_model_rule_keeps_the_delivery_invariants(
+    make_world: MakeWorld,
+) -> None:
     world = make_world()
     explore(world, FIXED_SEED, tour=True)
     assert any(sent.needs_notice for sent in world.ledger.sent.values())
-    assert world.outcomes["traced as acknowledged"] and world.outcomes["judged not_acknowledging"], world.outcomes
+    assert (
+        world.outcomes["traced as acknowledged"] and world.outcomes["judged not_acknowledging"]
+    ), world.outcomes
 
 
-@pytest.mark.covers("router", "admin/topology", "admin/clients", "admin/parked", "watch", "tests/support/model")
+@pytest.mark.covers(
+    "router", "admin/topology", "admin/clients", "admin/parked", "watch", "tests/support/model"
+)
 def test_random_scenarios_from_new_seeds_keep_the_delivery_invariants(
-    make_world: MakeWorld, pytestconfig: pytest.Config, capsys: pytest.CaptureFixture[str], nightly: bool
+    make_world: MakeWorld,
+    pytestconfig: pytest.Config,
+    capsys: pytest.CaptureFixture[str],
+    nightly: bool,
 ) -> None:
     world, played = make_world(), Counter[str]()
-    minutes, given = pytestconfig.option.model_minutes or (20 if nightly else 2), pytestconfig.option.model_seed
+    minutes, given = (
+        pytestconfig.option.model_minutes or (20 if nightly else 2),
+        pytestconfig.option.model_seed,
+    )
     deadline = time.monotonic() + 60 * minutes
     seeds = iter(lambda: secrets.randbelow(10**6), None) if given is None else [given]
     for seed, tour in ((seed, tour) for seed in seeds for tour in (False, True)):
@@ -109,12 +138,17 @@ NEIGHBOURS = (
     Message(C, "v3", HOSTILE, "RS-ERROR", "Error"),
 )
 VALID = Message(HOSTILE, "v3", E, "RS-DR")
-REFUSED = replace(VALID, to=NOBODY), replace(VALID, flaw="invalid"), Message(HOSTILE, "v3", NOBODY, "RS-ERROR", "Error")
+REFUSED = (
+    replace(VALID, to=NOBODY),
+    replace(VALID, flaw="invalid"),
+    Message(HOSTILE, "v3", NOBODY, "RS-ERROR", "Error"),
+)
 ATTACKS = {
     "few refused": Step("flood", (E, REFUSED, 2, NEIGHBOURS)),
     "many refused": Step("flood", (E, REFUSED, 200, NEIGHBOURS)),  # more than a worker has in hand
     "large": Step("flood", (E, (VALID, replace(VALID, padding_bytes=64 * KIB)), 80, NEIGHBOURS)),
-    "read at once": Step("send_in_turn", (replace(VALID, client=B, padding_bytes=64 * KIB), 80)),  # an honest client
+    # An honest client.
+    "read at once": Step("send_in_turn", (replace(VALID, client=B, padding_bytes=64 * KIB), 80)),
     "poison": Step("poison", (replace(VALID, poison=True), NEIGHBOURS)),
 }
 
@@ -145,7 +179,8 @@ def test_the_other_clients_are_served_under_each_attack(make_world: MakeWorld) -
         ("no_quota", "large", {SERVED, NOTHING_WAITS}),
         ("one_quota", "large", {OWN_QUOTA_ONLY}),
         ("daily_quota", "read at once", {READER_NEVER_REFUSED}),
-        # On a fast machine the broker's delivery limit parks the neighbours before their time is over.
+        # On a fast machine the broker's delivery limit parks the neighbours before their time is
+        # over.
         ("forgetful", "poison", {SERVED, "nobody is delayed by a third"}),
     ],
 )
@@ -161,8 +196,9 @@ def test_the_model_finds_an_injected_bug_that_lets_one_client_hurt_another(
 
 
 def play_silences(world: World) -> None:
-    """Play a story in which a client acknowledges, one lets a stranger do so, one hangs, one is away, and at last the
-    broker is lost."""
+    """Play a story in which a client acknowledges, one lets a stranger do so, one hangs, one is
+    away, and at last the broker is lost.
+    """
     world.begin()
     world.ask_hub()
     for by in (C, C, C, C, C, B):
@@ -176,13 +212,19 @@ def play_silences(world: World) -> None:
     world.end()
 
 
-@pytest.mark.covers("watch", "admin/trace", "router/core/protocol/overdue.py", "tests/support/model")
-def test_notices_and_traces_about_unresponsive_clients_agree_with_the_model(make_world: MakeWorld) -> None:
+@pytest.mark.covers(
+    "watch", "admin/trace", "router/core/protocol/overdue.py", "tests/support/model"
+)
+def test_notices_and_traces_about_unresponsive_clients_agree_with_the_model(
+    make_world: MakeWorld,
+) -> None:
     play_silences(world := make_world())
     said = "judged not_acknowledging", "judged not_reading", "judged not_connected", "loss reported"
     assert [each for each in said if not world.outcomes[each]] == []
     # A sender may have its report before the watch has the event.
-    wait_until("a trace shows the loss", lambda: world.ask_hub() or world.outcomes["traced as lost"])
+    wait_until(
+        "a trace shows the loss", lambda: world.ask_hub() or world.outcomes["traced as lost"]
+    )
 
 
 @pytest.mark.covers("watch", "router/core", "router/broker", "tests/support/model")
@@ -193,16 +235,26 @@ def test_a_one_way_rule_and_acknowledgements_of_several_messages_hold_through_a_
     world.begin()
     world.change_policy("north-only-listens")  # B may write to nobody
     world.stop_reading(B)
-    world.send(*[Message(C, "v3", B, "RS-DR", acknowledged_by=B)] * 5, Message(E, "v3", SDIS, "RS-RI", vehicles=2))
+    world.send(
+        *[Message(C, "v3", B, "RS-DR", acknowledged_by=B)] * 5,
+        Message(E, "v3", SDIS, "RS-RI", vehicles=2),
+    )
     world.resume_reading(B)
     world.expect_due()
     world.ask_hub()
-    assert world.outcomes["several acknowledged at once"] and world.outcomes["traced as acknowledged"] >= 5
+    assert (
+        world.outcomes["several acknowledged at once"]
+        and world.outcomes["traced as acknowledged"] >= 5
+    )
     world.stop_reading(A)
     world.send(Message(C, "v3", A, "RS-DR"))
     world.expect_notices()
     world.cut_power()
-    world.send(Message(B, "v3", C, "RS-DR"), Message(C, "v3", SDIS, "RS-DR"), Message(B, "v3", C, "RS-ERROR", "Error"))
+    world.send(
+        Message(B, "v3", C, "RS-DR"),
+        Message(C, "v3", SDIS, "RS-DR"),
+        Message(B, "v3", C, "RS-ERROR", "Error"),
+    )
     world.end()
     assert world.outcomes["501"] == 1 and not world.outcomes["loss reported"]
 
@@ -223,7 +275,9 @@ def test_the_model_finds_an_injected_false_statement_in_a_notice_or_trace(
 ) -> None:
     if sabotage == "trace_says_delivered":  # the commands run in this process
         monkeypatch.setattr(story, "IN_INBOX", "delivered: its inbox has been emptied since")
-    world = make_world(sabotage if sabotage == "says_taken" else "poisoned", sabotage * (sabotage in FAULTS))
+    world = make_world(
+        sabotage if sabotage == "says_taken" else "poisoned", sabotage * (sabotage in FAULTS)
+    )
     with pytest.raises(Violation) as found:
         play_silences(world)
     print(found.value)

@@ -1,6 +1,7 @@
 """A hub made from national files, not edited after the import, serves the national hub's clients.
 
-The parties here know only what their software knew before: their login, vhost, routing key and queues.
+The parties here know only what their software knew before: their login, vhost, routing key and
+queues.
 """
 
 import json
@@ -62,8 +63,19 @@ class Software:
     def __init__(self, cluster: LocalCluster, client_id: str, vhost: str, login: str) -> None:
         self.is_nexsis, self.pack = client_id == NEXSIS, PACKS[GENERATIONS[vhost]]
         self.id = SDIS if self.is_nexsis else client_id
-        client = Client(client_id, "", Naming.FLAT, Format.JSON, logins=(login,), key="fr.fire.sga" * self.is_nexsis)
-        self.party = Party(client, (cluster.address, cluster.amqp_port, vhost, secret_of(cluster, login)), self.pack)
+        client = Client(
+            client_id,
+            "",
+            Naming.FLAT,
+            Format.JSON,
+            logins=(login,),
+            key="fr.fire.sga" * self.is_nexsis,
+        )
+        self.party = Party(
+            client,
+            (cluster.address, cluster.amqp_port, vhost, secret_of(cluster, login)),
+            self.pack,
+        )
 
     def send(self, to: str, use_case: Body, kind: str = "Report") -> str:
         body = message(self.id, to, kind)
@@ -72,13 +84,17 @@ class Software:
         content.clear()
         content.update(header | use_case)
         if self.is_nexsis:
-            self.party.send(self.pack.xml.write_message(json.dumps(body).encode()), content_type="application/xml")
+            self.party.send(
+                self.pack.xml.write_message(json.dumps(body).encode()),
+                content_type="application/xml",
+            )
         else:
             self.party.send(body)
         return str(body["distributionID"])
 
     def take(self, root: str, kind: str = "message") -> tuple[str, Body]:
-        """Return the id and the use case of the next message, which must be valid here and have this root."""
+        """Return the id and the use case of the next message, which must be valid here and have
+        this root."""
         text = self.party.take(kind).body
         text = self.pack.xml.read_message(text).json if self.is_nexsis else text
         assert self.pack.check_message(text) == ()
@@ -106,9 +122,14 @@ Connect = Callable[..., Software]
 def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     folder = tmp_path_factory.mktemp("hub")
     (folder / "clients.yaml").write_text(yaml.safe_dump(CLIENTS))
-    (folder / "supported.csv").write_text("".join(f"{vhost};{classes}\n" for vhost, classes in SUPPORTED.items()))
+    (folder / "supported.csv").write_text(
+        "".join(f"{vhost};{classes}\n" for vhost, classes in SUPPORTED.items())
+    )
     others = [{"name": name, "pack": pack} for name, pack in GENERATIONS.items() if name != V3]
-    sections: dict[str, Any] = {"topology": {"disk_budget_bytes": 8192 * MIB}, "workers": {"count": 1}}
+    sections: dict[str, Any] = {
+        "topology": {"disk_budget_bytes": 8192 * MIB},
+        "workers": {"count": 1},
+    }
     with Hub(cluster, folder, (), vhost=V3, other_vhosts=others, **sections) as made:
         (folder / "clients.toml").write_text("")
         files = (str(folder / name) for name in ("clients.yaml", "supported.csv"))
@@ -159,22 +180,31 @@ def test_the_fire_service_hub_and_a_samu_exchange_cases_and_vehicles_both_ways(
     samu.passes(case, nexsis, "createCase")
 
     case_id = f"{client_id}.K1"
-    vehicles = nexsis.passes(fire_vehicles(case_id), samu, "resourcesInfoCisu" if is_direct else "resourcesInfo")
+    vehicles = nexsis.passes(
+        fire_vehicles(case_id), samu, "resourcesInfoCisu" if is_direct else "resourcesInfo"
+    )
     status = None if is_direct else samu.take("resourcesStatus")[1]
     assert "VSAV1" in json.dumps(vehicles)
 
     def own(use_case: Body) -> Any:
         """The same in the SAMU's models, about a vehicle of its own."""
-        text = json.dumps(use_case).replace("fr.fire.sisXXX.cga-XXX", client_id).replace("VSAV1", "VLM1")
+        text = (
+            json.dumps(use_case)
+            .replace("fr.fire.sisXXX.cga-XXX", client_id)
+            .replace("VSAV1", "VLM1")
+        )
         return json.loads(text.replace('"SIS"', '"SMUR"'))
 
     for use_case in filter(None, (vehicles, status)):
-        (vehicle,) = samu.passes(own(use_case), nexsis, "resourcesInfoCisu")["resourcesInfoCisu"]["resource"]
+        (vehicle,) = samu.passes(own(use_case), nexsis, "resourcesInfoCisu")["resourcesInfoCisu"][
+            "resource"
+        ]
         assert (vehicle["resourceId"][-4:], vehicle["state"]["status"]) == ("VLM1", "ARRIVEE")
 
 
 def with_name(value: Body, health: Body, fire: Body | None, roots: tuple[Body, Body]) -> Body:
-    """Return a part of an RS-EDA with `NAME` in each free text that the same part of an RC-EDA lacks."""
+    """Return a part of an RS-EDA with `NAME` in each free text that the same part of an RC-EDA
+    lacks."""
 
     def resolved(schema: Body, root: Body) -> Body:
         schema = schema.get("items", schema)
@@ -187,10 +217,17 @@ def with_name(value: Body, health: Body, fire: Body | None, roots: tuple[Body, B
         is_list = schema.get("type") == "array"
         if "properties" in part:
             given = (value[key] if is_list else [value[key]]) if key in value else [{}]
-            items = [with_name(each, part, theirs and resolved(theirs, roots[1]), roots) for each in given]
+            items = [
+                with_name(each, part, theirs and resolved(theirs, roots[1]), roots)
+                for each in given
+            ]
             if all(each and {*part.get("required", ())} <= {*each} for each in items):
                 filled[key] = items if is_list else items[0]
-        elif theirs is None and part.get("type") == "string" and not {"enum", "pattern", "format"} & {*part}:
+        elif (
+            theirs is None
+            and part.get("type") == "string"
+            and not {"enum", "pattern", "format"} & {*part}
+        ):
             filled[key] = [NAME] if is_list else NAME
     return filled
 
@@ -198,9 +235,13 @@ def with_name(value: Body, health: Body, fire: Body | None, roots: tuple[Body, B
 @pytest.mark.parametrize("address", [SDIS, NEXSIS])
 def test_a_patient_name_does_not_reach_the_fire_service_hub(connect: Connect, address: str) -> None:
     nexsis, samu, direct = connect(NEXSIS), connect(NEW), connect(DIRECT)
-    health, fire = (json.loads((shipped_packs() / f"v3/{m}.schema.json").read_bytes()) for m in ("RS-EDA", "RC-EDA"))
+    health, fire = (
+        json.loads((shipped_packs() / f"v3/{m}.schema.json").read_bytes())
+        for m in ("RS-EDA", "RC-EDA")
+    )
     case = with_name(SAMPLES["RS-EDA"]["createCaseHealth"], health, fire, (health, fire))
-    # Rescuers need the motorway, so it leaves as text, like the rest of the address (docs/reference/shared-fields.md).
+    # Rescuers need the motorway, so it leaves as text, like the rest of the address
+    # (docs/reference/shared-fields.md).
     del case["location"]["detailedAddress"]["highway"]
     assert json.dumps(case).count(NAME) > 20
     extra = {"additionalInformation": {"customMap": [{"key": "who", "value": NAME}]}}
@@ -216,7 +257,9 @@ def test_a_patient_name_does_not_reach_the_fire_service_hub(connect: Connect, ad
     assert nexsis.party.amqp.get(f"{NEXSIS}.info") is None
 
 
-def test_a_refusal_for_the_fire_service_hub_is_logged_instead_of_queued(hub: Hub, connect: Connect) -> None:
+def test_a_refusal_for_the_fire_service_hub_is_logged_instead_of_queued(
+    hub: Hub, connect: Connect
+) -> None:
     nexsis = connect(NEXSIS)
     refused = nexsis.send("fr.health.nobody", SAMPLES["RC-EDA"])
     nexsis.passes(SAMPLES["RC-EDA"], connect(NEW), "createCaseHealth")
@@ -224,14 +267,18 @@ def test_a_refusal_for_the_fire_service_hub_is_logged_instead_of_queued(hub: Hub
     assert nexsis.party.amqp.get(f"{NEXSIS}.info") is None
 
 
-def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its_last_listed(connect: Connect) -> None:
+def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its_last_listed(
+    connect: Connect,
+) -> None:
     on_v1, on_v3, new = connect(SEVERAL, V1), connect(SEVERAL, V3), connect(NEW)
     assert new.passes(SAMPLES["RS-EDA"], on_v3, "createCaseHealth") == SAMPLES["RS-EDA"]
     on_v3.passes(SAMPLES["RS-EDA"], new, "createCaseHealth")
     case = connect(NEXSIS).passes(SAMPLES["RC-EDA"], on_v1, "createCaseHealth")
     on_v1.passes(case, connect(OLD), "createCaseHealth")
     for software in (on_v1, on_v3):
-        refused = software.send("fr.health.nobody", {"reference": {"distributionID": new_id(NEW)}}, "Ack")
+        refused = software.send(
+            "fr.health.nobody", {"reference": {"distributionID": new_id(NEW)}}, "Ack"
+        )
         software.party.reported(501, refused)
 
 
@@ -243,7 +290,9 @@ def test_a_platform_login_can_act_only_for_the_clients_assigned_to_it(connect: C
             connect(client_id, V3, login).party.amqp.get(f"{client_id}.message")
 
 
-def test_an_imported_fire_service_can_send_and_an_inhibited_use_case_is_refused(connect: Connect) -> None:
+def test_an_imported_fire_service_can_send_and_an_inhibited_use_case_is_refused(
+    connect: Connect,
+) -> None:
     sdis, wary = connect(LISTED_SDIS, RC), connect(WARY, RC)
     sdis.party.reported(501, sdis.send(WARY, fire_vehicles(f"{LISTED_SDIS}.K1")), "RC-RI")
     sdis.passes(SAMPLES["RC-EDA"], wary, "createCase")
@@ -262,7 +311,12 @@ def test_vehicles_that_a_samu_declines_are_counted_and_do_not_raise_the_alert_fo
 ) -> None:
     nexsis, before = connect(NEXSIS), hub.metric("hubex_unreported_total")
     nexsis.send(WARY, fire_vehicles(f"{SDIS}.K2"))
-    wait_until("it is counted", lambda: hub.metric("hubex_sender_messages_total", sender=NEXSIS, outcome="declined"))
+    wait_until(
+        "it is counted",
+        lambda: hub.metric("hubex_sender_messages_total", sender=NEXSIS, outcome="declined"),
+    )
     assert hub.metric("hubex_unreported_total") == before
     nexsis.send("fr.health.nobody", SAMPLES["RC-EDA"])
-    wait_until("a lost case does raise it", lambda: hub.metric("hubex_unreported_total") == before + 1)
+    wait_until(
+        "a lost case does raise it", lambda: hub.metric("hubex_unreported_total") == before + 1
+    )

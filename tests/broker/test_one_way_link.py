@@ -1,4 +1,5 @@
-"""A link that only fetches, from a broker that is no hub (docs/how-to/link-hubs.md#one-way-and-other-names).
+"""A link that only fetches, from a broker that is no hub
+(docs/how-to/link-hubs.md#one-way-and-other-names).
 
 Another vhost of the same broker, reached over TLS, is the partner's side.
 """
@@ -67,18 +68,26 @@ class Site(NamedTuple):
         wait_until(f"the link is {'up' if is_up else 'down'}", is_so)
 
     def link_health(self) -> list[str]:
-        return [part["health"] for part in json.loads(self.hub.get("/health")[1])["parts"] if part["kind"] == "link"]
+        return [
+            part["health"]
+            for part in json.loads(self.hub.get("/health")[1])["parts"]
+            if part["kind"] == "link"
+        ]
 
     def allow(self, configure: str) -> None:
         rights = {"configure": configure, "write": "^$", "read": f"^{FAR_QUEUE}$"}
         self.hub.management.put("permissions", FAR_VHOST, FAR_USER, body=rights)
 
     def make_queue(self) -> None:
-        self.far.call("queue_declare", queue=FAR_QUEUE, durable=True, arguments={"x-queue-type": "quorum"})
+        self.far.call(
+            "queue_declare", queue=FAR_QUEUE, durable=True, arguments={"x-queue-type": "quorum"}
+        )
 
     def write(self, kind: str, user_id: str | None = None) -> bytes:
         payload = encoded(message(SDIS, SAMU.id, kind))
-        self.far.publish("", FAR_QUEUE, payload, Properties(content_type="application/json", user_id=user_id))
+        self.far.publish(
+            "", FAR_QUEUE, payload, Properties(content_type="application/json", user_id=user_id)
+        )
         assert self.far.confirm()
         return payload
 
@@ -102,12 +111,18 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
         "far_vhost": FAR_VHOST,
         "far_queues": [FAR_QUEUE],
     }
-    hub = Hub(tls_cluster, tmp_path_factory.mktemp("one-way"), (SAMU, NEXSIS), vhost=VHOST, links=[link])
+    hub = Hub(
+        tls_cluster, tmp_path_factory.mktemp("one-way"), (SAMU, NEXSIS), vhost=VHOST, links=[link]
+    )
     api = hub.management
     api.put("vhosts", FAR_VHOST, body={})
-    api.put("permissions", FAR_VHOST, admin, body=dict.fromkeys(("configure", "write", "read"), ".*"))
+    api.put(
+        "permissions", FAR_VHOST, admin, body=dict.fromkeys(("configure", "write", "read"), ".*")
+    )
     api.put("users", FAR_USER, body={"password_hash": "", "tags": ""})
-    far = Amqp(tls_cluster.address, tls_cluster.amqp_port, FAR_VHOST, admin, secret_of(tls_cluster, admin))
+    far = Amqp(
+        tls_cluster.address, tls_cluster.amqp_port, FAR_VHOST, admin, secret_of(tls_cluster, admin)
+    )
     with removed_afterwards(hub), far:
         made = Site(hub, far)
         made.allow(configure="^$")
@@ -120,14 +135,18 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
     api.delete("users", FAR_USER)
 
 
-def test_a_one_way_link_fetches_all_message_kinds_from_one_remote_queue_with_read_rights_only(site: Site) -> None:
+def test_a_one_way_link_fetches_all_message_kinds_from_one_remote_queue_with_read_rights_only(
+    site: Site,
+) -> None:
     samu = site.hub.party(SAMU.id)
     for kind, inbox in (("Report", "message"), ("Ack", "ack")):
         assert samu.receives(site.write(kind), inbox).headers["x-hub-client"] == NEXSIS.id
     assert len(site.hub.management.get("parameters", "shovel", VHOST)) == 1
     assert "nothing to change" in site.hub.apply()
     wait_until("health has the link", lambda: site.link_health() == ["UP"])
-    seen = HealthSnapshot(site.content, report(()), *ask_broker(Monitor(site.hub.management), site.content))
+    seen = HealthSnapshot(
+        site.content, report(()), *ask_broker(Monitor(site.hub.management), site.content)
+    )
     ways = national_health(seen)["perimeters"]["15-18"]["fire_connections"]
     assert ways == {"fire_to_health": {"status": "UP"}, "health_to_fire": {"status": "DOWN"}}
 
@@ -137,24 +156,34 @@ def test_a_remote_message_with_a_user_id_property_does_not_stop_the_shovel(site:
     site.hub.party(SAMU.id).receives(site.write("Report", user_id=site.hub.cluster.admin_user))
 
 
-def test_the_shovel_of_a_one_way_link_is_not_mistaken_for_the_partner_reading_its_inbox(site: Site) -> None:
+def test_the_shovel_of_a_one_way_link_is_not_mistaken_for_the_partner_reading_its_inbox(
+    site: Site,
+) -> None:
     samu, api = site.hub.party(SAMU.id), site.hub.management
     sent = samu.send(samu.message(SDIS))
     wait_until("it waits in the inbox", lambda: site.hub.admin.depth(INBOX) == 1)
-    wait_until("the shovel is logged in", lambda: any(each.get("user") == LOGIN for each in api.get("connections")))
+    wait_until(
+        "the shovel is logged in",
+        lambda: any(each.get("user") == LOGIN for each in api.get("connections")),
+    )
     assert not (site.seen.is_connected or site.seen.has_consumer)
     with site.log_in_as_nexsis() as nexsis:
         assert (arrived := nexsis.take(INBOX)) is not None and arrived.body == sent
 
 
-def test_a_one_way_link_does_not_declare_a_missing_remote_queue_and_degrades_health(site: Site) -> None:
+def test_a_one_way_link_does_not_declare_a_missing_remote_queue_and_degrades_health(
+    site: Site,
+) -> None:
     api = site.hub.management
     site.allow(configure=".*")
     site.far.call("queue_delete", queue=FAR_QUEUE)
     site.wait_for_link(is_up=False)
     with site.log_in_as_nexsis() as nexsis:
         nexsis.consume(INBOX)
-        wait_until("it counts as connected and reading", lambda: site.seen.is_connected and site.seen.has_consumer)
+        wait_until(
+            "it counts as connected and reading",
+            lambda: site.seen.is_connected and site.seen.has_consumer,
+        )
     wait_until("health says so", lambda: site.link_health() == ["DEGRADED"])
     assert api.get("queues", FAR_VHOST) == []
     site.make_queue()

@@ -1,4 +1,5 @@
-"""A SAMU that speaks v1, one that speaks v3 and a fire service write to each other as if they spoke the same."""
+"""A SAMU that speaks v1, one that speaks v3 and a fire service write to each other as if they spoke
+the same."""
 
 import asyncio
 import json
@@ -41,16 +42,24 @@ MAPS = {
 
 @pytest.fixture(scope="module")
 def running(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
-    fire = [{"name": name, "pack": pack, "perimeter": "15-18"} for name, pack in ((FIRE, "v3"), (MAPPED, "site"))]
+    fire = [
+        {"name": name, "pack": pack, "perimeter": "15-18"}
+        for name, pack in ((FIRE, "v3"), (MAPPED, "site"))
+    ]
     others = ({"name": NEW, "pack": "v3"}, *fire)
     room = {"disk_budget_bytes": 6144 * MIB}
     clients = (SAMU_OLD, SAMU_NEW, SDIS, SAMU_MAPPED)
     folder = tmp_path_factory.mktemp("hub")
     copy_with_maps("v3", folder / "packs" / "site", MAPS)
     schema = json.loads((file := folder / "packs" / "site" / "RC-RI.schema.json").read_bytes())
-    schema["definitions"]["resource"]["properties"]["vehicleType"] = {"type": "string", "enum": ["SIS", "AUTRE"]}
+    schema["definitions"]["resource"]["properties"]["vehicleType"] = {
+        "type": "string",
+        "enum": ["SIS", "AUTRE"],
+    }
     file.write_text(json.dumps(schema))
-    with Hub(cluster, folder, clients, vhost=OLD, pack="v1", other_vhosts=others, topology=room) as made:
+    with Hub(
+        cluster, folder, clients, vhost=OLD, pack="v1", other_vhosts=others, topology=room
+    ) as made:
         made.apply()
         made.start()
         yield made
@@ -66,16 +75,25 @@ def hub(running: Hub) -> Iterator[Hub]:
 
 
 def taken(party: Party, kind: str = "message") -> tuple[Body, Body, dict[str, Any]]:
-    """The next message, valid in its recipient's models: the whole, its use case, its AMQP headers."""
+    """The next message, valid in its recipient's models: the whole, its use case, its AMQP
+    headers."""
     arrived = party.take(kind)
     assert party._pack.check_message(arrived.body) == ()
     whole = json.loads(arrived.body)
-    return whole, {name: value for name, value in inner(whole).items() if name not in HEADER}, arrived.headers
+    return (
+        whole,
+        {name: value for name, value in inner(whole).items() if name not in HEADER},
+        arrived.headers,
+    )
 
 
 def acknowledges(recipient: Party, whole: Body, sender: Party) -> str:
     """The distributionID that the sender gets an acknowledgement about."""
-    recipient.send(holding(recipient, sender, {"reference": {"distributionID": whole["distributionID"]}}, "Ack"))
+    recipient.send(
+        holding(
+            recipient, sender, {"reference": {"distributionID": whole["distributionID"]}}, "Ack"
+        )
+    )
     return str(taken(sender, "ack")[1]["reference"]["distributionID"])
 
 
@@ -122,7 +140,10 @@ def test_the_code_maps_of_a_vhost_apply_in_both_directions_within_a_perimeter(hu
         (sdis, mapped, "C02.17.00", "C10.02.01"),
         (mapped, sdis, "C04.07.00", "C04.08.00"),
     ):
-        case = {**SAMPLES["RC-EDA"]["createCase"], "qualification": {"whatsHappen": {"code": code, "label": "Fait"}}}
+        case = {
+            **SAMPLES["RC-EDA"]["createCase"],
+            "qualification": {"whatsHappen": {"code": code, "label": "Fait"}},
+        }
         sender.send(holding(sender, recipient, {"createCase": case}))
         whole, use_case, headers = taken(recipient)
         fact = use_case["createCase"]["qualification"]["whatsHappen"]
@@ -132,12 +153,19 @@ def test_the_code_maps_of_a_vhost_apply_in_both_directions_within_a_perimeter(hu
         assert acknowledges(recipient, whole, sender) == whole["distributionID"]
 
 
-def test_a_vehicle_invalid_in_the_target_schema_is_reported_within_one_perimeter_too(hub: Hub) -> None:
+def test_a_vehicle_invalid_in_the_target_schema_is_reported_within_one_perimeter_too(
+    hub: Hub,
+) -> None:
     sdis, mapped = hub.party(SDIS.id), hub.party(SAMU_MAPPED.id)
     engine = {**SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0], "vehicleType": "SIS"}
     other = {**engine, "resourceId": f"{SAMU_MAPPED.id}.resource.other", "vehicleType": "AUTRE"}
-    for vehicles, said in (([other], "was not delivered"), ([engine, other], "was delivered, but without")):
-        mapped.send(holding(mapped, sdis, {"resourcesInfoCisu": {"caseId": CASE, "resource": vehicles}}))
+    for vehicles, said in (
+        ([other], "was not delivered"),
+        ([engine, other], "was delivered, but without"),
+    ):
+        mapped.send(
+            holding(mapped, sdis, {"resourcesInfoCisu": {"caseId": CASE, "resource": vehicles}})
+        )
         mapped.report(600, said, other["resourceId"])
     assert taken(sdis)[1]["resourcesInfoCisu"]["resource"] == [engine]
 
@@ -145,12 +173,20 @@ def test_a_vehicle_invalid_in_the_target_schema_is_reported_within_one_perimeter
 def test_each_message_about_vehicles_arrives_or_is_reported(hub: Hub) -> None:
     new, old, sdis = (hub.party(client.id) for client in (SAMU_NEW, SAMU_OLD, SDIS))
     state = {"datetime": AT.format(0), "status": "DEPART"}
-    vehicle = {**SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0], "vehicleType": "SMUR.VLM", "state": [state]}
+    vehicle = {
+        **SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0],
+        "vehicleType": "SMUR.VLM",
+        "state": [state],
+    }
     unknown = {"caseId": CASE, "resourceId": vehicle["resourceId"], "state": state}
     refused = holding(new, sdis, {"resourcesStatus": unknown})
     new.send(refused)
     new.reported(600, refused["distributionID"], "RS-RI")
-    ambulance = {**vehicle, "resourceId": f"{SAMU_NEW.id}.resource.private", "vehicleType": "TSU.AMB"}
+    ambulance = {
+        **vehicle,
+        "resourceId": f"{SAMU_NEW.id}.resource.private",
+        "vehicleType": "TSU.AMB",
+    }
     both = holding(new, sdis, {"resourcesInfo": {"caseId": CASE, "resource": [vehicle, ambulance]}})
     new.send(both)
     assert [each["state"] for each in taken(sdis)[1]["resourcesInfoCisu"]["resource"]] == [state]
@@ -185,13 +221,23 @@ def test_the_fire_service_gets_no_vehicle_status_from_a_past_or_cancelled_missio
     def listed(case: str, *states: Body | None, **more: str) -> Body:
         plain = {"datetime": AT.format(0), "vehicleType": "SMUR"}
         each = zip((two, one), states, strict=False)
-        vehicles = [plain | {"resourceId": name} | ({"state": [own]} if own else more) for name, own in each]
+        vehicles = [
+            plain | {"resourceId": name} | ({"state": [own]} if own else more) for name, own in each
+        ]
         return {"resourcesInfo": {"caseId": f"{CASE}{case}", "resource": vehicles}}
 
     def changed(case: str, vehicle: str, new_state: Body) -> Body:
-        return {"resourcesStatus": {"caseId": f"{CASE}{case}", "resourceId": vehicle, "state": new_state}}
+        return {
+            "resourcesStatus": {
+                "caseId": f"{CASE}{case}",
+                "resourceId": vehicle,
+                "state": new_state,
+            }
+        }
 
-    def tell(use_case: Body, kind: str = "Report", *report: str, ahead_seconds: float = 0) -> dict[str, str]:
+    def tell(
+        use_case: Body, kind: str = "Report", *report: str, ahead_seconds: float = 0
+    ) -> dict[str, str]:
         sent = holding(new, sdis, use_case, kind) | {"dateTimeSent": date_in(ahead_seconds)}
         new.send(sent)
         if report:
@@ -202,14 +248,20 @@ def test_the_fire_service_gets_no_vehicle_status_from_a_past_or_cancelled_missio
     def date_in(seconds: float) -> str:
         return datetime.fromtimestamp(int(time.time() + seconds), UTC).isoformat()
 
-    left, arrived, without_one = state("DEPART", -90), state("ARRIVEE", -30), f"was delivered, but without {one}"
+    left, arrived, without_one = (
+        state("DEPART", -90),
+        state("ARRIVEE", -30),
+        f"was delivered, but without {one}",
+    )
     for kind in ("Report", "Cancel"):
         tell(listed("K1", left, arrived), kind)
     assert tell(listed("K1", left, None), "Report", without_one) == {two: "DEPART"}
 
     tell(listed("K2", left, state("FINPEC", -60)))
     tell(listed("K2", left))
-    assert tell(listed("K2", left, None, requestId=f"{SDIS.id}.request.2"), "Report", without_one) == {two: "DEPART"}
+    assert tell(
+        listed("K2", left, None, requestId=f"{SDIS.id}.request.2"), "Report", without_one
+    ) == {two: "DEPART"}
 
     tell(listed("K3", left, left))
     for kind in ("Report", "Cancel"):
@@ -219,23 +271,32 @@ def test_the_fire_service_gets_no_vehicle_status_from_a_past_or_cancelled_missio
     for case, clock_ahead_seconds in (("K4", 0), ("K5", 7200)):
         tell(listed(case, state("DEPART", 7200)), ahead_seconds=clock_ahead_seconds)
         assert tell(changed(case, two, arrived)) == {two: "ARRIVEE"}
-    assert tell(changed("K4", two, left), "Report", "The message was delivered.", two) == {two: "ARRIVEE"}
+    assert tell(changed("K4", two, left), "Report", "The message was delivered.", two) == {
+        two: "ARRIVEE"
+    }
 
 
-def test_a_vehicle_list_that_would_expand_to_100_mb_is_refused_and_a_normal_one_passes(hub: Hub) -> None:
+def test_a_vehicle_list_that_would_expand_to_100_mb_is_refused_and_a_normal_one_passes(
+    hub: Hub,
+) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     bloated, honest = (holding(sdis, new, rc_ri(300)) for _ in range(2))
     inner(bloated)["recipient"] = [{"name": "x" * 1000, "URI": "hubex:x"}] * 400
     sdis.send(bloated)
     sdis.send(honest)
     error = taken(sdis, "info")[1]["error"]
-    assert (error["errorCode"]["statusCode"], error["referencedDistributionID"]) == (600, bloated["distributionID"])
+    assert (error["errorCode"]["statusCode"], error["referencedDistributionID"]) == (
+        600,
+        bloated["distributionID"],
+    )
     assert f"more than {2 * MIB} bytes in all" in error["errorCause"]
     arrived = [own_id(taken(new)[0]["distributionID"]) for _ in range(301)]
     assert set(arrived) == {honest["distributionID"]}
 
 
-def test_a_message_rejected_in_another_vhost_is_reported_in_the_vhost_of_its_sender(hub: Hub) -> None:
+def test_a_message_rejected_in_another_vhost_is_reported_in_the_vhost_of_its_sender(
+    hub: Hub,
+) -> None:
     new, old = hub.party(SAMU_NEW.id), hub.party(SAMU_OLD.id)
     case = holding(new, old, SAMPLES["RS-EDA"])
     new.send(case)
@@ -249,32 +310,52 @@ def test_a_trace_follows_a_message_into_the_other_vhost_and_back(hub: Hub) -> No
     case = holding(new, sdis, SAMPLES["RS-EDA"])
     new.send(case)
     sdis.send(
-        holding(sdis, new, {"reference": {"distributionID": taken(sdis)[0]["distributionID"], "refused": True}}, "Ack")
+        holding(
+            sdis,
+            new,
+            {"reference": {"distributionID": taken(sdis)[0]["distributionID"], "refused": True}},
+            "Ack",
+        )
     )
     taken(new, "ack")
     hub.wait_event("forwarded", references=case["distributionID"])
-    assert "delivered and refused by its recipient" in hub.hubex("trace", case["distributionID"], *source).stdout
+    assert (
+        "delivered and refused by its recipient"
+        in hub.hubex("trace", case["distributionID"], *source).stdout
+    )
 
     engine = SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0]
-    engines = holding(sdis, new, {"resourcesInfoCisu": {"caseId": f"{CASE}3", "resource": [engine]}})
+    engines = holding(
+        sdis, new, {"resourcesInfoCisu": {"caseId": f"{CASE}3", "resource": [engine]}}
+    )
     sdis.send(engines)
     taken(new)
     new.take("message", settle="reject")  # the second of the two messages that it became
     sdis.reported(500, engines["distributionID"], "rejected")
     hub.wait_event("refused", distribution_id=engines["distributionID"])
-    assert "not delivered: rejected" in hub.hubex("trace", engines["distributionID"], *source).stdout
+    assert (
+        "not delivered: rejected" in hub.hubex("trace", engines["distributionID"], *source).stdout
+    )
 
 
 def test_vehicle_records_survive_a_restart_of_the_router(hub: Hub) -> None:
     new, sdis = hub.party(SAMU_NEW.id), hub.party(SDIS.id)
     state = {"datetime": AT.format(0), "status": "DEPART"}
-    vehicle = {**SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0], "vehicleType": "SMUR.VLM", "state": [state]}
+    vehicle = {
+        **SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0],
+        "vehicleType": "SMUR.VLM",
+        "state": [state],
+    }
     case = f"{CASE}2"
     new.send(holding(new, sdis, {"resourcesInfo": {"caseId": case, "resource": [vehicle]}}))
     taken(sdis)
     assert hub.stop() == 0
     hub.start()
-    change = {"caseId": case, "resourceId": vehicle["resourceId"], "state": {**state, "status": "ARRIVEE"}}
+    change = {
+        "caseId": case,
+        "resourceId": vehicle["resourceId"],
+        "state": {**state, "status": "ARRIVEE"},
+    }
     new.send(holding(new, sdis, {"resourcesStatus": change}))
     assert taken(sdis)[1]["resourcesInfoCisu"]["resource"][0]["state"]["status"] == "ARRIVEE"
 
@@ -282,7 +363,8 @@ def test_vehicle_records_survive_a_restart_of_the_router(hub: Hub) -> None:
 def test_a_recreated_vehicle_stream_is_read_from_the_start_without_restoring_older_records(
     hub: Hub, cluster: LocalCluster
 ) -> None:
-    """After a restore of the broker the stream is a new one, and shorter than what the worker has read."""
+    """After a restore of the broker the stream is a new one, and shorter than what the worker has
+    read."""
     older, newer, fleets = Fleet(listed_at=1.0), Fleet(listed_at=2.0), Fleets()
     record = Fleets().put("samu", "case", older, time.time(), MIB)
     login = cluster.address, cluster.amqp_port, OLD, cluster.admin_user, cluster.admin_password

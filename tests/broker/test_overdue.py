@@ -1,4 +1,5 @@
-"""A sender gets one notice with the true reason, and its message still arrives (docs/delivery.md#overdue)."""
+"""A sender gets one notice with the true reason, and its message still arrives
+(docs/delivery.md#overdue)."""
 
 import json
 import time
@@ -18,7 +19,9 @@ from tests.support.watch import Watch, health_of
 
 HERE, THERE = "overdue", "overdue-15-18"
 SENDER, DECLINES = "fr.health.sends", "fr.health.declines"
-ABSENT, HUNG, BEHIND, TAKES, ANSWERS, NEVER, NEVER_HUNG = (f"fr.health.r{number}" for number in range(7))
+ABSENT, HUNG, BEHIND, TAKES, ANSWERS, NEVER, NEVER_HUNG = (
+    f"fr.health.r{number}" for number in range(7)
+)
 ELSEWHERE, PARTNER = "fr.fire.elsewhere", "fr.fire.partner"
 DEADLINE_SECONDS = 25
 PHONE = "02 33 00 00 15"
@@ -60,7 +63,10 @@ def watch(hub: Hub) -> Iterator[Watch]:
 def test_a_sender_gets_one_overdue_notice_with_the_correct_reason_per_unacknowledged_case(
     hub: Hub, watch: Watch
 ) -> None:
-    wait_until("health says that no watch runs", lambda: health_of(hub, "watch").startswith("DEGRADED none runs"))
+    wait_until(
+        "health says that no watch runs",
+        lambda: health_of(hub, "watch").startswith("DEGRADED none runs"),
+    )
     watch.spawn()
     wait_until("health has the watch", lambda: health_of(hub, "watch") == "UP")
     sender, declines, answers = hub.party(SENDER), hub.party(DECLINES), hub.party(ANSWERS)
@@ -69,7 +75,10 @@ def test_a_sender_gets_one_overdue_notice_with_the_correct_reason_per_unacknowle
         party.amqp.consume(party.inbox("message"), 100)
     for to in (BEHIND, NEVER_HUNG):
         declines.send(declines.message(to))
-    bodies = {to: sender.message(to) for to in (ANSWERS, NEVER, TAKES, ABSENT, HUNG, ELSEWHERE, "fr.fire.far")}
+    bodies = {
+        to: sender.message(to)
+        for to in (ANSWERS, NEVER, TAKES, ABSENT, HUNG, ELSEWHERE, "fr.fire.far")
+    }
     bodies[BEHIND] = sender.message(BEHIND) | {"dateTimeExpires": in_seconds(9)}
     bodies[ABSENT]["distributionID"] += " Mme Durand"
     for to, body in bodies.items():
@@ -86,7 +95,10 @@ def test_a_sender_gets_one_overdue_notice_with_the_correct_reason_per_unacknowle
         ELSEWHERE: "is not connected",
         "fr.fire.far": "The link to fr.fire.far is down",
         HUNG: "is connected and does not read",
-        TAKES: "is connected. The hub has no record of an acknowledgement. The message is no longer in the inbox",
+        TAKES: (
+            "is connected. The hub has no record of an acknowledgement. "
+            "The message is no longer in the inbox"
+        ),
     }
     recipients = {redact(body["distributionID"]): to for to, body in bodies.items()}
     causes: dict[str, str] = {}
@@ -98,25 +110,35 @@ def test_a_sender_gets_one_overdue_notice_with_the_correct_reason_per_unacknowle
         assert (error["errorCode"]["statusCode"], arrived.headers["x-hub-not-final"]) == (500, True)
         causes[to] = error["errorCause"]
     hub.party(HUNG).close()
-    assert {to: words in causes[to] for to, words in expected.items()} == dict.fromkeys(expected, True), causes
+    assert {to: words in causes[to] for to, words in expected.items()} == dict.fromkeys(
+        expected, True
+    ), causes
     assert PHONE in causes[ABSENT] and "Telephone" not in causes[HUNG]
     case_id = use_case_of(bodies[ABSENT])["createCase"]["caseId"]
     assert "the RC-EDA message that passed the hub at 20" in causes[ABSENT]
     assert f"Case: {case_id}." in causes[ABSENT] and "Case" not in causes[HUNG]
-    watch.wait_verdict(NEVER_HUNG, Reason.NOT_READING, overdue=1)  # although its sender declines notices
+    # Although its sender declines notices.
+    watch.wait_verdict(NEVER_HUNG, Reason.NOT_READING, overdue=1)
     watch.wait_verdict(TAKES, Reason.NOT_ACKNOWLEDGING, overdue=1, messages=0)
     assert watch.wait_verdict(ABSENT, Reason.NOT_CONNECTED, overdue=1, messages=1).phone == PHONE
     for client_id in (ANSWERS, NEVER):
         watch.wait_verdict(client_id, Reason.SERVED, overdue=0)
 
-    # The next notice comes behind any that the restarted watch would repeat, or send for the others.
+    # The next notice comes behind any that the restarted watch would repeat, or send for the
+    # others.
     watch.kill()
     watch.spawn()
     sender.send(last := sender.message(ABSENT))
-    assert error_of(json.loads(sender.take("info", 120).body))["referencedDistributionID"] == last["distributionID"]
+    assert (
+        error_of(json.loads(sender.take("info", 120).body))["referencedDistributionID"]
+        == last["distributionID"]
+    )
     assert declines.amqp.get(declines.inbox("info")) is None
     for to in (ABSENT, HUNG, ELSEWHERE):
-        assert json.loads(hub.party(to).take("message").body)["distributionID"] == bodies[to]["distributionID"]
+        assert (
+            json.loads(hub.party(to).take("message").body)["distributionID"]
+            == bodies[to]["distributionID"]
+        )
     assert hub.events("notice", level="error") == []
 
 
@@ -125,8 +147,9 @@ def test_a_sender_gets_one_overdue_notice_with_the_correct_reason_per_unacknowle
 def test_no_overdue_notice_is_sent_while_the_acknowledgement_is_still_queued_in_the_hub(
     hub: Hub, watch: Watch, away: str
 ) -> None:
-    """The deadline passes while the router is away with the acknowledgement in its queue, or while the watch is away
-    and the acknowledgement comes late."""
+    """The deadline passes while the router is away with the acknowledgement in its queue, or while
+    the watch is away and the acknowledgement comes late.
+    """
     watch.start()
     sender, answers = hub.party(SENDER), hub.party(ANSWERS)
     answers.amqp.consume(answers.inbox("message"), 100)

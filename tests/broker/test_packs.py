@@ -1,4 +1,5 @@
-"""Model packs in a running hub: each vhost by its own, replaced under load, refused whole when broken."""
+"""Model packs in a running hub: each vhost by its own, replaced under load, refused whole when
+broken."""
 
 import json
 import re
@@ -52,17 +53,29 @@ def test_schema_packs_are_replaced_under_load_and_a_broken_pack_is_rejected(
 
             edited(folder / "RC-EDA.schema.json", release)
             hub.signal(signal.SIGHUP)
-            wait_until("both workers have it", lambda: len(hub.events("notice", name="pack_differs")) == 2)
+            wait_until(
+                "both workers have it", lambda: len(hub.events("notice", name="pack_differs")) == 2
+            )
             hub.apply()
-            # Each worker: at its start, after the signal, for the new version, and after it has read that one's pack.
-            wait_until("it is what was applied", lambda: len(hub.events("notice", name="directory_used")) == 8)
+            # Each worker: at its start, after the signal, for the new version, and after it has
+            # read that one's pack.
+            wait_until(
+                "it is what was applied",
+                lambda: len(hub.events("notice", name="directory_used")) == 8,
+            )
             assert len(hub.events("notice", name="pack_differs")) == 2
             b.receives(a.send(with_new_field(a.message(b))))
 
             (folder / "RC-REF.schema.json").write_text("{")
-            edited(folder / "RC-EDA.schema.json", lambda schema: schema["properties"]["caseId"].update(multipleOf=1))
+            edited(
+                folder / "RC-EDA.schema.json",
+                lambda schema: schema["properties"]["caseId"].update(multipleOf=1),
+            )
             hub.signal(signal.SIGHUP)
-            wait_until("both workers refuse", lambda: len(hub.events("notice", name="directory_refused")) == 2)
+            wait_until(
+                "both workers refuse",
+                lambda: len(hub.events("notice", name="directory_refused")) == 2,
+            )
             for line in hub.events("notice", name="directory_refused"):
                 assert "RC-REF.schema.json" in line["text"] and "multipleOf" in line["text"], line
             b.receives(a.send(with_new_field(a.message(b))))
@@ -70,7 +83,11 @@ def test_schema_packs_are_replaced_under_load_and_a_broken_pack_is_rejected(
             wait_until("more load", lambda: load.confirmed >= before + 200)
         verdict = load.verdict()
         assert verdict.ok and verdict.in_order, verdict
-        assert (verdict.delivered, verdict.reported, verdict.marked_duplicates) == (load.confirmed, 0, 0), verdict
+        assert (verdict.delivered, verdict.reported, verdict.marked_duplicates) == (
+            load.confirmed,
+            0,
+            0,
+        ), verdict
         assert hub.get("/readyz")[0] == 200 and hub.events("received", redelivered=True) == []
         assert hub.stop() == 0
         assert hub.waiting() == {}
@@ -90,7 +107,9 @@ def test_an_older_schema_pack_reads_and_writes_xml_in_its_own_namespace(
         assert b'<message xmlns="urn:emergency:cisu:2.0">' in arrived
         assert b'<createCase xmlns="urn:emergency:cisu:2.0:createCase">' in arrived
         back = b.message(a)
-        b.send(hub.pack.xml.write_message(json.dumps(back).encode()), content_type="application/xml")
+        b.send(
+            hub.pack.xml.write_message(json.dumps(back).encode()), content_type="application/xml"
+        )
         assert json.loads(a.take("message").body) == to_the_second(back)
         newer = a.message(b, "Ack")  # its `step` is of v3
         a.send(newer)
@@ -118,5 +137,8 @@ def test_a_message_with_a_code_outside_its_code_list_is_delivered_with_a_logged_
 
 def counted(hub: Hub) -> list[str]:
     """The warnings that the metrics tell: field, list and number."""
-    line = re.compile(r'hubex_nomenclature_warnings_total\{field="(.*?)",list="(.*?)",vhost="packs-codes"\} ([0-9.]+)')
+    line = re.compile(
+        r'hubex_nomenclature_warnings_total\{field="(.*?)",list="(.*?)",vhost="packs-codes"\} '
+        r"([0-9.]+)"
+    )
     return [" ".join(found) for found in line.findall(hub.get("/metrics")[1])]

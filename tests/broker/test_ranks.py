@@ -11,7 +11,10 @@ QUEUES = len(CLIENTS) + 6
 
 
 def consumers_of(hub: Hub) -> int:
-    return sum(each["consumer_tag"].startswith("hubex.") for each in hub.management.get("consumers", hub.vhost))
+    return sum(
+        each["consumer_tag"].startswith("hubex.")
+        for each in hub.management.get("consumers", hub.vhost)
+    )
 
 
 def test_workers_without_management_api_access_eventually_subscribe_to_all_queues(
@@ -23,7 +26,9 @@ def test_workers_without_management_api_access_eventually_subscribe_to_all_queue
         hub.start()
         a, a2 = hub.party(A), hub.party(A2)
         a2.receives(a.send(a.message(a2)))
-        wait_until("every worker is subscribed to every queue", lambda: consumers_of(hub) == 3 * QUEUES)
+        wait_until(
+            "every worker is subscribed to every queue", lambda: consumers_of(hub) == 3 * QUEUES
+        )
         hub.wait_event("notice", name="consumers_unread")
         assert "hubex-monitor" in hub.events("notice", name="consumers_unread")[0]["text"]
         assert "wrong" not in hub.log.read_text()

@@ -63,7 +63,10 @@ def test_hubex_validate_and_the_running_hub_accept_the_same_messages(
 ) -> None:
     sender, eyes = hub.party(A2), hub.admin
     told = eyes.consume(sender.inbox("info"), prefetch=10)
-    consumers = [told, *(eyes.consume(hub.party(to).inbox(kind), prefetch=10) for to in (A, B) for kind in KINDS)]
+    consumers = [
+        told,
+        *(eyes.consume(hub.party(to).inbox(kind), prefetch=10) for to in (A, B) for kind in KINDS),
+    ]
     seen = {True: 0, False: 0}
     for seed in range(scale(200, 10_000)):
         body = text(hub, Random(f"{form} {seed}"))
@@ -79,7 +82,11 @@ def test_hubex_validate_and_the_running_hub_accept_the_same_messages(
             other = any(reason in error["errorCause"] for reason in OTHER_REASONS)
             valid = error["errorCode"]["statusCode"] not in INVALID or other
         document = judge(hub.pack, body)
-        assert (document.faults == ()) == valid, (document.faults, arrived.body, json.dumps(body.decode()))
+        assert (document.faults == ()) == valid, (
+            document.faults,
+            arrived.body,
+            json.dumps(body.decode()),
+        )
         seen[valid] += 1
     for consumer in consumers:
         eyes.cancel(consumer)

@@ -1,4 +1,5 @@
-"""A hub of 1 000 clients on one node (docs/how-to/scale.md). It takes 25 minutes; `-rP` prints the figures.
+"""A hub of 1 000 clients on one node (docs/how-to/scale.md). It takes 25 minutes; `-rP` prints the
+figures.
 
 The tests share one hub, and the last one leaves it broken.
 """
@@ -29,9 +30,15 @@ from tests.support.waiting import wait_until
 from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
-pytestmark = [needs_monitoring, pytest.mark.needs(RABBITMQ_4), pytest.mark.covers("router/directory/capacity.py")]
+pytestmark = [
+    needs_monitoring,
+    pytest.mark.needs(RABBITMQ_4),
+    pytest.mark.covers("router/directory/capacity.py"),
+]
 
-_PLAIN: Final = [Client(f"fr.health.samu{number:04}", phone="02 33 00 00 00") for number in range(1000)]
+_PLAIN: Final = [
+    Client(f"fr.health.samu{number:04}", phone="02 33 00 00 00") for number in range(1000)
+]
 CONNECTED: Final = _PLAIN[:990]
 SENDER, ABSENT, FLOODER, FLOODED, _STRICT, FULL, _DEAF, UNSERVED, LAST, _ = _PLAIN[990:]
 STRICT: Final = replace(_STRICT, ordering=Ordering.STRICT)
@@ -47,7 +54,9 @@ def hub(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     with temporary_cluster(state_root(), "thousand", Shape(tls=True)) as cluster:
         # A local broker gathers its statistics five times as often as a site's.
         cluster.ctl("eval", "application:set_env(rabbit, collect_statistics_interval, 5000).")
-        with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost="scale", deadlines=()) as made:
+        with Hub(
+            cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost="scale", deadlines=()
+        ) as made:
             made.bench.apply()
             yield made
 
@@ -83,17 +92,24 @@ def broker_cores(hub: Hub, seconds: float) -> float:
 
 
 @pytest.mark.usefixtures("crowd")
-def test_the_idle_broker_takes_less_than_a_fifth_more_cpu_with_eight_workers_than_with_two(hub: Hub) -> None:
+def test_the_idle_broker_takes_less_than_a_fifth_more_cpu_with_eight_workers_than_with_two(
+    hub: Hub,
+) -> None:
     cores: dict[int, list[float]] = {2: [], 8: []}
     for workers in (8, 2, 8, 2):
         restart(hub, workers)
         time.sleep(20)  # the workers list the consumers for 15 s after a change
         cores[workers].append(broker_cores(hub, 60))
-    print(f"idle cores of the broker by workers: {cores}; load of the machine {os.getloadavg()[0]:.1f}")
+    print(
+        f"idle cores of the broker by workers: {cores}; "
+        f"load of the machine {os.getloadavg()[0]:.1f}"
+    )
     assert sum(cores[8]) < 1.2 * sum(cores[2])
 
 
-def test_a_client_that_is_added_under_traffic_is_served_and_no_case_is_lost(hub: Hub, crowd: Crowd) -> None:
+def test_a_client_that_is_added_under_traffic_is_served_and_no_case_is_lost(
+    hub: Hub, crowd: Crowd
+) -> None:
     if hub.process is None:
         restart(hub, 2)
     crowd.start_sending(per_second=15)
@@ -113,7 +129,9 @@ def test_a_client_that_is_added_under_traffic_is_served_and_no_case_is_lost(hub:
 
     wait_until("every case has arrived", lambda: not crowd.unread())
     waits = crowd.waits_seconds()
-    print(f"{len(waits)} cases: median wait {waits[len(waits) // 2]:.2f} s, longest {waits[-1]:.1f} s")
+    print(
+        f"{len(waits)} cases: median wait {waits[len(waits) // 2]:.2f} s, longest {waits[-1]:.1f} s"
+    )
     assert "warning: the vhosts have 1001 clients" in said
 
 
@@ -137,7 +155,9 @@ def cause_one_fault_for_each_alert(hub: Hub) -> None:
         flooder.send(encoded(case))
 
 
-def test_each_critical_alert_about_a_client_pages_at_the_shipped_times(hub: Hub, crowd: Crowd, tmp_path: Path) -> None:
+def test_each_critical_alert_about_a_client_pages_at_the_shipped_times(
+    hub: Hub, crowd: Crowd, tmp_path: Path
+) -> None:
     if hub.process is None:
         restart(hub, 2)
     assert hub.cluster.certificates is not None
@@ -162,7 +182,10 @@ def test_each_critical_alert_about_a_client_pages_at_the_shipped_times(hub: Hub,
         ("HubCertificateDay", {"name": expiring.id}),
     ]
     ports = hub.http_port, hub.cluster.ports.prometheus
-    with Watch(hub) as watch, monitoring(tmp_path, *ports, watch_port=watch.port, is_hurried=False) as receivers:
+    with (
+        Watch(hub) as watch,
+        monitoring(tmp_path, *ports, watch_port=watch.port, is_hurried=False) as receivers,
+    ):
         watch.start()
         began = time.monotonic()
         cause_one_fault_for_each_alert(hub)

@@ -1,5 +1,6 @@
-"""The topology on a real broker: made once, changed by its difference, taken away without losing a message;
-and rights that hold."""
+"""The topology on a real broker: made once, changed by its difference, taken away without losing a
+message; and rights that hold.
+"""
 
 import asyncio
 import itertools
@@ -42,7 +43,8 @@ _numbers = itertools.count()
 
 
 class Planner:
-    """Plans and applies changes to a hub's vhost inside the test's process, and looks at the result."""
+    """Plans and applies changes to a hub's vhost inside the test's process, and looks at the
+    result."""
 
     def __init__(self, hub: Hub) -> None:
         self.vhost, self.config, self.api = hub.vhost, hub.bench.config, hub.bench.api
@@ -57,7 +59,10 @@ class Planner:
         return change(self.config, self.api, self._edit(clients), Options(**more), self.said.append)
 
     def plan(self, *clients: Client) -> list[str]:
-        return [str(operation) for operation in make_plan(self.config, self.api, self._edit(clients)).plan.operations]
+        return [
+            str(operation)
+            for operation in make_plan(self.config, self.api, self._edit(clients)).plan.operations
+        ]
 
     def a_day_passes(self) -> None:
         """For the directory: who was removed or renamed has been so for a day."""
@@ -65,7 +70,9 @@ class Planner:
             writer.lock()
             now = writer.read()
             assert now is not None
-            former = tuple(replace(each, until=each.until - timedelta(days=1)) for each in now.former)
+            former = tuple(
+                replace(each, until=each.until - timedelta(days=1)) for each in now.former
+            )
             writer.write(replace(now, former=former))
 
     def queues(self) -> set[str]:
@@ -73,11 +80,19 @@ class Planner:
 
     def state(self) -> dict[str, Any]:
         """Everything but the numbers."""
-        permissions = [self.api.get("vhosts", self.vhost, kind) for kind in ("permissions", "topic-permissions")]
-        bindings = [(b["source"], b["destination"], b["routing_key"]) for b in self.api.get("bindings", self.vhost)]
+        permissions = [
+            self.api.get("vhosts", self.vhost, kind)
+            for kind in ("permissions", "topic-permissions")
+        ]
+        bindings = [
+            (b["source"], b["destination"], b["routing_key"])
+            for b in self.api.get("bindings", self.vhost)
+        ]
         return {
             "bindings": sorted(bindings),
-            "rights": sorted(json.dumps(right, sort_keys=True) for rights in permissions for right in rights),
+            "rights": sorted(
+                json.dumps(right, sort_keys=True) for rights in permissions for right in rights
+            ),
             "queues": self.queues(),
         }
 
@@ -92,7 +107,9 @@ class Planner:
     @asynccontextmanager
     async def channel(self, user: str = "") -> AsyncIterator[AbstractChannel]:
         """A confirming channel of a client (or of the administrator)."""
-        password = self.config.directory.clients_password() if user else self.config.management.secret()
+        password = (
+            self.config.directory.clients_password() if user else self.config.management.secret()
+        )
         connection = await aiormq.connect(self.url(user or self.config.management.user, password))
         try:
             yield await connection.channel(publisher_confirms=True)
@@ -108,10 +125,14 @@ def hub(cluster: LocalCluster, tmp_path: Path) -> Iterator[Planner]:
     made.remove()
 
 
-async def publish(channel: AbstractChannel, exchange: str, key: str, body: bytes = b"{}", **properties: Any) -> None:
+async def publish(
+    channel: AbstractChannel, exchange: str, key: str, body: bytes = b"{}", **properties: Any
+) -> None:
     """Persistent, mandatory and confirmed, or it raises."""
     given = Basic.Properties(delivery_mode=2, content_type="application/json", **properties)
-    await channel.basic_publish(body, exchange=exchange, routing_key=key, properties=given, mandatory=True)
+    await channel.basic_publish(
+        body, exchange=exchange, routing_key=key, properties=given, mandatory=True
+    )
 
 
 async def into_inbox(hub: Planner, queue: str, *bodies: bytes) -> None:
@@ -119,7 +140,9 @@ async def into_inbox(hub: Planner, queue: str, *bodies: bytes) -> None:
     headers = {names.HEADER_CLIENT: A.id, names.HEADER_FIRST_SEEN: int(time.time() * 1000)}
     async with hub.channel() as channel:
         for body in bodies:
-            await publish(channel, names.INBOX_EXCHANGE, queue, body, headers={**headers, "mine": "kept"})
+            await publish(
+                channel, names.INBOX_EXCHANGE, queue, body, headers={**headers, "mine": "kept"}
+            )
 
 
 async def taken(hub: Planner, queue: str, user: str = "") -> list[DeliveredMessage]:
@@ -134,8 +157,9 @@ async def taken(hub: Planner, queue: str, user: str = "") -> list[DeliveredMessa
 
 
 async def consumed(hub: Planner, queue: str, quiet_seconds: float = 1.0) -> list[DeliveredMessage]:
-    """Everything in a queue that only consumers may read (single active consumer), until nothing comes any
-    more."""
+    """Everything in a queue that only consumers may read (single active consumer), until nothing
+    comes any more.
+    """
     messages: asyncio.Queue[DeliveredMessage] = asyncio.Queue()
     found: list[DeliveredMessage] = []
     async with hub.channel() as channel:
@@ -151,7 +175,7 @@ async def consumed(hub: Planner, queue: str, quiet_seconds: float = 1.0) -> list
     return found
 
 
-# ---- making and changing --------------------------------------------------------------------------
+# ---- making and changing -------------------------------------------------------------------------
 
 
 def test_topology_apply_matches_its_plan_and_a_second_apply_changes_nothing(hub: Planner) -> None:
@@ -167,7 +191,9 @@ def test_topology_apply_matches_its_plan_and_a_second_apply_changes_nothing(hub:
     assert hub.plan(A, A2, FIRE) == [] and hub.state() == before
 
 
-def test_topology_apply_creates_the_required_queue_arguments_policies_and_exchange(hub: Planner) -> None:
+def test_topology_apply_creates_the_required_queue_arguments_policies_and_exchange(
+    hub: Planner,
+) -> None:
     hub.apply(A)
     queue = hub.api.get("queues", hub.vhost, A.dispatch_queue)
     assert queue["durable"] and queue["arguments"] == {
@@ -175,7 +201,10 @@ def test_topology_apply_creates_the_required_queue_arguments_policies_and_exchan
         "x-single-active-consumer": True,
     }
     # The policy is told with the statistics, which are late at times.
-    wait_until("the inbox is told with its policy", lambda: "policy" in hub.api.get("queues", hub.vhost, A.inboxes[0]))
+    wait_until(
+        "the inbox is told with its policy",
+        lambda: "policy" in hub.api.get("queues", hub.vhost, A.inboxes[0]),
+    )
     rules = hub.api.get("queues", hub.vhost, A.inboxes[0])
     assert rules["policy"] == "hub-inbox"
     assert rules["effective_policy_definition"]["overflow"] == "reject-publish"
@@ -216,18 +245,31 @@ def test_a_retry_queue_brings_a_message_back_to_the_queue_it_came_from(hub: Plan
             for queue in (A.dispatch_queue, names.UNKNOWN_QUEUE, names.DEAD_INBOX):
                 await publish(channel, names.RETRY_QUEUES[0].name, queue)
         back = [await consumed(hub, A.dispatch_queue, 3.0)]
-        return [*back, *[await consumed(hub, queue) for queue in (names.UNKNOWN_QUEUE, names.DEAD_INBOX)]]
+        return [
+            *back,
+            *[await consumed(hub, queue) for queue in (names.UNKNOWN_QUEUE, names.DEAD_INBOX)],
+        ]
 
-    assert [[message.exchange for message in queue] for queue in asyncio.run(play())] == [[names.SHARD_EXCHANGE]] * 3
+    assert [[message.exchange for message in queue] for queue in asyncio.run(play())] == [
+        [names.SHARD_EXCHANGE]
+    ] * 3
 
 
-def test_topology_apply_changes_nothing_when_a_queue_exists_with_other_arguments(hub: Planner) -> None:
+def test_topology_apply_changes_nothing_when_a_queue_exists_with_other_arguments(
+    hub: Planner,
+) -> None:
     hub.api.put("vhosts", hub.vhost, body={})
     everything = {"configure": ".*", "write": ".*", "read": ".*"}
     hub.api.put("permissions", hub.vhost, hub.api.user, body=everything)
-    hub.api.put("queues", hub.vhost, A.dispatch_queue, body={"durable": True, "arguments": {"x-queue-type": "classic"}})
+    hub.api.put(
+        "queues",
+        hub.vhost,
+        A.dispatch_queue,
+        body={"durable": True, "arguments": {"x-queue-type": "classic"}},
+    )
     with pytest.raises(
-        TopologyRefused, match=r"queue dispatch\.fr\.health\.topo\.samu57: exists with .*x-queue-type=classic"
+        TopologyRefused,
+        match=r"queue dispatch\.fr\.health\.topo\.samu57: exists with .*x-queue-type=classic",
     ):
         hub.apply(A)
     assert hub.queues() == {A.dispatch_queue}
@@ -242,7 +284,7 @@ def test_topology_apply_refuses_queue_limits_above_the_disk_budget(hub: Planner)
             hub.api.get("vhosts", vhost)
 
 
-# ---- rights ---------------------------------------------------------------------------------------
+# ---- rights --------------------------------------------------------------------------------------
 
 
 def test_a_client_publishes_with_its_own_keys_and_reads_its_own_inboxes(hub: Planner) -> None:
@@ -259,8 +301,12 @@ def test_a_client_publishes_with_its_own_keys_and_reads_its_own_inboxes(hub: Pla
 
     asyncio.run(play())
     routed = {client.dispatch_queue for client in ALL}
-    messages = [message for queue in sorted(routed) for message in asyncio.run(consumed(hub, queue, 0.5))]
-    assert sorted(str(m.routing_key) for m in messages) == sorted(key for c in ALL for key in c.publish_keys)
+    messages = [
+        message for queue in sorted(routed) for message in asyncio.run(consumed(hub, queue, 0.5))
+    ]
+    assert sorted(str(m.routing_key) for m in messages) == sorted(
+        key for c in ALL for key in c.publish_keys
+    )
 
 
 NEIGHBOURS = [(A, A2), (A2, A), (DOTTED, UNDOTTED), (UNDOTTED, DOTTED), (A, FIRE)]
@@ -271,7 +317,13 @@ def test_a_client_cannot_publish_with_the_routing_key_of_another(hub: Planner) -
 
     async def play() -> list[DeliveredMessage]:
         for one, other in NEIGHBOURS:
-            for key in (*other.publish_keys, one.id, "#", f"{one.publish_keys[0]}.x", f"x.{one.publish_keys[0]}"):
+            for key in (
+                *other.publish_keys,
+                one.id,
+                "#",
+                f"{one.publish_keys[0]}.x",
+                f"x.{one.publish_keys[0]}",
+            ):
                 async with hub.channel(one.id) as channel:
                     with pytest.raises(ChannelAccessRefused):
                         await publish(channel, names.ENTRANCE, key)
@@ -304,9 +356,15 @@ def test_a_client_cannot_read_the_inbox_of_another(hub: Planner) -> None:
 FORBIDDEN: dict[str, Callable[[AbstractChannel], Any]] = {
     "declares a queue": lambda channel: channel.queue_declare("mine", durable=True),
     "declares a queue for itself": lambda channel: channel.queue_declare(exclusive=True),
-    "declares an exchange": lambda channel: channel.exchange_declare(exchange="mine", exchange_type="fanout"),
-    "binds its inbox": lambda channel: channel.queue_bind(A.inboxes[0], names.ENTRANCE, routing_key="#"),
-    "binds another's inbox": lambda channel: channel.queue_bind(A2.inboxes[0], names.ENTRANCE, routing_key="#"),
+    "declares an exchange": lambda channel: channel.exchange_declare(
+        exchange="mine", exchange_type="fanout"
+    ),
+    "binds its inbox": lambda channel: channel.queue_bind(
+        A.inboxes[0], names.ENTRANCE, routing_key="#"
+    ),
+    "binds another's inbox": lambda channel: channel.queue_bind(
+        A2.inboxes[0], names.ENTRANCE, routing_key="#"
+    ),
     "unbinds its inbox": lambda channel: channel.queue_unbind(
         A.inboxes[0], names.INBOX_EXCHANGE, routing_key=A.inboxes[0]
     ),
@@ -317,8 +375,12 @@ FORBIDDEN: dict[str, Callable[[AbstractChannel], Any]] = {
     "deletes another's inbox": lambda channel: channel.queue_delete(A2.inboxes[0]),
     "purges another's inbox": lambda channel: channel.queue_purge(A2.inboxes[0]),
     "deletes the entrance": lambda channel: channel.exchange_delete(names.ENTRANCE),
-    "publishes into an inbox": lambda channel: publish(channel, names.INBOX_EXCHANGE, A2.inboxes[0]),
-    "publishes into a dispatch queue": lambda channel: publish(channel, names.SHARD_EXCHANGE, A.dispatch_queue),
+    "publishes into an inbox": lambda channel: publish(
+        channel, names.INBOX_EXCHANGE, A2.inboxes[0]
+    ),
+    "publishes into a dispatch queue": lambda channel: publish(
+        channel, names.SHARD_EXCHANGE, A.dispatch_queue
+    ),
     "publishes by the default exchange": lambda channel: publish(channel, "", A2.inboxes[0]),
     "publishes into the parked": lambda channel: publish(channel, names.PARKED, names.PARKED),
 }
@@ -340,7 +402,9 @@ def test_a_client_cannot_declare_bind_or_delete_anything(hub: Planner) -> None:
 
 
 def test_a_client_created_without_a_password_cannot_log_in_by_password(hub: Planner) -> None:
-    hub.config = replace(hub.config, directory=replace(hub.config.directory, clients_password_file=""))
+    hub.config = replace(
+        hub.config, directory=replace(hub.config.directory, clients_password_file="")
+    )
     hub.apply(A)
 
     async def login(password: str) -> None:
@@ -361,7 +425,7 @@ def test_topology_apply_keeps_the_password_of_an_existing_user(hub: Planner) -> 
     asyncio.run(login("its-own"))
 
 
-# ---- taking away ----------------------------------------------------------------------------------
+# ---- taking away ---------------------------------------------------------------------------------
 
 
 def test_a_removed_client_loses_its_user_at_once_and_its_queues_after_a_day(hub: Planner) -> None:
@@ -373,8 +437,13 @@ def test_a_removed_client_loses_its_user_at_once_and_its_queues_after_a_day(hub:
     with pytest.raises(NotFound):
         hub.api.get("users", FIRE.id)
     now = hub.state()
-    assert now["rights"] == alone["rights"] and now["queues"] - alone["queues"] == {*FIRE.inboxes, FIRE.dispatch_queue}
-    left = [binding for binding in now["bindings"] if binding not in alone["bindings"] and binding[0]]
+    assert now["rights"] == alone["rights"] and now["queues"] - alone["queues"] == {
+        *FIRE.inboxes,
+        FIRE.dispatch_queue,
+    }
+    left = [
+        binding for binding in now["bindings"] if binding not in alone["bindings"] and binding[0]
+    ]
     reports = (names.INBOX_EXCHANGE, FIRE.inbox(names.INFO), FIRE.inbox(names.INFO))
     retries = (names.SHARD_EXCHANGE, FIRE.dispatch_queue, FIRE.dispatch_queue)
     assert left == [reports, retries], "reports and retries go on"
@@ -391,7 +460,9 @@ def test_a_client_removed_and_added_again_keeps_its_queued_messages(hub: Planner
     asyncio.run(into_inbox(hub, FIRE.inbox(names.INFO), b"a report meanwhile"))
     hub.apply(A, FIRE)
     assert hub.state() == before
-    assert [m.body for m in asyncio.run(taken(hub, FIRE.inbox(names.INFO), FIRE.id))] == [b"a report meanwhile"]
+    assert [m.body for m in asyncio.run(taken(hub, FIRE.inbox(names.INFO), FIRE.id))] == [
+        b"a report meanwhile"
+    ]
 
 
 def test_a_client_with_queued_messages_is_not_removed_and_keeps_working(hub: Planner) -> None:
@@ -405,7 +476,11 @@ def test_a_client_with_queued_messages_is_not_removed_and_keeps_working(hub: Pla
         async with hub.channel(FIRE.id) as channel:
             await publish(channel, names.ENTRANCE, FIRE.id)
         await into_inbox(hub, FIRE.inboxes[1], b"3")
-        assert [message.body for message in await taken(hub, FIRE.inboxes[1], FIRE.id)] == [b"1", b"2", b"3"]
+        assert [message.body for message in await taken(hub, FIRE.inboxes[1], FIRE.id)] == [
+            b"1",
+            b"2",
+            b"3",
+        ]
 
     asyncio.run(play())
 
@@ -420,7 +495,9 @@ def test_an_unacked_delivery_also_prevents_the_removal_of_its_client(hub: Planne
             await asyncio.to_thread(hub.until_depth, FIRE.inboxes[0], lambda depth: depth == 1)
             return await asyncio.to_thread(hub.apply, A)
 
-    assert [kept.reason for kept in asyncio.run(play()).kept] == [f"{FIRE.inboxes[0]} holds 1 messages"]
+    assert [kept.reason for kept in asyncio.run(play()).kept] == [
+        f"{FIRE.inboxes[0]} holds 1 messages"
+    ]
 
 
 def test_a_forced_client_removal_dead_letters_its_queued_messages(hub: Planner) -> None:
@@ -434,8 +511,12 @@ def test_a_forced_client_removal_dead_letters_its_queued_messages(hub: Planner) 
     assert [message.body for message in dead] == bodies
     for message in dead:
         headers: Any = message.header.properties.headers
-        assert headers[names.HEADER_CLIENT] == A.id and headers["x-death"][0]["reason"] == "rejected"
-    assert [m.body for m in asyncio.run(taken(hub, FIRE.inboxes[2]))] == [b"a report that nobody may be told about"]
+        assert (
+            headers[names.HEADER_CLIENT] == A.id and headers["x-death"][0]["reason"] == "rejected"
+        )
+    assert [m.body for m in asyncio.run(taken(hub, FIRE.inboxes[2]))] == [
+        b"a report that nobody may be told about"
+    ]
 
 
 def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Planner) -> None:
@@ -467,10 +548,14 @@ def test_a_client_removed_while_it_publishes_loses_no_confirmed_message(hub: Pla
         return done
 
     assert asyncio.run(play()).kept == ()
-    assert len(confirmed) >= 100 and set(confirmed) <= {m.body for m in asyncio.run(consumed(hub, FIRE.dispatch_queue))}
+    assert len(confirmed) >= 100 and set(confirmed) <= {
+        m.body for m in asyncio.run(consumed(hub, FIRE.dispatch_queue))
+    }
 
 
-def test_a_client_that_changes_naming_scheme_keeps_its_old_inboxes_until_they_are_empty(hub: Planner) -> None:
+def test_a_client_that_changes_naming_scheme_keeps_its_old_inboxes_until_they_are_empty(
+    hub: Planner,
+) -> None:
     hub.apply(A, FIRE)
     renamed = replace(FIRE, naming=Naming.IN_OUT)
     asyncio.run(into_inbox(hub, FIRE.inboxes[0], b"0"))
@@ -484,7 +569,9 @@ def test_a_client_that_changes_naming_scheme_keeps_its_old_inboxes_until_they_ar
         assert len(await taken(hub, renamed.inboxes[0], renamed.id)) == 1
 
     asyncio.run(play())
-    assert len(asyncio.run(consumed(hub, FIRE.dispatch_queue))) == 2, "both keys go to its dispatch queue"
+    assert len(asyncio.run(consumed(hub, FIRE.dispatch_queue))) == 2, (
+        "both keys go to its dispatch queue"
+    )
     hub.a_day_passes()
     hub.until_depth(FIRE.inboxes[0], lambda depth: depth == 1)
     hub.apply(A, renamed)
@@ -518,19 +605,32 @@ def test_an_unsupported_rabbitmq_version_allows_only_urgent_changes_unless_the_b
         hub.api.put("cluster-name", body={"name": broker_version.LOCAL_CLUSTER_NAME})
 
 
-def test_apply_replaces_the_events_queue_of_an_earlier_release_although_it_is_in_use(hub: Planner) -> None:
-    own, arguments = hub.config.hub.vhost, {"x-queue-type": "quorum", "x-single-active-consumer": True}
+def test_apply_replaces_the_events_queue_of_an_earlier_release_although_it_is_in_use(
+    hub: Planner,
+) -> None:
+    own, arguments = (
+        hub.config.hub.vhost,
+        {"x-queue-type": "quorum", "x-single-active-consumer": True},
+    )
     hub.apply(A)
     hub.api.delete("queues", own, names.EVENTS)
     hub.api.put("queues", own, names.EVENTS, body={"durable": True, "arguments": arguments})
     hub.api.post("bindings", own, "e", names.EVENTS, "q", names.EVENTS, body={"routing_key": ""})
     limits = {"overflow": "drop-head", "max-length-bytes": 1 << 27}
-    hub.api.put("policies", own, "hub-events", body={"pattern": names.exactly(names.EVENTS), "definition": limits})
+    hub.api.put(
+        "policies",
+        own,
+        "hub-events",
+        body={"pattern": names.exactly(names.EVENTS), "definition": limits},
+    )
     url = hub.url(hub.config.watch.user, hub.config.watch.secret(), own)
 
     async def upgrade() -> None:
         async with aiormq.Connection(url) as watch:
-            channel, heard = await watch.channel(publisher_confirms=True), asyncio.Queue[DeliveredMessage]()
+            channel, heard = (
+                await watch.channel(publisher_confirms=True),
+                asyncio.Queue[DeliveredMessage](),
+            )
             await channel.queue_declare(names.EVENTS_LOCK, exclusive=True)
             await channel.basic_qos(prefetch_count=1)
             await channel.basic_consume(names.EVENTS, heard.put)
@@ -540,9 +640,14 @@ def test_apply_replaces_the_events_queue_of_an_earlier_release_although_it_is_in
             assert "a stream replaces it" in hub.plan(A)[0]
             await asyncio.to_thread(hub.apply, A)
             assert hub.plan(A) == []
-            assert {each["name"] for each in hub.api.get("policies", own)} == {"hub-directory-copy", "hub-sandbox"}
+            assert {each["name"] for each in hub.api.get("policies", own)} == {
+                "hub-directory-copy",
+                "hub-sandbox",
+            }
             await publish(channel, names.EVENTS, "", b"new")
-            await channel.basic_consume(names.EVENTS, heard.put, arguments={"x-stream-offset": "first"})
+            await channel.basic_consume(
+                names.EVENTS, heard.put, arguments={"x-stream-offset": "first"}
+            )
             assert (await asyncio.wait_for(heard.get(), PATIENCE_SECONDS)).body == b"new"
             with pytest.raises(ChannelAccessRefused):
                 await channel.queue_delete(names.EVENTS)

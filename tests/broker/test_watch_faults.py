@@ -23,7 +23,9 @@ from tests.support.party import error_of
 from tests.support.waiting import wait_until
 from tests.support.watch import Watch, health_of
 
-SENDER, DECLINES, ABSENT, READS = (f"fr.health.{name}" for name in ("sends", "declines", "absent", "reads"))
+SENDER, DECLINES, ABSENT, READS = (
+    f"fr.health.{name}" for name in ("sends", "declines", "absent", "reads")
+)
 CLIENTS = (*map(Client, (SENDER, ABSENT, READS)), Client(DECLINES, notices=False))
 URGENT, PATIENT = Deadline("RC-EDA", 2), Deadline("RS-EDA", 1800)
 HOUR_SECONDS = 3600
@@ -43,9 +45,12 @@ class Site(NamedTuple):
         return str(body["distributionID"])
 
     def expect_notice(self) -> str:
-        """Send a case to the absent client. The next report must be its notice, which comes behind any false one."""
+        """Send a case to the absent client. The next report must be its notice, which comes behind
+        any false one."""
         began = time.monotonic()
-        self.hub.party(SENDER).reported(500, identifier := self.send(ABSENT), NOT_CONNECTED, "may still arrive")
+        self.hub.party(SENDER).reported(
+            500, identifier := self.send(ABSENT), NOT_CONNECTED, "may still arrive"
+        )
         assert time.monotonic() - began >= URGENT.seconds
         return identifier
 
@@ -90,11 +95,20 @@ long = pytest.mark.covers("watch", "router/observe", "router/status/watches.py")
 
 @pytest.mark.parametrize(
     ("router", "watch"),
-    [(1, -1), *(pytest.param(*hours, marks=long) for hours in ((-1, 1), (1, 1), (-1, -1), (0, -1), (-1, 0)))],
+    [
+        (1, -1),
+        *(
+            pytest.param(*hours, marks=long)
+            for hours in ((-1, 1), (1, 1), (-1, -1), (0, -1), (-1, 0))
+        ),
+    ],
 )
-def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_notice(site: Site, router: int, watch: int) -> None:
-    """The clocks were set back after the start. Now they step to so many hours ahead, and back. Health names those
-    that are wrong."""
+def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_notice(
+    site: Site, router: int, watch: int
+) -> None:
+    """The clocks were set back after the start. Now they step to so many hours ahead, and back.
+    Health names those that are wrong.
+    """
     hub, reads = site.hub, site.hub.party(READS)
     reads.amqp.consume(reads.inbox("message"), 100)
     for hours in ((router, watch), (0, 0)):
@@ -111,7 +125,9 @@ def test_a_clock_jump_neither_causes_nor_suppresses_an_overdue_notice(site: Site
 
         def is_named(ahead: dict[str, int] = ahead) -> bool:
             said = health_of(hub, "clock")
-            return all((f"the {name}'s clock is 3" in said) == bool(hours) for name, hours in ahead.items())
+            return all(
+                (f"the {name}'s clock is 3" in said) == bool(hours) for name, hours in ahead.items()
+            )
 
         wait_until(f"health names the clocks of {ahead}", is_named)
     reads.close()
@@ -139,8 +155,12 @@ DAMAGES: dict[str, Callable[[Path], None]] = {
 }
 
 
-@pytest.mark.parametrize("damage", [each if "later" in each else pytest.param(each, marks=long) for each in DAMAGES])
-def test_a_watch_with_a_damaged_database_sends_due_notices_and_repeats_none(site: Site, damage: str) -> None:
+@pytest.mark.parametrize(
+    "damage", [each if "later" in each else pytest.param(each, marks=long) for each in DAMAGES]
+)
+def test_a_watch_with_a_damaged_database_sends_due_notices_and_repeats_none(
+    site: Site, damage: str
+) -> None:
     watch = site.watch
     watch.wait_stored(told := site.expect_notice(), "noticed")
     watch.kill()
@@ -180,7 +200,8 @@ def test_a_case_purged_from_its_inbox_is_never_reported_as_received(site: Site) 
 
 
 def lose_and_check(site: Site, lose: Callable[[], None]) -> None:
-    """Lose the broker's data: each unacknowledged case is reported once and for good, and no acknowledged one."""
+    """Lose the broker's data: each unacknowledged case is reported once and for good, and no
+    acknowledged one."""
     hub, reads = site.hub, site.hub.party(READS)
     noticed, declined = site.expect_notice(), site.send(ABSENT, sender=DECLINES)
     acknowledged, read = site.send(READS, PATIENT), site.send(READS, PATIENT)
@@ -190,7 +211,11 @@ def lose_and_check(site: Site, lose: Callable[[], None]) -> None:
         site.watch.wait_stored(each)
         hub.wait_event("forwarded", distribution_id=each)  # the log may be behind the watch
     forwarded = hub.events("forwarded", kind="Report")
-    lost = {each["distribution_id"]: each["client"] for each in forwarded if each["distribution_id"] != acknowledged}
+    lost = {
+        each["distribution_id"]: each["client"]
+        for each in forwarded
+        if each["distribution_id"] != acknowledged
+    }
     assert lost.keys() >= {noticed, declined, read}
 
     hub.disconnect()
@@ -201,7 +226,10 @@ def lose_and_check(site: Site, lose: Callable[[], None]) -> None:
         reports = hub.party(sender).take_many("info", len(own))
         errors = [error_of(json.loads(each.body)) for each in reports]
         assert sorted(each["referencedDistributionID"] for each in errors) == own
-        assert all("has lost data" in each["errorCause"] and "Send it again" in each["errorCause"] for each in errors)
+        assert all(
+            "has lost data" in each["errorCause"] and "Send it again" in each["errorCause"]
+            for each in errors
+        )
         assert not any("x-hub-not-final" in each.headers for each in reports)
     site.watch.wait_stored(noticed, "lost")
     outcome, state = site.trace(noticed)
@@ -223,7 +251,9 @@ def test_after_the_loss_of_all_vhosts_each_unacknowledged_case_is_reported(site:
 
 @long
 @pytest.mark.needs(RABBITMQ)
-def test_after_the_loss_of_the_brokers_disk_each_unacknowledged_case_is_reported(own_site: Site) -> None:
+def test_after_the_loss_of_the_brokers_disk_each_unacknowledged_case_is_reported(
+    own_site: Site,
+) -> None:
     def replace_disk() -> None:
         own_site.hub.cluster.delete_data()
         own_site.hub.cluster.up()

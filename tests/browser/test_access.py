@@ -41,7 +41,9 @@ def test_a_web_ui_invitation_and_its_cookies_expire_after_seven_days(
 
 
 @pytest.mark.parametrize("how", ["expired", "revoked"])
-def test_an_old_cookie_is_not_valid_for_a_new_guest_of_the_same_name(tmp_path: Path, how: str) -> None:
+def test_an_old_cookie_is_not_valid_for_a_new_guest_of_the_same_name(
+    tmp_path: Path, how: str
+) -> None:
     with closing(Access(tmp_path / "access")) as access:
         cookie = access.enter(access.invite("essai", (S,), is_operator=False))
         assert cookie is not None
@@ -64,7 +66,8 @@ def connect(site: Site) -> closing[HTTPConnection]:
 
 
 def read_to_end(stream: HTTPResponse) -> bytes:
-    """Return the rest of a stream. Fail when it goes on: its pings would keep a plain read waiting for ever."""
+    """Return the rest of a stream. Fail when it goes on: its pings would keep a plain read waiting
+    for ever."""
     pieces: list[bytes] = []
 
     def has_ended() -> bool:
@@ -76,8 +79,13 @@ def read_to_end(stream: HTTPResponse) -> bytes:
 
 
 @pytest.mark.parametrize("how", ["expired", "revoked", "withdrawn"])
-def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(site: Site, how: str) -> None:
-    config, cookie = load_config(site.hub.config, {}), Guest(site.invite(A, operator=True)).cookie.partition(";")[0]
+def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(
+    site: Site, how: str
+) -> None:
+    config, cookie = (
+        load_config(site.hub.config, {}),
+        Guest(site.invite(A, operator=True)).cookie.partition(";")[0],
+    )
     with connect(site) as first:
         first.request("GET", f"/api/c/{A}/stream", headers={"Cookie": cookie})
         messages = first.getresponse()
@@ -90,15 +98,21 @@ def test_open_event_streams_of_the_web_ui_close_when_the_invitation_ends(site: S
             else:
                 access.revoke("essai")
             sender = Guest(f"{site.url}/#{access.invite('sender', (S,), is_operator=False)}")
-        sent = json.loads(sender.ask(f"/api/c/{S}/messages", encoded(site.hub.party(S).message(A))))["id"]
+        sent = json.loads(
+            sender.ask(f"/api/c/{S}/messages", encoded(site.hub.party(S).message(A)))
+        )["id"]
         assert sent.encode() not in read_to_end(messages)
 
 
 @pytest.mark.parametrize("framing", ["announced", "chunked", "chunked with a false length"])
-def test_the_web_ui_answers_413_before_an_oversized_request_body_ends(site: Site, framing: str) -> None:
+def test_the_web_ui_answers_413_before_an_oversized_request_body_ends(
+    site: Site, framing: str
+) -> None:
     largest = load_config(site.hub.config, {}).delivery.max_message_bytes
     small = dict.fromkeys(("/api/enter", "/api/leave", "/livez", "/nowhere"), 512)
-    for path, limit in (small | dict.fromkeys(("/check", "/convert", f"/api/c/{S}/messages"), largest)).items():
+    for path, limit in (
+        small | dict.fromkeys(("/check", "/convert", f"/api/c/{S}/messages"), largest)
+    ).items():
         with connect(site) as connection:
             if framing == "announced":
                 connection.request("POST", path, headers={"Content-Length": str(limit + 1)})
@@ -112,7 +126,9 @@ def test_the_web_ui_answers_413_before_an_oversized_request_body_ends(site: Site
 
 
 def test_the_web_ui_accepts_a_request_body_exactly_at_the_size_limit(site: Site) -> None:
-    body = encoded(site.hub.party(S).message(A)).rjust(load_config(site.hub.config, {}).delivery.max_message_bytes)
+    body = encoded(site.hub.party(S).message(A)).rjust(
+        load_config(site.hub.config, {}).delivery.max_message_bytes
+    )
     with connect(site) as connection:
         connection.request("POST", "/convert", iter((body[:-100], body[-100:])))
         converted = connection.getresponse()
@@ -128,11 +144,18 @@ def test_the_session_cookie_is_httponly_and_samesite_strict(site: Site) -> None:
 
 def test_guest_logins_and_sent_messages_are_written_to_the_audit_log(site: Site) -> None:
     guest = Guest(site.invite(S))
-    sent = json.loads(guest.ask(f"/api/c/{S}/messages", encoded(site.hub.party(S).message(A))))["id"]
+    sent = json.loads(guest.ask(f"/api/c/{S}/messages", encoded(site.hub.party(S).message(A))))[
+        "id"
+    ]
     lines = [json.loads(line) for line in (site.hub.folder / "audit.log").read_text().splitlines()]
     entered, send = lines[-2:]
     assert (entered["action"], entered["guest"], entered["clients"]) == ("ihm enter", "essai", [S])
-    assert (send["action"], send["guest"], send["client"], send["id"]) == ("ihm send", "essai", S, sent)
+    assert (send["action"], send["guest"], send["client"], send["id"]) == (
+        "ihm send",
+        "essai",
+        S,
+        sent,
+    )
 
 
 def test_the_web_ui_acts_as_a_client_only_on_the_configured_vhosts(site: Site) -> None:
@@ -144,7 +167,9 @@ def test_the_web_ui_acts_as_a_client_only_on_the_configured_vhosts(site: Site) -
     assert played(HUBEX_IHM__VHOSTS="[]") == [False]
 
 
-def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_message(site: Site) -> None:
+def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_message(
+    site: Site,
+) -> None:
     """Its owner still sees where it is; whoever copied the id sees that he was refused."""
     owner, copier = Guest(site.invite(S)), Guest(site.invite(A))
     body = encoded(site.hub.party(S).message(B))
@@ -163,12 +188,16 @@ def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_messag
 
 
 @pytest.mark.parametrize("path", ["robot", "facts"], ids=["on the loop", "asks the broker"])
-def test_a_guest_is_answered_before_the_many_earlier_requests_of_another(site: Site, path: str) -> None:
+def test_a_guest_is_answered_before_the_many_earlier_requests_of_another(
+    site: Site, path: str
+) -> None:
     cookies = {each: Guest(site.invite(each)).cookie.partition(";")[0] for each in (S, A)}
     with ExitStack() as stack:
         connections = [stack.enter_context(connect(site)) for _ in range(101)]
         for client, connection in zip([S] * 100 + [A], connections, strict=True):
-            connection.request("GET", f"/api/c/{client}/{path}", headers={"Cookie": cookies[client]})
+            connection.request(
+                "GET", f"/api/c/{client}/{path}", headers={"Cookie": cookies[client]}
+            )
         with connections.pop().getresponse() as last:
             assert last.status == 200
         answered, _, _ = select([each.sock for each in connections], [], [], 0)

@@ -1,4 +1,5 @@
-"""The pages show cases: their names, titles, state, timeline, delays and conversions, and the form's victims."""
+"""The pages show cases: their names, titles, state, timeline, delays and conversions, and the
+form's victims."""
 
 import json
 import re
@@ -41,7 +42,9 @@ def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
     }
     with running_site(cluster, tmp_path_factory.mktemp("hub"), HEALTH, clients, **more) as made:
         file = made.hub.folder / "clients.toml"
-        write_directory(file, read_directory(file), listings=(Listing(LISTED, "Centre 15 de Rouen"),))
+        write_directory(
+            file, read_directory(file), listings=(Listing(LISTED, "Centre 15 de Rouen"),)
+        )
         made.hub.apply()
         yield made
 
@@ -60,14 +63,18 @@ def draft(site: Site, page: Page, story: str, case: str = "", to: str = PEER) ->
 
 def send(site: Site, page: Page, message: Any) -> str:
     body = message if isinstance(message, bytes) else json.dumps(message).encode()
-    return str(page.request.post(f"{site.url}/api/c/{OWN}/messages?kind=message", data=body).json()["id"])
+    return str(
+        page.request.post(f"{site.url}/api/c/{OWN}/messages?kind=message", data=body).json()["id"]
+    )
 
 
 def row(page: Page, identifier: str) -> Locator:
     return page.locator(f'.rows a[title="{identifier}"]')
 
 
-def test_the_pages_and_the_search_name_a_samu_by_the_directory_or_by_its_departement(site: Site, page: Page) -> None:
+def test_the_pages_and_the_search_name_a_samu_by_the_directory_or_by_its_departement(
+    site: Site, page: Page
+) -> None:
     guest = Guest(site.invite(OWN, operator=True))
 
     def is_listed() -> bool:
@@ -83,7 +90,10 @@ def test_the_pages_and_the_search_name_a_samu_by_the_directory_or_by_its_departe
     for client, name in ((PEER, "SAMU 01"), (ABSENT, "SAMU 10"), (LISTED, "Centre 15 de Rouen")):
         expect(page.locator(f"option[value='{client}']")).to_have_text(name)
         say(page, OWN, client)
-    wait_until("each name finds its own", lambda: found("centre 15 de rouen") == found("SAMU 76") == {LISTED})
+    wait_until(
+        "each name finds its own",
+        lambda: found("centre 15 de rouen") == found("SAMU 76") == {LISTED},
+    )
     assert (found("SAMU 01"), found("SAMU 10")) == ({PEER}, {ABSENT})
 
 
@@ -109,7 +119,9 @@ def test_the_exchanges_page_folds_the_messages_of_a_case_into_one_row_a_state_an
     send_status("ARRIVEE", "2026-01-12T15:10:00+01:00")
     stale = send_status("DEPART", "2026-01-12T15:00:00+01:00")
     refused = send_status("no status", "2026-01-12T15:20:00+01:00")
-    expect(row(page, refused)).to_contain_text(re.compile("arrêt cardiaque.*4.messages.*refusé 300", re.DOTALL))
+    expect(row(page, refused)).to_contain_text(
+        re.compile("arrêt cardiaque.*4.messages.*refusé 300", re.DOTALL)
+    )
     expect(row(page, first)).to_have_count(0)
     expect(page.locator(".detail h1")).to_contain_text("arrêt cardiaque")
     expect(page.locator(".timeline li")).to_have_count(4)
@@ -122,15 +134,23 @@ def test_the_exchanges_page_folds_the_messages_of_a_case_into_one_row_a_state_an
     expect(page.locator(".reading pre")).to_be_in_viewport()
 
 
-def test_an_overdue_case_says_so_until_it_is_acknowledged_and_leaves_the_headline_green(site: Site, page: Page) -> None:
+def test_an_overdue_case_says_so_until_it_is_acknowledged_and_leaves_the_headline_green(
+    site: Site, page: Page
+) -> None:
     request = draft(site, page, "chest-request", to=ABSENT)
     late = send(site, page, request)
-    send(site, page, draft(site, page, "chest-case", inner(request)["resourcesRequest"]["caseId"], ABSENT))
+    send(
+        site,
+        page,
+        draft(site, page, "chest-case", inner(request)["resourcesRequest"]["caseId"], ABSENT),
+    )
     expect(row(page, late)).to_contain_text("en retard")
     page.get_by_role("button", name="En erreur").click()
     row(page, late).click()
     expect(page.locator(".detail .why")).to_contain_text("En retard")
-    expect(page.locator(".detail .why")).to_contain_text(re.compile(r"SAMU.10 n'est pas connecté.* \d\d:\d\d\. "))
+    expect(page.locator(".detail .why")).to_contain_text(
+        re.compile(r"SAMU.10 n'est pas connecté.* \d\d:\d\d\. ")
+    )
     look(page, "case-overdue", "light")
 
     operator = page.context.new_page()
@@ -147,15 +167,23 @@ def test_an_overdue_case_says_so_until_it_is_acknowledged_and_leaves_the_headlin
     expect(page.locator(".detail .overdue")).to_have_count(0)
 
 
-@pytest.mark.parametrize("body", [b'{"Dupont": ', b"<edxlDistribution>Dupont</edxlDistribution>", b'["Dupont"]'])
-def test_a_refused_message_without_readable_fields_shows_its_body(site: Site, page: Page, body: bytes) -> None:
+@pytest.mark.parametrize(
+    "body", [b'{"Dupont": ', b"<edxlDistribution>Dupont</edxlDistribution>", b'["Dupont"]']
+)
+def test_a_refused_message_without_readable_fields_shows_its_body(
+    site: Site, page: Page, body: bytes
+) -> None:
     page.goto(f"{site.url}/c/{OWN}/m/{quote(send(site, page, body), safe='')}")
     expect(page.locator(".detail .refused").first).to_be_visible()
     expect(page.locator(".reading pre")).to_have_text(body.decode())
 
 
-@pytest.mark.parametrize("body", [b'{"Durand": ', b'{"distributionID": "fr.health.samu140_own", "Durand": 1}'])
-def test_a_refused_message_of_the_clients_own_software_shows_its_body(site: Site, page: Page, body: bytes) -> None:
+@pytest.mark.parametrize(
+    "body", [b'{"Durand": ', b'{"distributionID": "fr.health.samu140_own", "Durand": 1}']
+)
+def test_a_refused_message_of_the_clients_own_software_shows_its_body(
+    site: Site, page: Page, body: bytes
+) -> None:
     site.hub.party(OWN).send(body, key=f"{OWN}.out.message")
     identifier = id_of_digest(OWN, sha256(body).hexdigest()) if b"ID" not in body else f"{OWN}_own"
     page.goto(f"{site.url}/c/{OWN}/")
@@ -180,14 +208,20 @@ def test_a_converted_message_of_the_clients_own_software_shows_what_was_sent_to_
     assert seen["conversion"]["sent"] == []
 
 
-def test_a_converted_message_shows_both_sides_to_a_guest_of_both_clients_only(site: Site, page: Page) -> None:
+def test_a_converted_message_shows_both_sides_to_a_guest_of_both_clients_only(
+    site: Site, page: Page
+) -> None:
     sent = say(page, OWN, S, "chest-case")
     page.goto(f"{site.url}/c/{S}/m/{sent}")  # the page reads the fire service's inbox
     sides = page.locator(".conversion .reading")
-    expect(sides).to_contain_text([re.compile(r"Envoyé par SAMU.14\s*RS-EDA"), re.compile(r"SDIS.50\s*RC-EDA")])
+    expect(sides).to_contain_text(
+        [re.compile(r"Envoyé par SAMU.14\s*RS-EDA"), re.compile(r"SDIS.50\s*RC-EDA")]
+    )
     page.goto(f"{site.url}/c/{OWN}/m/{sent}")
     expect(sides).to_contain_text(["RS-EDA", "RC-EDA"])
-    expect(page.locator(".changes")).to_contain_text(re.compile("Perdu.*Patient.*Rempli par le hub", re.DOTALL))
+    expect(page.locator(".changes")).to_contain_text(
+        re.compile("Perdu.*Patient.*Rempli par le hub", re.DOTALL)
+    )
     page.locator(".conversion").evaluate("each => each.scrollIntoView()")
     look(page, "case-converted", "light")
 
@@ -200,14 +234,21 @@ def test_a_converted_message_shows_both_sides_to_a_guest_of_both_clients_only(si
     assert (stranger["messages"], stranger["state"]["id"]) == ([], "")
 
 
-def test_the_form_links_each_note_to_the_victim_on_whose_card_it_is_written(site: Site, page: Page) -> None:
+def test_the_form_links_each_note_to_the_victim_on_whose_card_it_is_written(
+    site: Site, page: Page
+) -> None:
     def fill(card: int, label: str, words: str) -> None:
         page.locator(".victim").nth(card).get_by_label(label, exact=True).last.fill(words)
         page.keyboard.press("Tab")
 
     def notes_by_name() -> list[tuple[str, str]]:
-        case = inner(json.loads(page.locator("hub-editor").evaluate("editor => editor.value")))["createCaseHealth"]
-        names = {each["patientId"]: each["identity"]["nonStrictFeatures"]["complete"] for each in case["patient"]}
+        case = inner(json.loads(page.locator("hub-editor").evaluate("editor => editor.value")))[
+            "createCaseHealth"
+        ]
+        names = {
+            each["patientId"]: each["identity"]["nonStrictFeatures"]["complete"]
+            for each in case["patient"]
+        }
         return [(names[note["patientId"]], note["freetext"]) for note in case["medicalNote"]]
 
     page.goto(f"{site.url}/c/{OWN}/ecrire?to={PEER}")
@@ -230,7 +271,9 @@ def test_the_form_links_each_note_to_the_victim_on_whose_card_it_is_written(site
     expect(page.locator(".victim").get_by_label("Observation médicale")).to_have_value("Consciente")
 
 
-def test_the_overview_does_not_say_that_messages_pass_while_the_only_router_is_frozen(site: Site, page: Page) -> None:
+def test_the_overview_does_not_say_that_messages_pass_while_the_only_router_is_frozen(
+    site: Site, page: Page
+) -> None:
     page.goto(f"{site.url}/exploitation")
     say(page, OWN, PEER)  # a message that passed just before proves nothing
     expect(page.locator("#health")).to_have_text("Les messages passent")
@@ -239,7 +282,9 @@ def test_the_overview_does_not_say_that_messages_pass_while_the_only_router_is_f
     try:
         for process in frozen:
             process.suspend()
-        expect(page.locator("#causes")).to_contain_text("Le routeur de cette machine ne fonctionne pas")
+        expect(page.locator("#causes")).to_contain_text(
+            "Le routeur de cette machine ne fonctionne pas"
+        )
         assert not page.locator("#health").inner_text().startswith("Les messages passent")
         look(page, "overview-frozen", "light")
     finally:

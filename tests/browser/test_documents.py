@@ -1,4 +1,5 @@
-"""The site of `docs/`, built and opened from its files, as a French editor without a network reads it."""
+"""The site of `docs/`, built and opened from its files, as a French editor without a network reads
+it."""
 
 import subprocess
 import sys
@@ -20,7 +21,9 @@ pytestmark = pytest.mark.covers(
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     need(SPHINX)
     folder = tmp_path_factory.mktemp("site")
-    subprocess.run([sys.executable, "-m", "sphinx", "--quiet", "docs", str(folder)], cwd=CHECKOUT, check=True)
+    subprocess.run(
+        [sys.executable, "-m", "sphinx", "--quiet", "docs", str(folder)], cwd=CHECKOUT, check=True
+    )
     return folder
 
 
@@ -33,17 +36,26 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
         ("recette", "recette"),
     ],
 )
-def test_the_sites_search_finds_a_french_page(built: Path, browser: Browser, word: str, found: str) -> None:
+def test_the_sites_search_finds_a_french_page(
+    built: Path, browser: Browser, word: str, found: str
+) -> None:
     with window(browser, offline=True) as context:
         page = context.new_page()
         page.goto(f"{(built / 'search.html').as_uri()}?q={word}")
         expect(page.locator(f'#search-results a[href^="fr/{found}.html"]').first).to_be_visible()
 
 
-def test_each_french_page_is_declared_french_accessible_and_fits_a_telephone(built: Path, browser: Browser) -> None:
+def test_each_french_page_is_declared_french_accessible_and_fits_a_telephone(
+    built: Path, browser: Browser
+) -> None:
     # axe-core tries to fetch the style sheets, which a browser forbids for a file.
     with window(
-        browser, "CORS policy", "preload assets", "ERR_FAILED", offline=True, viewport=SIZES["narrow"]
+        browser,
+        "CORS policy",
+        "preload assets",
+        "ERR_FAILED",
+        offline=True,
+        viewport=SIZES["narrow"],
     ) as context:
         page = context.new_page()
         for file in (built / "start/premiers-pas.html", *built.glob("fr/*.html")):
@@ -51,6 +63,11 @@ def test_each_french_page_is_declared_french_accessible_and_fits_a_telephone(bui
             expect(page.locator("html")).to_have_attribute("lang", "fr")
             assert page.evaluate(SIDEWAYS) == [], file.name
             assert serious_violations(page) == [], file.name
-            assert not any(" ;" in text for text in page.locator("article p").all_inner_texts()), file.name
+            assert not any(" ;" in text for text in page.locator("article p").all_inner_texts()), (
+                file.name
+            )
         page.goto((built / "fr/echange.html").as_uri())
-        assert page.get_by_alt_text("Diagramme de séquence").evaluate("(image) => image.naturalWidth") > 0
+        assert (
+            page.get_by_alt_text("Diagramme de séquence").evaluate("(image) => image.naturalWidth")
+            > 0
+        )

@@ -1,4 +1,5 @@
-"""docs/start/premiers-pas.md, step by step: an editor alone, with the page open and each of the kit's clients."""
+"""docs/start/premiers-pas.md, step by step: an editor alone, with the page open and each of the
+kit's clients."""
 
 import json
 import zipfile
@@ -24,17 +25,26 @@ HEALTH, FIRE = "morning", "morning-fire"
 @pytest.fixture(scope="module")
 def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     editors = (Client(name, test=True, vhosts=(HEALTH, FIRE)) for name in EDITORS.values())
-    clients = (*editors, *(replace(each, vhosts=(HEALTH,)) for each in (Client(FENCE, test=True), *ROBOTS)))
+    clients = (
+        *editors,
+        *(replace(each, vhosts=(HEALTH,)) for each in (Client(FENCE, test=True), *ROBOTS)),
+    )
     other = [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}]
     assert tls_cluster.certificates is not None
     for client in clients:
         tls_cluster.certificates.client(client.id)
-    with running_site(tls_cluster, tmp_path_factory.mktemp("hub"), HEALTH, clients, other_vhosts=other) as made:
+    with running_site(
+        tls_cluster, tmp_path_factory.mktemp("hub"), HEALTH, clients, other_vhosts=other
+    ) as made:
         yield made
 
 
 @pytest.mark.covers(
-    "examples", "web/sandbox/specs/kit.py", "web/sandbox/robot", "web/sandbox/mailboxes.py", "web/sandbox/sheet.py"
+    "examples",
+    "web/sandbox/specs/kit.py",
+    "web/sandbox/robot",
+    "web/sandbox/mailboxes.py",
+    "web/sandbox/sheet.py",
 )
 @pytest.mark.parametrize("install", EDITORS)
 def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_message(
@@ -43,7 +53,9 @@ def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_m
     with window(browser, bypass_csp=True) as context:
         page = accept(context, site.invite(EDITORS[install]))
         expect(page.locator(".facts")).to_contain_text(HEALTH_ROBOT)
-        expect(page.locator(".facts dt", has_text="Autre vhost à lire").locator("+ dd")).to_contain_text(FIRE)
+        expect(
+            page.locator(".facts dt", has_text="Autre vhost à lire").locator("+ dd")
+        ).to_contain_text(FIRE)
         with page.expect_download() as download:
             page.get_by_role("link", name="Télécharger le kit").click()
         with zipfile.ZipFile(download.value.path()) as kit:
@@ -52,7 +64,8 @@ def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_m
         command = install(tmp_path, False)
         with running(tmp_path, *command) as program:
             (sent,) = program.wait("acquitté")
-            expect(page.locator(".checks .good")).to_have_count(5)  # the last by the robot's vehicles
+            # The last by the robot's vehicles.
+            expect(page.locator(".checks .good")).to_have_count(5)
             expect(page.locator(".checks")).to_contain_text(f"3/3 ({FIRE})")
             look(page, "start-all-green", "light")
             page.get_by_role("link", name="Voir les échanges").click()
@@ -64,5 +77,7 @@ def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_m
             (refused,) = program.wait("non remis")
             assert "caseId : champ obligatoire absent" in program.wait("300")[0]
         page.locator(f'.rows a[title="{refused}"]').click()
-        expect(page.locator(".why li")).to_contain_text(["Identifiant partagé du dossier : champ obligatoire absent"])
+        expect(page.locator(".why li")).to_contain_text(
+            ["Identifiant partagé du dossier : champ obligatoire absent"]
+        )
         look(page, "first-morning", "light")

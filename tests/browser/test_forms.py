@@ -59,19 +59,28 @@ async ([pack, root, value]) => {
   return [value, fields.length];
 }
 """
-"""Takes a pack's name and a use case; the value after each field was written anew, and how many there are."""
+"""Takes a pack's name and a use case; the value after each field was written anew, and how many
+there are."""
 
 
 def leaves(value: object) -> list[object]:
     if isinstance(value, dict | list):
-        return [leaf for inner in (value.values() if isinstance(value, dict) else value) for leaf in leaves(inner)]
+        return [
+            leaf
+            for inner in (value.values() if isinstance(value, dict) else value)
+            for leaf in leaves(inner)
+        ]
     return [value]
 
 
 def same_moments(value: object) -> object:
     """Return the value with its times in UTC: a time that is typed gets the browser's offset."""
     moment = rb"\d{4}-\d\d-\d\dT[\d:]{8}[+-]\d\d:\d\d"
-    in_utc = re.sub(moment, lambda at: b"%d" % datetime.fromisoformat(at[0].decode()).timestamp(), orjson.dumps(value))
+    in_utc = re.sub(
+        moment,
+        lambda at: b"%d" % datetime.fromisoformat(at[0].decode()).timestamp(),
+        orjson.dumps(value),
+    )
     return orjson.loads(in_utc)
 
 
@@ -97,7 +106,9 @@ def bodies(pack: str) -> list[tuple[str, dict[str, Any]]]:
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
-def test_every_sample_message_passes_through_the_web_form_unchanged(site: Site, browser: Browser, pack: str) -> None:
+def test_every_sample_message_passes_through_the_web_form_unchanged(
+    site: Site, browser: Browser, pack: str
+) -> None:
     samples = bodies(pack)
     assert samples
     with window(browser) as context:
@@ -110,7 +121,9 @@ def test_every_sample_message_passes_through_the_web_form_unchanged(site: Site, 
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
-def test_filling_only_the_common_form_fields_gives_a_valid_message(site: Site, browser: Browser, pack: str) -> None:
+def test_filling_only_the_common_form_fields_gives_a_valid_message(
+    site: Site, browser: Browser, pack: str
+) -> None:
     with window(browser) as context:
         page = context.new_page()
         page.goto(f"{site.url}/verifier")

@@ -1,4 +1,5 @@
-"""Operators log in by a real Keycloak behind nginx. The settings are read from docs/login.md. No broker is needed."""
+"""Operators log in by a real Keycloak behind nginx. The settings are read from docs/login.md. No
+broker is needed."""
 
 import os
 import re
@@ -41,7 +42,9 @@ class Site(NamedTuple):
 
 def documented(language: str, own: dict[str, object]) -> str:
     """A block of the document, with the test's own addresses and files."""
-    text: str = re.findall(f"```{language}\n(.*?)```", (ROOT / "docs/login.md").read_text(), re.DOTALL)[0]
+    text: str = re.findall(
+        f"```{language}\n(.*?)```", (ROOT / "docs/login.md").read_text(), re.DOTALL
+    )[0]
     for example, ours in own.items():
         assert example in text
         text = text.replace(example, str(ours))
@@ -49,16 +52,29 @@ def documented(language: str, own: dict[str, object]) -> str:
 
 
 def realm(url: str) -> dict[str, Any]:
-    """Step 2 of the document; a client whose groups are in signed user info only; and one without the mapper."""
+    """Step 2 of the document; a client whose groups are in signed user info only; and one without
+    the mapper."""
 
     def groups_in(where: str) -> list[dict[str, Any]]:
         config = {"claim.name": "groups", "full.path": "false", f"{where}.token.claim": "true"}
         kind = "oidc-group-membership-mapper"
-        return [{"name": "groups", "protocol": "openid-connect", "protocolMapper": kind, "config": config}]
+        return [
+            {
+                "name": "groups",
+                "protocol": "openid-connect",
+                "protocolMapper": kind,
+                "config": config,
+            }
+        ]
 
     client = {"secret": SECRET, "redirectUris": [f"{url}/login/callback"]}
     signed = {"user.info.response.signature.alg": "ES256", "id.token.signed.response.alg": "EdDSA"}
-    person = {"enabled": True, "firstName": "A", "lastName": "B", "credentials": [{"type": "password", "value": "p"}]}
+    person = {
+        "enabled": True,
+        "firstName": "A",
+        "lastName": "B",
+        "credentials": [{"type": "password", "value": "p"}],
+    }
     return {
         "realm": "health",
         "enabled": True,
@@ -69,7 +85,12 @@ def realm(url: str) -> dict[str, Any]:
         ],
         "clients": [
             {**client, "clientId": "hubex", "protocolMappers": groups_in("id")},
-            {**client, "clientId": "signed", "protocolMappers": groups_in("userinfo"), "attributes": signed},
+            {
+                **client,
+                "clientId": "signed",
+                "protocolMappers": groups_in("userinfo"),
+                "attributes": signed,
+            },
             {**client, "clientId": "bare"},
         ],
     }
@@ -79,7 +100,9 @@ def realm(url: str) -> dict[str, Any]:
 def running(output: Path, *command: str | Path, **environment: str) -> Iterator[None]:
     with (
         output.open("w") as file,
-        subprocess.Popen(command, cwd=output.parent, env=os.environ | environment, stdout=file, stderr=file) as process,
+        subprocess.Popen(
+            command, cwd=output.parent, env=os.environ | environment, stdout=file, stderr=file
+        ) as process,
     ):
         try:
             yield
@@ -104,28 +127,58 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         documented("nginx", {**files, " 443": f" 127.0.0.1:{outer}", "9449;": f"{inner};"})
         for outer, inner in ((hub_tls, hub), (provider_tls, provider))
     )
-    private = "".join(f"{each}_temp_path {each};" for each in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    private = "".join(
+        f"{each}_temp_path {each};" for each in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+    )
     (folder / "nginx.conf").write_text(
-        f"daemon off; master_process off; pid pid; events {{}} http {{ access_log access.log; {private} {servers} }}"
+        "daemon off; master_process off; pid pid; "
+        f"events {{}} http {{ access_log access.log; {private} {servers} }}"
     )
     (CACHE / "data/import").mkdir(parents=True, exist_ok=True)
     (CACHE / "data/import/health-realm.json").write_bytes(orjson.dumps(realm(site.url)))
     options = f"""--optimized --import-realm --cache=local --db-url=jdbc:h2:file:{folder}/db;NON_KEYWORDS=VALUE
     --hostname={site.provider_url} --http-enabled=true --http-host=127.0.0.1 --http-port={provider}""".split()
     with (
-        running(folder / "nginx.out", CACHE / "usr/sbin/nginx", "-p", folder, "-c", "nginx.conf", "-e", "stderr"),
-        running(folder / "kc.out", CACHE / "bin/kc.sh", "start", *options, JAVA_OPTS_APPEND="-XX:TieredStopAtLevel=1"),
+        running(
+            folder / "nginx.out",
+            CACHE / "usr/sbin/nginx",
+            "-p",
+            folder,
+            "-c",
+            "nginx.conf",
+            "-e",
+            "stderr",
+        ),
+        running(
+            folder / "kc.out",
+            CACHE / "bin/kc.sh",
+            "start",
+            *options,
+            JAVA_OPTS_APPEND="-XX:TieredStopAtLevel=1",
+        ),
     ):
-        wait_until("Keycloak answers", lambda: pages.page(provider, "/realms/health")[0] == 200, 600.0)
+        wait_until(
+            "Keycloak answers", lambda: pages.page(provider, "/realms/health")[0] == 200, 600.0
+        )
         yield site
 
 
 @contextmanager
-def logged_in(browser: Browser, site: Site, name: str, changes: dict[str, str], picture: str) -> Iterator[Page]:
+def logged_in(
+    browser: Browser, site: Site, name: str, changes: dict[str, str], picture: str
+) -> Iterator[Page]:
     """Start `hubex ihm`, and give name and password to Keycloak."""
-    addresses = {"https://test.hub.example.org": site.url, "https://id.example.org": site.provider_url}
-    text = documented("toml", {**addresses, "[ihm]": f"[ihm]\nport = {site.port}", "# ca_file": "ca_file", **changes})
-    (site.folder / "hubex.toml").write_text(text + "[broker]\nport = 1\n[http]\nport = 1\n[watch]\nport = 1\n")
+    addresses = {
+        "https://test.hub.example.org": site.url,
+        "https://id.example.org": site.provider_url,
+    }
+    text = documented(
+        "toml",
+        {**addresses, "[ihm]": f"[ihm]\nport = {site.port}", "# ca_file": "ca_file", **changes},
+    )
+    (site.folder / "hubex.toml").write_text(
+        text + "[broker]\nport = 1\n[http]\nport = 1\n[watch]\nport = 1\n"
+    )
     with (
         running(site.folder / f"{picture}.out", *HUBEX, "ihm", "--config", "hubex.toml"),
         window(browser, "status of 40", "status of 50", ignore_https_errors=True) as context,
@@ -142,14 +195,20 @@ def logged_in(browser: Browser, site: Site, name: str, changes: dict[str, str], 
         page.screenshot(path=ARTEFACTS / f"keycloak-{picture}.png")
 
 
-@pytest.mark.parametrize("changes", [{}, {'"hubex"': '"signed"', '# acr_values = ["2"]': 'acr_values = ["1"]'}])
-def test_an_operator_logs_in_and_out_through_keycloak(browser: Browser, site: Site, changes: dict[str, str]) -> None:
+@pytest.mark.parametrize(
+    "changes", [{}, {'"hubex"': '"signed"', '# acr_values = ["2"]': 'acr_values = ["1"]'}]
+)
+def test_an_operator_logs_in_and_out_through_keycloak(
+    browser: Browser, site: Site, changes: dict[str, str]
+) -> None:
     with logged_in(browser, site, "marie", changes, "left") as page:
         leave = page.get_by_role("button", name="Se déconnecter (marie)")
         expect(leave).to_be_visible()
         expect(page.get_by_role("heading").first).to_be_visible()
         page.screenshot(path=ARTEFACTS / "keycloak-entered.png")
-        assert [(each["name"], each["secure"]) for each in page.context.cookies(site.url)] == [("hubex", True)]
+        assert [(each["name"], each["secure"]) for each in page.context.cookies(site.url)] == [
+            ("hubex", True)
+        ]
         leave.click()
         expect(page.get_by_role("button", name="Se connecter")).to_be_visible()
         assert page.request.get(f"{site.url}/api/operations").status == 401

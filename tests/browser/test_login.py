@@ -1,6 +1,7 @@
 """Operators log in by a real identity provider, in a browser. No broker is needed.
 
-An honest provider makes no bad token. So a test may change its answer on the way to the hub, and sign it anew.
+An honest provider makes no bad token. So a test may change its answer on the way to the hub, and
+sign it anew.
 """
 
 import json
@@ -56,7 +57,11 @@ class Site(NamedTuple):
 def configured(folder: Path, issuer: str) -> Config:
     groups = {"operator_groups": ["hub-operators"], "scopes": ["profile", "groups"]}
     table: dict[str, Any] = {section: {"port": 1} for section in ("broker", "http", "watch")}
-    table["login"] = {"issuer": issuer, "client_secret_file": secret_file(folder, CLIENT_SECRET), **groups}
+    table["login"] = {
+        "issuer": issuer,
+        "client_secret_file": secret_file(folder, CLIENT_SECRET),
+        **groups,
+    }
     table["ihm"] = {"port": free_port()}
     (file := folder / "hubex.toml").write_text(settings_toml(table))
     return load_config(file, {})
@@ -65,8 +70,15 @@ def configured(folder: Path, issuer: str) -> Config:
 @contextmanager
 def served(config: Config) -> Iterator[Site]:
     """`hubex ihm` in this process, where a test can reach what it hears from the provider."""
-    options: dict[str, Any] = {"factory": True, "log_config": None, "ws": "none", "timeout_graceful_shutdown": 3}
-    server = uvicorn.Server(uvicorn.Config(lambda: application(config), port=config.ihm.port, **options))
+    options: dict[str, Any] = {
+        "factory": True,
+        "log_config": None,
+        "ws": "none",
+        "timeout_graceful_shutdown": 3,
+    }
+    server = uvicorn.Server(
+        uvicorn.Config(lambda: application(config), port=config.ihm.port, **options)
+    )
     thread = threading.Thread(target=server.run)
     thread.start()
     try:
@@ -81,7 +93,10 @@ def served(config: Config) -> Iterator[Site]:
 def pages(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     folder, port = tmp_path_factory.mktemp("login"), free_port()
     config = configured(folder, f"http://localhost:{port}")
-    with running_provider(folder, port, config.ihm.address + login.CALLBACK, KEY), served(config) as site:
+    with (
+        running_provider(folder, port, config.ihm.address + login.CALLBACK, KEY),
+        served(config) as site,
+    ):
         yield site
 
 
@@ -118,7 +133,10 @@ def forge(monkeypatch: pytest.MonkeyPatch, forgery: Forgery) -> None:
 
     def changed(*arguments: Any) -> Any:
         tokens = redeem(*arguments)
-        return replace(tokens, id_token=forgery(json.loads(jws.extract_compact(tokens.id_token.encode()).payload)))
+        return replace(
+            tokens,
+            id_token=forgery(json.loads(jws.extract_compact(tokens.id_token.encode()).payload)),
+        )
 
     monkeypatch.setattr(Provider, "_redeem", changed)
 
@@ -142,8 +160,14 @@ def test_an_operator_logs_in_and_out_through_an_oidc_provider(page: Page, pages:
     page.context.add_cookies([cookie])  # type: ignore[list-item]
     assert status_of_search(page, pages) == 401, "the server has ended it too"
     entered, left = pages.audited()
-    assert (entered["action"], entered["subject"], left["action"]) == ("ihm login", "id-marie", "ihm leave")
-    assert {(line["user"], line["user_source"]) for line in (entered, left)} == {("marie", "identity provider")}
+    assert (entered["action"], entered["subject"], left["action"]) == (
+        "ihm login",
+        "id-marie",
+        "ihm leave",
+    )
+    assert {(line["user"], line["user_source"]) for line in (entered, left)} == {
+        ("marie", "identity provider")
+    }
 
 
 def test_an_operator_session_lasts_eight_hours_and_can_be_revoked(page: Page, pages: Site) -> None:
@@ -152,7 +176,8 @@ def test_an_operator_session_lasts_eight_hours_and_can_be_revoked(page: Page, pa
     with closing(Access(pages.config.ihm.file)) as access:
         assert 8 * 3600 - 600 < access.guests()[0].ends_at - time.time() <= 8 * 3600
         assert access.revoke("marie") and status_of_search(page, pages) == 401
-    expect(page.get_by_role("button", name="Se connecter")).to_be_visible()  # the open page notices it
+    # The open page notices it.
+    expect(page.get_by_role("button", name="Se connecter")).to_be_visible()
     page.goto(f"{pages.url}/login")  # the provider still knows her
     expect(page.get_by_role("button", name="Se déconnecter")).to_be_visible()
     with closing(sqlite3.connect(pages.config.ihm.file, isolation_level=None)) as database:
@@ -160,16 +185,28 @@ def test_an_operator_session_lasts_eight_hours_and_can_be_revoked(page: Page, pa
     assert status_of_search(page, pages) == 401
 
 
-def test_login_without_the_operator_group_is_refused_and_another_account_can_be_tried(page: Page, pages: Site) -> None:
+def test_login_without_the_operator_group_is_refused_and_another_account_can_be_tried(
+    page: Page, pages: Site
+) -> None:
     log_in(page, pages, "paul")
-    expect_refusal(page, pages, "pas dans un groupe d'exploitants", "no group of the hub's operators")
+    expect_refusal(
+        page, pages, "pas dans un groupe d'exploitants", "no group of the hub's operators"
+    )
     page.get_by_role("link", name="Se connecter à nouveau").click()
     expect(page.locator("input[name=name]")).to_be_visible()
     page.context.clear_cookies()
     log_in(page, pages, "lea")
-    expect_refusal(page, pages, "pas transmis vos groupes", "did not tell the hub your groups. Tell the hub's admin")
+    expect_refusal(
+        page,
+        pages,
+        "pas transmis vos groupes",
+        "did not tell the hub your groups. Tell the hub's admin",
+    )
     told = [(line["action"], line["user"], line["reason"]) for line in pages.audited()]
-    assert told == [("ihm login refused", "paul", "group"), ("ihm login refused", "lea", "no_groups_claim")]
+    assert told == [
+        ("ihm login refused", "paul", "group"),
+        ("ihm login refused", "lea", "no_groups_claim"),
+    ]
 
 
 def unsigned(claims: dict[str, Any]) -> str:
@@ -179,14 +216,31 @@ def unsigned(claims: dict[str, Any]) -> str:
 
 FORGERIES: Final[list[tuple[Forgery, str, str, str]]] = [
     (signed_with(aud="another"), "audience", "une autre application", "another application"),
-    (signed_with(aud=["hubex", "another"], azp="another"), "audience", "une autre application", "another application"),
+    (
+        signed_with(aud=["hubex", "another"], azp="another"),
+        "audience",
+        "une autre application",
+        "another application",
+    ),
     (signed_with(exp=int(time.time()) - 60), "expired", "a expiré", "has expired"),
-    (signed_with(iss="http://localhost:1"), "issuer", "un autre fournisseur", "another identity provider"),
+    (
+        signed_with(iss="http://localhost:1"),
+        "issuer",
+        "un autre fournisseur",
+        "another identity provider",
+    ),
     (signed_with(nonce="another"), "nonce", "une autre connexion", "another login"),
     (signed_with(sub="id-marie"), "claims", "qui vous êtes", "who you are"),
-    (lambda claims: jwt.encode(HEADER, claims, RSAKey.generate_key(2048)), "signature", "signature", "signature"),
     (
-        lambda claims: jwt.encode(HEADER | {"alg": "HS256"}, claims, OctKey.import_key(CLIENT_SECRET)),
+        lambda claims: jwt.encode(HEADER, claims, RSAKey.generate_key(2048)),
+        "signature",
+        "signature",
+        "signature",
+    ),
+    (
+        lambda claims: jwt.encode(
+            HEADER | {"alg": "HS256"}, claims, OctKey.import_key(CLIENT_SECRET)
+        ),
         "signature",
         "signature",
         "signature",
@@ -219,13 +273,18 @@ def test_login_accepts_the_operator_group_from_the_id_token(
     expect(page.get_by_role("button", name="Se déconnecter (paul)")).to_be_visible()
 
 
-def test_login_refuses_a_wrong_state_a_late_callback_and_a_replayed_code(page: Page, pages: Site) -> None:
+def test_login_refuses_a_wrong_state_a_late_callback_and_a_replayed_code(
+    page: Page, pages: Site
+) -> None:
     page.goto(f"{pages.url}/login")
     (seed,) = page.context.cookies(pages.url)
     with page.expect_request(re.compile(login.CALLBACK)) as sent:
         tell_name(page, "marie")
     expect(page.get_by_role("button", name="Se déconnecter")).to_be_visible()
-    answer, state = sent.value.url, ("pas commencé dans ce navigateur", "did not begin in this browser")
+    answer, state = (
+        sent.value.url,
+        ("pas commencé dans ce navigateur", "did not begin in this browser"),
+    )
     page.goto("about:blank")  # the overview would leave by itself without its cookie
     page.context.clear_cookies()
     page.goto(answer)
@@ -240,10 +299,14 @@ def test_login_refuses_a_wrong_state_a_late_callback_and_a_replayed_code(page: P
         expect_refusal(page, pages, *state)
     page.goto(answer)
     expect_refusal(page, pages, "a déjà servi", "was used already")
-    assert [line["action"] for line in pages.audited()] == ["ihm login"], "a stranger cannot write to the audit log"
+    assert [line["action"] for line in pages.audited()] == ["ihm login"], (
+        "a stranger cannot write to the audit log"
+    )
 
 
-def test_login_fails_when_the_provider_refuses_or_the_audit_log_is_unwritable(page: Page, pages: Site) -> None:
+def test_login_fails_when_the_provider_refuses_or_the_audit_log_is_unwritable(
+    page: Page, pages: Site
+) -> None:
     log_in(page, pages, "nobody")
     expect_refusal(page, pages, "a refusé la connexion", "refused the login")
     pages.audit.unlink()
@@ -259,7 +322,9 @@ def test_with_oidc_configured_an_invitation_grants_guest_access_but_not_operator
     page: Page, pages: Site
 ) -> None:
     with closing(Access(pages.config.ihm.file)) as access:
-        operator, both = (access.invite("old", clients, is_operator=True) for clients in ((), ("fr.health.a",)))
+        operator, both = (
+            access.invite("old", clients, is_operator=True) for clients in ((), ("fr.health.a",))
+        )
     assert page.request.post(f"{pages.url}/api/enter", data=operator).status == 401
     assert page.request.post(f"{pages.url}/api/enter", data=both).ok
     assert status_of_search(page, pages) == 404
@@ -274,11 +339,19 @@ def test_behind_a_proxy_the_web_ui_accepts_posts_only_from_its_public_origin(
     with served(replace(config, ihm=replace(config.ihm, url=url))):
         for origin, status in {"https://hub.example": 200, **dict.fromkeys(others, 403)}.items():
             headers = {"Origin": origin, "X-Forwarded-Host": origin.rpartition("/")[2]}
-            assert page.request.post(f"{config.ihm.address}/api/leave", headers=headers).status == status, origin
+            assert (
+                page.request.post(f"{config.ihm.address}/api/leave", headers=headers).status
+                == status
+            ), origin
 
 
-def test_the_login_page_says_when_the_identity_provider_is_down(browser: Browser, tmp_path: Path) -> None:
-    with served(configured(tmp_path, "http://127.0.0.1:1")) as site, window(browser, "502", bypass_csp=True) as context:
+def test_the_login_page_says_when_the_identity_provider_is_down(
+    browser: Browser, tmp_path: Path
+) -> None:
+    with (
+        served(configured(tmp_path, "http://127.0.0.1:1")) as site,
+        window(browser, "502", bypass_csp=True) as context,
+    ):
         page = context.new_page()
         page.goto(f"{site.url}/login")
         expect_refusal(page, site, "ne répond pas", "does not answer")

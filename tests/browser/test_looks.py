@@ -1,5 +1,6 @@
-"""Each screen, empty and full, wide and narrow, light and dark: nothing serious for axe-core, no sideways scrolling,
-few bytes. The pictures are left in the artefacts' folder, to be looked at."""
+"""Each screen, empty and full, wide and narrow, light and dark: nothing serious for axe-core, no
+sideways scrolling, few bytes. The pictures are left in the artefacts' folder, to be looked at.
+"""
 
 from collections.abc import Iterator
 from typing import Any, Final
@@ -20,7 +21,9 @@ WRITING_BYTES: Final = 220 * 1024
 
 @pytest.fixture(scope="module")
 def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    with running_site(cluster, tmp_path_factory.mktemp("hub"), "looks", (*CLIENTS, *ROBOTS)) as made:
+    with running_site(
+        cluster, tmp_path_factory.mktemp("hub"), "looks", (*CLIENTS, *ROBOTS)
+    ) as made:
         yield made
 
 
@@ -28,7 +31,8 @@ def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
 def test_each_web_ui_screen_is_accessible_and_fits_wide_and_narrow_windows(
     site: Site, browser: Browser, scheme: Any
 ) -> None:
-    # axe-core is put into the page as text, which the pages' own policy forbids; `test_pages` holds that policy.
+    # axe-core is put into the page as text, which the pages' own policy forbids; `test_pages` holds
+    # that policy.
     with window(browser, color_scheme=scheme, bypass_csp=True) as context:
         page = context.new_page()
         page.goto(f"{site.url}/")
@@ -122,7 +126,9 @@ def test_web_ui_pages_stay_within_their_download_size_limit(site: Site, browser:
         assert writing <= WRITING_BYTES
 
 
-def test_the_web_ui_lists_each_of_3000_messages_once_with_five_pages_open(site: Site, browser: Browser) -> None:
+def test_the_web_ui_lists_each_of_3000_messages_once_with_five_pages_open(
+    site: Site, browser: Browser
+) -> None:
     sdis, sent = site.hub.party(S), 3000
     with window(browser) as context:
         pages = [enter(context, site.invite(S, A))]
@@ -140,7 +146,9 @@ def test_the_web_ui_lists_each_of_3000_messages_once_with_five_pages_open(site: 
             expect(page.locator(".filters button").first).to_have_text(f"Tous {already + sent}")
             assert page.evaluate("document.querySelectorAll('*').length") <= 2000
         listed, oldest = [], "inf"
-        while found := context.request.get(f"{site.url}/api/c/{A}/messages?before={oldest}").json()["messages"]:
+        while found := context.request.get(f"{site.url}/api/c/{A}/messages?before={oldest}").json()[
+            "messages"
+        ]:
             listed += [message["id"] for message in found]
             oldest = str(min(message["at"] for message in found))
         assert len(listed) == len(set(listed)) and wanted <= set(listed)

@@ -21,7 +21,8 @@ SAID = {
         "pas remis : expiré dans q.in.message, son émetteur a été prévenu (500)"
     ),
     "no acknowledgement, and the broker has lost data: its sender was told to send it again (500)": (
-        "pas d'acquittement, et le broker a perdu des données : son émetteur a été prié de le renvoyer (500)"
+        "pas d'acquittement, et le broker a perdu des données : "
+        "son émetteur a été prié de le renvoyer (500)"
     ),
     "delivered and acknowledged (x), but another copy was refused": (
         "remis et acquitté (x), mais une autre copie a été refusée"
@@ -33,7 +34,11 @@ SAID = {
 """What `hubex trace` says, and the pages in French."""
 ALL = (
     *(*story._FROM.values(), *story._BECAME.values(), *story._UNTOLD.values()),
-    *(f"its recipient {words}" for why, words in story.VERDICTS.items() if why not in (Reason.SERVED, Reason.UNKNOWN)),
+    *(
+        f"its recipient {words}"
+        for why, words in story.VERDICTS.items()
+        if why not in (Reason.SERVED, Reason.UNKNOWN)
+    ),
     "only recorded, put into no inbox",
     *("received and checked", "replayed and checked", "came back for another try"),
     *(story.IN_INBOX, "put into its inbox", "in the router's hands", "expired while it was parked"),
@@ -42,10 +47,15 @@ ALL = (
     *("delivered and refused by its recipient (x)", "delivered and failed at its recipient (x)"),
 )
 """Each of its sentences."""
-SCRIPT = "async (all) => { const { said } = await import('/pages/hub.js'); return all.map((one) => said(one)); }"
+SCRIPT = (
+    "async (all) => { const { said } = await import('/pages/hub.js'); "
+    "return all.map((one) => said(one)); }"
+)
 
 
-def test_message_stages_and_states_are_shown_in_the_language_of_the_page(site: Site, browser: Browser) -> None:
+def test_message_stages_and_states_are_shown_in_the_language_of_the_page(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S, A, operator=True))
         identifier = send_story(page)
@@ -56,7 +66,11 @@ def test_message_stages_and_states_are_shown_in_the_language_of_the_page(site: S
         expect(page.locator("#search table")).to_contain_text("transmis et confirmé")
 
         assert page.evaluate(SCRIPT, list(SAID)) == list(SAID.values())
-        unchanged = [one for one, french in zip(ALL, page.evaluate(SCRIPT, ALL), strict=True) if one == french]
+        unchanged = [
+            one
+            for one, french in zip(ALL, page.evaluate(SCRIPT, ALL), strict=True)
+            if one == french
+        ]
         assert unchanged == []
         page.get_by_role("button", name="English").click()
         expect(page.get_by_role("button", name="Français")).to_be_visible()

@@ -39,9 +39,11 @@ REASONS = {
     "memory alarm: publishers are blocked; apart from rabbit@b": (
         "alarme de mémoire : plus rien ne peut être publié ; séparé de rabbit@b"
     ),
-    "dispatch.fr.a stands still: 1 waiting, none settled for 31 s, held by a foreign consumer (user u, connection c, "
+    "dispatch.fr.a stands still: 1 waiting, none settled for 31 s, "
+    "held by a foreign consumer (user u, connection c, "
     "node n)": (
-        "dispatch.fr.a n'avance plus : 1 en attente, aucun traité depuis 31 s, tenue par un consommateur étranger "
+        "dispatch.fr.a n'avance plus : 1 en attente, aucun traité depuis 31 s, "
+        "tenue par un consommateur étranger "
         "(utilisateur u, nœud n)"
     ),
     "no connection (no answer in time)": "pas de connexion (pas de réponse à temps)",
@@ -62,7 +64,15 @@ def production(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) 
     folder, deadlines = tmp_path_factory.mktemp("hub"), [Deadline("*", 2)]
     fire = {"name": THERE, "pack": "v3", "perimeter": "15-18"}
     limits = {"inbox_max_bytes": INBOX_MAX_BYTES}
-    hub = Hub(cluster, folder, CLIENTS, vhost=HERE, other_vhosts=[fire], deadlines=deadlines, topology=limits)
+    hub = Hub(
+        cluster,
+        folder,
+        CLIENTS,
+        vhost=HERE,
+        other_vhosts=[fire],
+        deadlines=deadlines,
+        topology=limits,
+    )
     with hub, removed_afterwards(hub):
         hub.apply()
         hub.start()
@@ -84,7 +94,10 @@ def test_only_an_operator_can_read_the_overview_figures(production: Site, addres
         Guest(production.invite(A)).ask(address)
     with refused.value:
         assert refused.value.code == 404
-    assert json.loads(Guest(production.invite(operator=True)).ask("/api/overview"))["minutes"] is not None
+    assert (
+        json.loads(Guest(production.invite(operator=True)).ask("/api/overview"))["minutes"]
+        is not None
+    )
     assert [production.hub.get(path)[0] for path in ("/", "/overview.json")] == [404, 404]
 
 
@@ -97,7 +110,9 @@ def first_screen_shows(tab: Page, selector: str, *texts: str) -> None:
         expect(tab.locator(selector)).to_be_in_viewport(ratio=1)
 
 
-def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(production: Site, browser: Browser) -> None:
+def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(
+    production: Site, browser: Browser
+) -> None:
     hub, operator = production.hub, Guest(production.invite(operator=True))
     s = hub.party(S)
     hub.party(A).close()
@@ -111,8 +126,11 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(product
         found = json.loads(operator.ask(f"/api/operations?{urlencode(asked)}"))["messages"]
         return [message["outcome"] for message in found if message["recipient"] != B]
 
-    wait_until("both are overdue", lambda: search(state="overdue", to="SAMU 05") == ["delivered"] * 2)
-    assert sorted(search(**{"from": "SDIS 50"})) == ["delivered", "delivered", "refused"]  # perhaps of one millisecond
+    wait_until(
+        "both are overdue", lambda: search(state="overdue", to="SAMU 05") == ["delivered"] * 2
+    )
+    # Perhaps of one millisecond.
+    assert sorted(search(**{"from": "SDIS 50"})) == ["delivered", "delivered", "refused"]
     assert search(id="sdis 50", state="refused") == ["refused"]
     assert search(**{"from": "SDIS 5"}) == search(**{"from": "SDIS 50"}, until=began - 600) == []
     with window(browser, "ERR_FAILED", bypass_csp=True) as context:
@@ -120,10 +138,17 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(product
         tab.goto(production.invite(operator=True))
         tab.get_by_role("button", name="Entrer").click()
         first_screen_shows(tab, "#health", "Les messages passent, sauf vers")
-        row = "SAMU 05 n'est pas connecté", "au moins depuis", f"vhost {HERE}", "2 dossiers en attente", PHONE
+        row = (
+            "SAMU 05 n'est pas connecté",
+            "au moins depuis",
+            f"vhost {HERE}",
+            "2 dossiers en attente",
+            PHONE,
+        )
         first_screen_shows(tab, "#calls li >> nth=0", *row)
         expect(tab.locator("header")).not_to_contain_text("données fictives")
-        expect(tab.locator("#chart-hour rect.forwarded").first).to_be_visible()  # from before the page was opened
+        # From before the page was opened.
+        expect(tab.locator("#chart-hour rect.forwarded").first).to_be_visible()
         expect(tab.locator("#clients tr", has_text="SDIS")).to_contain_text("1 × sans route (501)")
         look(tab, "overview-client-stopped", "light")
         tab.locator("#count-refused").click()
@@ -133,7 +158,9 @@ def test_the_overview_page_names_a_client_that_has_stopped_acknowledging(product
         expect(tab.locator("#calls")).to_be_visible()
         script = "async ([name, all]) => all.map((await import('/pages/health.js'))[name])"
         assert tab.evaluate(script, ["reason", list(REASONS)]) == list(REASONS.values())
-        assert tab.evaluate(script, ["sentence", ["new"]]) == ["Un composant du hub est en défaut (new)."]
+        assert tab.evaluate(script, ["sentence", ["new"]]) == [
+            "Un composant du hub est en défaut (new)."
+        ]
         tab.get_by_text("Menu").click()
         tab.get_by_role("button", name="English").click()
         expect(tab.locator("#calls")).to_contain_text("2 cases wait")
@@ -152,18 +179,30 @@ def test_the_overview_page_and_trace_show_the_vhost_and_cause_of_an_overdue_case
 
     def calls() -> list[tuple[str, list[str], int]]:
         found = json.loads(operator.ask("/api/overview"))["calls"] or ()
-        return [(each["reason"], each["vhosts"], each["overdue"]) for each in found if each["client"] == taker.id]
+        return [
+            (each["reason"], each["vhosts"], each["overdue"])
+            for each in found
+            if each["client"] == taker.id
+        ]
 
     wait_until("it does not acknowledge", lambda: calls() == [("not_acknowledging", [HERE], 1)])
     late = hub.hubex("trace", "--late", "--config", str(hub.config)).stdout
-    said = rf"{taker.id}: does not acknowledge\n  vhost {HERE}  at least since .*\n  1 message overdue.*\n"
+    said = (
+        rf"{taker.id}: does not acknowledge\n  vhost {HERE}  at least since .*\n  1 "
+        r"message overdue.*\n"
+    )
     assert re.search(f"{said}  telephone {ON_BOTH.phone}", late), late
     with window(browser, bypass_csp=True) as context:
         tab = context.new_page()
         tab.goto(production.invite(operator=True))
         tab.get_by_role("button", name="Entrer").click()
         row = tab.locator("#calls li", has_text=re.compile("SAMU.14"))
-        for words in ("SAMU 14 n'acquitte pas", f"vhost {HERE}", "1 message en retard", ON_BOTH.phone):
+        for words in (
+            "SAMU 14 n'acquitte pas",
+            f"vhost {HERE}",
+            "1 message en retard",
+            ON_BOTH.phone,
+        ):
             expect(row).to_contain_text(words)
         expect(row).not_to_contain_text(THERE)
         tab.locator("#clients").scroll_into_view_if_needed()
@@ -180,9 +219,14 @@ def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_qu
     request = msgspec.json.encode(Overdue(case["distributionID"], S, B, Reason.LOST))
     properties = Properties(delivery_mode=2, headers={names.HEADER_CLIENT: S})
     hub.admin.publish(names.RETRY_QUEUES[0].name, names.OVERDUE, request, properties)
-    wait_until("the message is lost", lambda: json.loads(operator.ask("/api/operations?state=lost"))["messages"])
+    wait_until(
+        "the message is lost",
+        lambda: json.loads(operator.ask("/api/operations?state=lost"))["messages"],
+    )
     with window(browser, bypass_csp=True) as context:
-        context.request.post(f"{production.url}/api/enter", data=production.invite(operator=True).partition("#")[2])
+        context.request.post(
+            f"{production.url}/api/enter", data=production.invite(operator=True).partition("#")[2]
+        )
         tab = context.new_page()
         tab.goto(f"{production.url}/exploitation?state=lost")
         tab.locator("#search tr", has_text="peut-être perdu").get_by_role("button").click()
@@ -191,7 +235,9 @@ def test_the_operator_page_shows_a_data_loss_report_that_went_through_a_retry_qu
         look(tab, "overview-lost", "light")
 
 
-def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(production: Site, browser: Browser) -> None:
+def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(
+    production: Site, browser: Browser
+) -> None:
     hub = production.hub
     hub.write_clients((*hub.clients, LOOPING, NOT_READING))
     hub.apply()
@@ -209,7 +255,12 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(produ
 
         wait_until("the page names it for its quota and for its inbox", is_named_twice)
         over_quota = "SAMU 61 a dépassé son quota vers SAMU 72, qui ne lit pas"
-        for words in (over_quota, "SAMU 61 ne lit plus ses rapports", LOOPING.phone, NOT_READING.phone):
+        for words in (
+            over_quota,
+            "SAMU 61 ne lit plus ses rapports",
+            LOOPING.phone,
+            NOT_READING.phone,
+        ):
             expect(tab.locator("#senders")).to_contain_text(words)
         expect(tab.locator("#health")).to_contain_text("ceux de SAMU 61 vers SAMU 72")
         expect(tab.locator("#clients tr", has_text=re.compile("SAMU.61"))).to_contain_text(
@@ -228,11 +279,15 @@ def test_the_overview_page_names_a_client_that_floods_and_reads_no_reports(produ
         go_to(tab, "État")
         tab.get_by_text("Menu").click()
         tab.get_by_role("button", name="English").click()
-        expect(tab.locator("#senders")).to_contain_text("SAMU 61 is over its quota to SAMU 72, which does not read")
+        expect(tab.locator("#senders")).to_contain_text(
+            "SAMU 61 is over its quota to SAMU 72, which does not read"
+        )
 
 
 @pytest.mark.covers("web", "router/status")
-def test_the_overview_page_shows_a_broker_outage_as_one_row(production: Site, browser: Browser) -> None:
+def test_the_overview_page_shows_a_broker_outage_as_one_row(
+    production: Site, browser: Browser
+) -> None:
     hub, invitation = production.hub, production.invite(S, operator=True)
     hub.disconnect()
     with window(browser, "503", bypass_csp=True) as context:
@@ -246,7 +301,9 @@ def test_the_overview_page_shows_a_broker_outage_as_one_row(production: Site, br
                     production.stop("ihm")
                     production.start("ihm")
                 tab.goto(f"{production.url}/exploitation")
-                first_screen_shows(tab, "#verdict", "Aucun message ne passe", "Le broker (RabbitMQ) est arrêté")
+                first_screen_shows(
+                    tab, "#verdict", "Aucun message ne passe", "Le broker (RabbitMQ) est arrêté"
+                )
                 expect(tab.locator("#causes li")).to_have_count(1)
                 expect(tab.locator("#clients")).to_contain_text(PHONE)
                 expect(tab.locator("header")).to_contain_text("Pages de l'éditeur")

@@ -9,14 +9,27 @@ from playwright.sync_api import Browser, Error, Locator, Page, Route, expect
 from router.settings.config import load_config
 from tests.support.browser import window
 from tests.support.hub import A, B, S
-from tests.support.ihm import NEW, REAL, Site, accept, enter, follow, go_to, play_by, say, send_story
+from tests.support.ihm import (
+    NEW,
+    REAL,
+    Site,
+    accept,
+    enter,
+    follow,
+    go_to,
+    play_by,
+    say,
+    send_story,
+)
 
 
 def row(page: Page, identifier: str) -> Locator:
     return page.locator(f'.rows a[title="{identifier}"]')
 
 
-def test_reply_and_resend_prefill_the_editor_from_the_original_message(site: Site, browser: Browser) -> None:
+def test_reply_and_resend_prefill_the_editor_from_the_original_message(
+    site: Site, browser: Browser
+) -> None:
     """Neither goes to the first client of the list, and an old draft is in nobody's way."""
     with window(browser) as context:
         page = enter(context, site.invite(A, B))
@@ -44,7 +57,9 @@ def test_reply_and_resend_prefill_the_editor_from_the_original_message(site: Sit
         assert identifier not in page.url
 
 
-def test_a_message_can_be_sent_and_acknowledged_in_the_web_ui_by_keyboard_alone(site: Site, browser: Browser) -> None:
+def test_a_message_can_be_sent_and_acknowledged_in_the_web_ui_by_keyboard_alone(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         sdis = enter(context, site.invite(S, A))
         samu = context.new_page()
@@ -120,12 +135,16 @@ def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: B
         expect(page.locator(".verdict")).to_contain_text("Valide")
 
 
-def test_the_message_form_opens_for_a_blank_model_and_for_pasted_xml(site: Site, browser: Browser) -> None:
+def test_the_message_form_opens_for_a_blank_model_and_for_pasted_xml(
+    site: Site, browser: Browser
+) -> None:
     """For a model with nothing in it, and for XML that somebody pasted."""
     with window(browser) as context:
         page = enter(context, site.invite(S, B))
         sent = say(page, B, S)
-        written = page.request.get(f"{site.url}/api/c/{B}/messages/{sent}").json()["content"]["texts"]["xml"]
+        written = page.request.get(f"{site.url}/api/c/{B}/messages/{sent}").json()["content"][
+            "texts"
+        ]["xml"]
         page.goto(f"{site.url}/c/{S}/ecrire")
         page.get_by_role("button", name="RC-EDA", exact=True).click()
         expect(page.get_by_role("combobox", name="Motif de recours")).to_be_focused()
@@ -136,10 +155,14 @@ def test_the_message_form_opens_for_a_blank_model_and_for_pasted_xml(site: Site,
         expect(page.get_by_label("Libellé", exact=True)).to_be_focused()
         page.locator(".cm-content").fill(written)
         page.get_by_role("button", name="Dans l'autre format").click()
-        expect(page.get_by_label("Identifiant partagé du dossier").first).to_have_value(re.compile(re.escape(B)))
+        expect(page.get_by_label("Identifiant partagé du dossier").first).to_have_value(
+            re.compile(re.escape(B))
+        )
 
 
-def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(site: Site, browser: Browser) -> None:
+def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(
+    site: Site, browser: Browser
+) -> None:
     with window(browser, "413") as context:
         page = enter(context, site.invite(S))
         limit = load_config(site.hub.config, {}).delivery.max_message_bytes
@@ -154,7 +177,9 @@ def test_the_web_ui_refuses_to_send_a_body_over_the_size_limit(site: Site, brows
         assert site.hub.log.read_text().count("\n") == before
 
 
-def test_the_web_ui_shows_message_states_as_unknown_while_the_watch_is_down(site: Site, browser: Browser) -> None:
+def test_the_web_ui_shows_message_states_as_unknown_while_the_watch_is_down(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
         site.stop("watch")
@@ -167,7 +192,9 @@ def test_the_web_ui_shows_message_states_as_unknown_while_the_watch_is_down(site
         expect(page.locator(".list > .tools")).not_to_contain_text("Le hub n'est pas entendu")
 
 
-def test_the_message_form_finds_codes_and_fields_by_their_label(site: Site, browser: Browser) -> None:
+def test_the_message_form_finds_codes_and_fields_by_their_label(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
         follow(page, "Écrire")
@@ -181,7 +208,9 @@ def test_the_message_form_finds_codes_and_fields_by_their_label(site: Site, brow
         expect(page.locator("legend", has_text="Compléments")).to_be_visible()
 
 
-def test_a_new_row_in_the_message_list_does_not_move_the_keyboard_focus(site: Site, browser: Browser) -> None:
+def test_a_new_row_in_the_message_list_does_not_move_the_keyboard_focus(
+    site: Site, browser: Browser
+) -> None:
     """Otherwise Enter, or a click that has begun, opens another message than the chosen one."""
     with window(browser) as context:
         page = enter(context, site.invite(S, A))
@@ -195,10 +224,13 @@ def test_a_new_row_in_the_message_list_does_not_move_the_keyboard_focus(site: Si
 COMPLAIN_OF_A_REFUSAL = """(detail) => new MutationObserver(
   () => detail.querySelector(":scope > .empty") && console.error("a refusal replaced the message")
 ).observe(detail, {childList: true})"""
-"""Logs a console error, which fails the test, even if the page shows the refusal only for a moment."""
+"""Logs a console error, which fails the test, even if the page shows the refusal only for a
+moment."""
 
 
-def test_a_late_error_for_an_earlier_request_does_not_replace_the_open_message(site: Site, browser: Browser) -> None:
+def test_a_late_error_for_an_earlier_request_does_not_replace_the_open_message(
+    site: Site, browser: Browser
+) -> None:
     with window(browser, "404") as context:
         page = enter(context, site.invite(S, A))
         chosen = say(page, S, A)
@@ -260,7 +292,9 @@ def test_downloading_the_client_kit_stops_the_web_ui_from_consuming_until_switch
                 arrived = reader.next()
                 assert arrived is not None and taken.encode() in arrived.body
                 play_by(page, "la page")
-                expect(page.locator(".list > .tools")).to_contain_text("Un logiciel lit déjà les boîtes")
+                expect(page.locator(".list > .tools")).to_contain_text(
+                    "Un logiciel lit déjà les boîtes"
+                )
             finally:
                 reader.close()
             row(page, say(page, S, A)).click()
@@ -270,7 +304,9 @@ def test_downloading_the_client_kit_stops_the_web_ui_from_consuming_until_switch
 
 
 def test_the_message_history_survives_a_restart_of_the_web_ui(site: Site, browser: Browser) -> None:
-    with window(browser, "ERR_CONNECTION_REFUSED", "ERR_INCOMPLETE_CHUNKED_ENCODING", "ERR_EMPTY_RESPONSE") as context:
+    with window(
+        browser, "ERR_CONNECTION_REFUSED", "ERR_INCOMPLETE_CHUNKED_ENCODING", "ERR_EMPTY_RESPONSE"
+    ) as context:
         page = enter(context, site.invite(S, A))
         identifier = send_story(page)
         expect(row(page, identifier).locator(".delivered").first).to_be_visible()
@@ -287,7 +323,8 @@ def test_the_message_history_survives_a_restart_of_the_web_ui(site: Site, browse
 def hide(page: Page, hidden: bool) -> None:
     """As another tab in front does it; without a screen all pages are in front."""
     page.evaluate(
-        "hidden => { Object.defineProperty(document, 'hidden', {value: hidden, configurable: true});"
+        "hidden => { Object.defineProperty(document, 'hidden', {value: hidden, configurable: "
+        "true});"
         " document.dispatchEvent(new Event('visibilitychange')) }",
         hidden,
     )
@@ -318,7 +355,12 @@ def test_a_guest_gets_404_for_the_messages_of_other_clients(site: Site, browser:
         with window(browser, "404") as others:
             stranger = enter(others, site.invite(B))
             of_s = f"{site.url}/api/c/{S}"
-            paths = (f"{of_s}/messages", f"{of_s}/messages/{identifier}", f"{of_s}/stream", f"{of_s}/facts")
+            paths = (
+                f"{of_s}/messages",
+                f"{of_s}/messages/{identifier}",
+                f"{of_s}/stream",
+                f"{of_s}/facts",
+            )
             own = f"{site.url}/api/c/{B}/messages/{identifier}"
             assert {others.request.get(path).status for path in (*paths, own)} == {404}
             assert others.request.get(f"{site.url}/api/operations").status == 404
@@ -332,7 +374,9 @@ def test_the_web_ui_shows_a_real_client_only_message_states_and_cannot_send_for_
 ) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(REAL))
-        expect(page.locator(".list > .tools")).to_contain_text("vous voyez ses états, pas ses messages")
+        expect(page.locator(".list > .tools")).to_contain_text(
+            "vous voyez ses états, pas ses messages"
+        )
         page.get_by_role("link", name="Raccorder un logiciel").click()
         expect(page.get_by_text("Jamais pour une salle en service")).to_be_visible()
         assert not page.get_by_text("Écrire").count()
@@ -366,7 +410,9 @@ def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_comple
         software = site.hub.party(NEW)
         software.send(sent := software.message(S))
         expect(done).to_have_text([re.compile("Connexion"), re.compile("message accepté")])
-        expect(sheet.locator(".checks [aria-current]")).to_contain_text("Acquittement du destinataire")
+        expect(sheet.locator(".checks [aria-current]")).to_contain_text(
+            "Acquittement du destinataire"
+        )
         expect(sheet.get_by_text("Votre premier message est acquitté")).to_be_hidden()
         page.goto(f"{site.url}/c/{S}/m/{sent['distributionID']}")
         page.get_by_role("button", name="Acquitter").click()
@@ -374,20 +420,28 @@ def test_the_onboarding_page_ticks_off_each_step_that_the_client_software_comple
         expect(accept(context, link).locator(".detail p.code")).to_have_text(sent["distributionID"])
 
 
-def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(site: Site, browser: Browser) -> None:
+def test_the_guest_navigation_has_four_sections_and_old_urls_lead_to_them(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S, A))
         places = {"fiche": "Démarrer", "ecrire": "Échanges", "robot": "Échanges"}
         addresses = {f"c/{A}/{old}": place for old, place in places.items()}
-        for address, place in (addresses | {"verifier": "Référence", "specs/": "Référence"}).items():
+        for address, place in (
+            addresses | {"verifier": "Référence", "specs/": "Référence"}
+        ).items():
             page.goto(f"{site.url}/{address}")
-            expect(page.locator("header > nav a")).to_have_text(["Démarrer", "Échanges", "Recette", "Référence"])
+            expect(page.locator("header > nav a")).to_have_text(
+                ["Démarrer", "Échanges", "Recette", "Référence"]
+            )
             expect(page.locator("header > nav [aria-current]")).to_have_text(place)
         page.goto(f"{site.url}/exploitation")  # the operators' alone
         page.wait_for_url(re.compile(f"/c/{A}"))
 
 
-def test_a_web_ui_page_shows_a_loading_state_then_the_error_and_then_recovers(site: Site, browser: Browser) -> None:
+def test_a_web_ui_page_shows_a_loading_state_then_the_error_and_then_recovers(
+    site: Site, browser: Browser
+) -> None:
     with window(browser, "ERR_FAILED") as context:
         page, held = enter(context, site.invite(S)), list[Route]()
         page.route("**/facts", lambda route: held.append(route))
@@ -395,12 +449,16 @@ def test_a_web_ui_page_shows_a_loading_state_then_the_error_and_then_recovers(si
             go_to(page, "Démarrer")
         expect(page.get_by_role("status")).to_have_text("Un instant…")
         held[0].abort()
-        expect(page.get_by_role("alert")).to_contain_text(re.compile("ne répond pas.*prévenez l'équipe du hub"))
+        expect(page.get_by_role("alert")).to_contain_text(
+            re.compile("ne répond pas.*prévenez l'équipe du hub")
+        )
         page.unroute("**/facts")
         expect(page.locator(".checks")).to_be_visible()
 
 
-def test_the_web_ui_opens_the_newest_message_until_the_user_interacts_with_one(site: Site, browser: Browser) -> None:
+def test_the_web_ui_opens_the_newest_message_until_the_user_interacts_with_one(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(S))
         for _ in range(2):
@@ -417,7 +475,9 @@ SEARCH = """() => {
 
 
 @pytest.mark.parametrize("how", ["revoked", "revoked while idle", "of another site"])
-def test_the_web_ui_refuses_revoked_guests_and_cross_origin_requests(site: Site, browser: Browser, how: str) -> None:
+def test_the_web_ui_refuses_revoked_guests_and_cross_origin_requests(
+    site: Site, browser: Browser, how: str
+) -> None:
     with window(browser, "401", "403") as context:
         link = site.invite(S)
         page = enter(context, link)
@@ -428,9 +488,12 @@ def test_the_web_ui_refuses_revoked_guests_and_cross_origin_requests(site: Site,
             assert done.returncode == 0 and "ended" in done.stdout
             assert context.request.get(address).status == 401
             if how == "revoked":
-                with contextlib.suppress(Error):  # the page may have asked for something by itself, and be leaving
+                # The page may have asked for something by itself, and be leaving.
+                with contextlib.suppress(Error):
                     page.evaluate(SEARCH)
-            expect(page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")).to_be_visible(timeout=30_000)
+            expect(
+                page.get_by_text("Ouvrez le lien de votre invitation pour entrer.")
+            ).to_be_visible(timeout=30_000)
         else:
             foreign = {"Origin": "https://elsewhere.example"}
             assert context.request.post(address, data="{}", headers=foreign).status == 403

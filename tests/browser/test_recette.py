@@ -1,4 +1,5 @@
-"""The acceptance book on a real hub: by `hubex recette run` against `hubex recette play`, and by hand in a browser."""
+"""The acceptance book on a real hub: by `hubex recette run` against `hubex recette play`, and by
+hand in a browser."""
 
 import json
 import re
@@ -28,7 +29,9 @@ from web.sandbox import stories
 from web.sandbox.recette.book import own_book
 
 HEALTH, FIRE, SMUR = "recette", "recette-fire", "recette-smur"
-OWN, IN_JSON, IN_XML, BY_HAND, BY_PAGE = (f"fr.health.samu{number}0" for number in (91, 92, 93, 94, 95))
+OWN, IN_JSON, IN_XML, BY_HAND, BY_PAGE = (
+    f"fr.health.samu{number}0" for number in (91, 92, 93, 94, 95)
+)
 CLIENTS = (
     Client(OWN, test=True, vhosts=(HEALTH, FIRE, SMUR)),
     Client(IN_JSON, test=True, vhosts=(HEALTH,)),
@@ -45,7 +48,10 @@ UNSEEN = "sans contrôle visuel"
 
 @pytest.fixture(scope="module")
 def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    others = [{"name": FIRE, "pack": "v3", "perimeter": "15-18"}, {"name": SMUR, "pack": "v3", "perimeter": "15-SMUR"}]
+    others = [
+        {"name": FIRE, "pack": "v3", "perimeter": "15-18"},
+        {"name": SMUR, "pack": "v3", "perimeter": "15-SMUR"},
+    ]
     folder = tmp_path_factory.mktemp("hub")
     with running_site(cluster, folder, HEALTH, CLIENTS, other_vhosts=others) as made:
         yield made
@@ -53,15 +59,21 @@ def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
 
 @contextmanager
 def recette(site: Site, word: str, client: str, *more: object) -> Iterator[subprocess.Popen[str]]:
-    with started("recette", word, "--client", client, "--config", str(site.hub.config), *map(str, more)) as running:
+    with started(
+        "recette", word, "--client", client, "--config", str(site.hub.config), *map(str, more)
+    ) as running:
         yield running
 
 
 def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[str, Any]]:
-    """Return the exit code, the output and the JSON report of a run, once its three reports are seen to agree."""
+    """Return the exit code, the output and the JSON report of a run, once its three reports are
+    seen to agree."""
     said = "".join(running.communicate(timeout=RUN_SECONDS))
     assert (folder / "report.json").exists(), said
-    report, junit = json.loads((folder / "report.json").read_text()), JUnitXml.fromfile(str(folder / "report.xml"))
+    report, junit = (
+        json.loads((folder / "report.json").read_text()),
+        JUnitXml.fromfile(str(folder / "report.xml")),
+    )
     counts = report["steps"]
     assert (junit.tests, junit.failures, junit.errors) == (
         sum(counts.values()),
@@ -69,23 +81,33 @@ def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[
         counts["incomplet"],
     )
     assert f'">{report["verdict"]}</b></p>' in (folder / "report.html").read_text()
-    assert (running.returncode == 0) == (report["verdict"] == UNSEEN) and f"\n{report['verdict']}: " in said, said
+    assert (running.returncode == 0) == (
+        report["verdict"] == UNSEEN
+    ) and f"\n{report['verdict']}: " in said, said
     return running.returncode, said, report
 
 
-def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurrently(site: Site, tmp_path: Path) -> None:
+def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurrently(
+    site: Site, tmp_path: Path
+) -> None:
     book = write_public_book(tmp_path / "book")
     alone = tmp_path / "alone" / book.name  # the hub has its files by the import
     alone.parent.mkdir()
     alone.write_bytes(book.read_bytes())
     done = site.hub.hubex("recette", "import", str(book), "--config", str(site.hub.config))
     assert (done.returncode, "14 cases, 126 steps" in done.stdout) == (0, True), done
-    books = {OWN: (), IN_JSON: ("--book", alone), IN_XML: ("--book", book, "--invitation", site.invite(IN_XML))}
+    books = {
+        OWN: (),
+        IN_JSON: ("--book", alone),
+        IN_XML: ("--book", book, "--invitation", site.invite(IN_XML)),
+    }
     with ExitStack() as stack:
         for client in books:
             stack.enter_context(recette(site, "play", client))
         runs = {
-            client: stack.enter_context(recette(site, "run", client, "--report", tmp_path / client, *more))
+            client: stack.enter_context(
+                recette(site, "run", client, "--report", tmp_path / client, *more)
+            )
             for client, more in books.items()
         }
         results = {client: ended(running, tmp_path / client) for client, running in runs.items()}
@@ -94,14 +116,21 @@ def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurren
     for client, (code, said, report) in results.items():
         steps = sum(len(case.steps) for case in own.cases) if client == OWN else 126
         assert (code, report["steps"]["conforme"], said.count("\n  ok ")) == (0, steps, steps), said
-        assert f"nobody has looked at {report['values_unseen']} shown" in said and report["values_unseen"] > 100
+        assert (
+            f"nobody has looked at {report['values_unseen']} shown" in said
+            and report["values_unseen"] > 100
+        )
         assert "note:" not in said and "hubex recette play" in report["connected_as"][0]
         assert [other for other in books if other != client and other in json.dumps(report)] == []
         assert report["book"]["supplier"] == ("hubex" if client == OWN else "operator")
         assert report["steps_by_page"] == 0 and "message by the editor's software" in said
     assert "book shipped with hubex" in results[OWN][1]
     stages = {(run["category"], run["vhost"], run["partner"]) for run in results[OWN][2]["runs"]}
-    assert {("15-18", FIRE, FIRE_ROBOT), ("15-SMUR", SMUR, HEALTH_ROBOT), ("15-15", HEALTH, HEALTH_ROBOT)} <= stages
+    assert {
+        ("15-18", FIRE, FIRE_ROBOT),
+        ("15-SMUR", SMUR, HEALTH_ROBOT),
+        ("15-15", HEALTH, HEALTH_ROBOT),
+    } <= stages
 
     stranger, run = Guest(site.invite(IN_JSON)), results[OWN][2]["runs"][0]["id"]
     for client, path in (
@@ -116,26 +145,40 @@ def test_three_clients_run_the_shipped_and_an_imported_acceptance_book_concurren
             assert error.code == 404
 
 
-def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(site: Site, tmp_path: Path) -> None:
-    with recette(site, "run", BY_HAND, "--case", "Malaise", "--timeout", 0.1, "--report", tmp_path) as running:
+def test_an_acceptance_run_reports_that_the_client_software_is_not_connected(
+    site: Site, tmp_path: Path
+) -> None:
+    with recette(
+        site, "run", BY_HAND, "--case", "Malaise", "--timeout", 0.1, "--report", tmp_path
+    ) as running:
         code, said, report = ended(running, tmp_path)
     assert (code, report["verdict"]) == (1, "incomplet") and f"not connected to {HEALTH}" in said
     for more in (("--case", "Malaise", "--skip", "rue"), ("--book", tmp_path / "report.xml")):
         assert (
             site.hub.hubex(
-                "recette", "run", "--client", BY_HAND, "--config", str(site.hub.config), *map(str, more)
+                "recette",
+                "run",
+                "--client",
+                BY_HAND,
+                "--config",
+                str(site.hub.config),
+                *map(str, more),
             ).returncode
             == 2
         )
 
 
-@pytest.mark.covers("web/sandbox/recette", "examples/messages/book", "web/sandbox/robot", "cli/recette.py")
+@pytest.mark.covers(
+    "web/sandbox/recette", "examples/messages/book", "web/sandbox/robot", "cli/recette.py"
+)
 @pytest.mark.parametrize("step", [f"0{number}" for number in range(1, 9)])
 def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
     site: Site, tmp_path: Path, step: str
 ) -> None:
     with recette(site, "play", OWN, "--wrong", step, "--seed", int(step)) as editor:
-        assert editor.stdout is not None and all("is connected" in editor.stdout.readline() for _ in range(3))
+        assert editor.stdout is not None and all(
+            "is connected" in editor.stdout.readline() for _ in range(3)
+        )
         with recette(site, "run", OWN, "--timeout", 3, "--report", tmp_path) as running:
             code, said, report = ended(running, tmp_path)
         editor.terminate()
@@ -144,20 +187,31 @@ def test_one_wrong_value_fails_only_its_acceptance_step_and_is_named_by_path(
     failed = [each for each in steps if each["verdict"] != "conforme"]
     # Nobody answers an acknowledgement or an error report, so nothing can be wrong there.
     assert failed == [
-        each for each in steps if each["id"] == step and not (each["is_answer"] and each["type"] == "receive")
+        each
+        for each in steps
+        if each["id"] == step and not (each["is_answer"] and each["type"] == "receive")
     ]
     assert [
-        value["path"] for each in failed for value in each["values"] if value["verdict"] != "conforme"
+        value["path"]
+        for each in failed
+        for value in each["values"]
+        if value["verdict"] != "conforme"
     ] == made_wrong
     assert code == 1 and all(path in said for path in made_wrong)
 
 
-@pytest.mark.covers("web/sandbox/recette", "examples/messages/book", "web/sandbox/robot", "cli/recette.py")
-def test_an_acceptance_run_survives_a_restart_of_router_web_ui_and_broker(site: Site, tmp_path: Path) -> None:
+@pytest.mark.covers(
+    "web/sandbox/recette", "examples/messages/book", "web/sandbox/robot", "cli/recette.py"
+)
+def test_an_acceptance_run_survives_a_restart_of_router_web_ui_and_broker(
+    site: Site, tmp_path: Path
+) -> None:
     book, hub = write_public_book(tmp_path), site.hub
     with (
         recette(site, "play", IN_JSON),
-        recette(site, "run", IN_JSON, "--book", book, "--timeout", 30, "--report", tmp_path) as running,
+        recette(
+            site, "run", IN_JSON, "--book", book, "--timeout", 30, "--report", tmp_path
+        ) as running,
     ):
         assert running.stdout is not None
         next(line for line in running.stdout if "Histoire 02" in line)
@@ -169,7 +223,8 @@ def test_an_acceptance_run_survives_a_restart_of_router_web_ui_and_broker(site: 
         hub.cluster.up()
         assert running.stderr is not None
         next(line for line in running.stderr if "waiting for the hub" in line)
-        with pytest.raises(subprocess.TimeoutExpired):  # the router stays away for longer than a step may take
+        # The router stays away for longer than a step may take.
+        with pytest.raises(subprocess.TimeoutExpired):
             running.wait(35)
         hub.start()
         code, said, report = ended(running, tmp_path)
@@ -179,27 +234,49 @@ def test_an_acceptance_run_survives_a_restart_of_router_web_ui_and_broker(site: 
 def upload(guest: Guest, name: str, sides: list[str], categories: int = 1, cases: int = 1) -> str:
     case = {"label": "x", "steps": [{"id": side, "type": side, "file": "f"} for side in sides]}
     book = json.dumps([{"categoryLabel": name, "testCases": [case] * cases}] * categories).encode()
-    asked = {"name": name, "book": book, "files": {"f": json.dumps(stories.content("chest-arrived", BY_PAGE)).encode()}}
-    return str(json.loads(guest.ask(f"/api/c/{BY_PAGE}/recette/books", msgspec.json.encode(asked)))["key"])
+    asked = {
+        "name": name,
+        "book": book,
+        "files": {"f": json.dumps(stories.content("chest-arrived", BY_PAGE)).encode()},
+    }
+    return str(
+        json.loads(guest.ask(f"/api/c/{BY_PAGE}/recette/books", msgspec.json.encode(asked)))["key"]
+    )
 
 
-def test_the_acceptance_report_discloses_an_uploaded_book_and_steps_done_in_the_web_ui(site: Site) -> None:
+def test_the_acceptance_report_discloses_an_uploaded_book_and_steps_done_in_the_web_ui(
+    site: Site,
+) -> None:
     guest, api = Guest(site.invite(BY_PAGE, name="Ève")), f"/api/c/{BY_PAGE}"
     asked = {"book": upload(guest, "hubex", ["send", "receive"]), "number": 0, "is_attended": False}
     run = json.loads(guest.ask(f"{api}/recette/runs", json.dumps(asked).encode()))
 
     def send(content: dict[str, Any], kind: str, then: str) -> None:
         body = PACK.xml.write_message(stories.wrap(content, PACK, BY_PAGE, HEALTH_ROBOT, kind))
-        guest.ask(f"{api}/messages", body.replace(f"{BY_PAGE}_".encode(), f"{BY_PAGE}&#95;".encode()))  # a disguised id
+        # A disguised id.
+        guest.ask(
+            f"{api}/messages", body.replace(f"{BY_PAGE}_".encode(), f"{BY_PAGE}&#95;".encode())
+        )
         while not run["steps"][1][then]:
-            run.update(json.loads(guest.ask(f"{api}/recette/runs/{run['id']}?after={run['changed_at']}")))
+            run.update(
+                json.loads(guest.ask(f"{api}/recette/runs/{run['id']}?after={run['changed_at']}"))
+            )
 
     send(run["steps"][0]["awaited"]["example"], "Update", "sent_at")
-    send({"reference": {"distributionID": run["steps"][1]["message_ids"][0], "step": "RECU"}}, "Ack", "ended_at")
-    assert [(step["supplier"], step["verdict"]) for step in run["steps"]] == [("page", "incomplet")] * 2
+    send(
+        {"reference": {"distributionID": run["steps"][1]["message_ids"][0], "step": "RECU"}},
+        "Ack",
+        "ended_at",
+    )
+    assert [(step["supplier"], step["verdict"]) for step in run["steps"]] == [
+        ("page", "incomplet")
+    ] * 2
     for form in ("html", "json", "xml"):
         said = guest.ask(f"{api}/recette/report.{form}?run={run['id']}&lang=en").decode()
-        assert "brought by the editor (Ève)" in said and said.count("by the page, not by the software") == 2
+        assert (
+            "brought by the editor (Ève)" in said
+            and said.count("by the page, not by the software") == 2
+        )
 
 
 def test_a_guest_listing_huge_acceptance_books_does_not_delay_another_guest(site: Site) -> None:
@@ -219,12 +296,15 @@ def step_is(page: Page, heading: str) -> None:
 
 
 def go_on(page: Page, button: str) -> None:
-    """Leave a step. The next one may be drawn before it takes the focus, which would then be taken from the keys."""
+    """Leave a step. The next one may be drawn before it takes the focus, which would then be taken
+    from the keys."""
     follow(page, button)
     expect(page.locator(".step h2")).to_be_focused()
 
 
-def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(site: Site, browser: Browser) -> None:
+def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(
+    site: Site, browser: Browser
+) -> None:
     need(PDF_READER)
     software, api = site.hub.party(BY_HAND), f"/api/c/{BY_HAND}/recette/runs/current"
     guest = Guest(site.invite(BY_HAND))
@@ -277,14 +357,17 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(sit
         look(page, "recette-awaited", "light")
         answer["resourcesResponse"]["response"]["answer"] = "PARTIELLE"
         send(answer)
-        expect(page.locator(".work h3")).to_contain_text(["Contraire au déroulé du cas", "1 différence"])
+        expect(page.locator(".work h3")).to_contain_text(
+            ["Contraire au déroulé du cas", "1 différence"]
+        )
         expect(page.locator(".work mark").first).to_be_visible()
         look(page, "recette-send", "light")
         follow(page, "Recommencer")
         expect(page.locator(".work")).not_to_contain_text("Contraire au déroulé du cas")
         expect(page.locator(".work h3")).to_contain_text("nous attendons")
         send(answer)
-        expect(page.locator(".work h3")).to_contain_text("1 différence")  # until then the only ≈ is the first step's
+        # Until then the only ≈ is the first step's.
+        expect(page.locator(".work h3")).to_contain_text("1 différence")
         follow(page, "≈")
         expect(page.locator("input.comment")).to_be_focused()
         page.keyboard.type("seul choix de notre écran")
@@ -292,35 +375,68 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(sit
         for number in ("04", "05", "06", "07"):
             step_is(page, f"{number} ·")
             acknowledge() if number == "06" else send(awaited())
-            expect(page.locator(".events")).to_contain_text("acquitté en" if number == "06" else "✓ reçu")
+            expect(page.locator(".events")).to_contain_text(
+                "acquitté en" if number == "06" else "✓ reçu"
+            )
             if number != "07":
                 go_on(page, "Tout le reste est juste" if number == "06" else "Suivant")
         follow(page, "Voir le rapport")
         expect(page.locator(".verdict")).to_have_text("Verdict : avec réserves")
-        expect(page).to_have_title(re.compile(r"^\d{4}-\d\d-\d\d SAMU 94 Détresse respiratoire renfort annulé$"))
+        expect(page).to_have_title(
+            re.compile(r"^\d{4}-\d\d-\d\d SAMU 94 Détresse respiratoire renfort annulé$")
+        )
         look(page, "recette-report", "light")
         page.pdf(path=(file := ARTEFACTS / "recette.pdf"), prefer_css_page_size=True)
         report = json.loads(guest.ask(page.url.partition(site.url)[2].replace(".html", ".json")))
-    printed = " ".join(subprocess.run(["pdftotext", file, "-"], capture_output=True, text=True).stdout.split())
+    printed = " ".join(
+        subprocess.run(["pdftotext", file, "-"], capture_output=True, text=True).stdout.split()
+    )
     steps, first_page = report["runs"][0]["steps"], printed.partition("Signature")[0]
-    assert report["id"] in first_page and report["hub"] in first_page and report["confirmation"].endswith(report["id"])
-    for words in ("Marie, Karim", "affiché sans accent", "seul choix de notre écran", "Signature", "essai n° 2"):
+    assert (
+        report["id"] in first_page
+        and report["hub"] in first_page
+        and report["confirmation"].endswith(report["id"])
+    )
+    for words in (
+        "Marie, Karim",
+        "affiché sans accent",
+        "seul choix de notre écran",
+        "Signature",
+        "essai n° 2",
+    ):
         assert words in printed
-    assert all(words in printed for words in ("livré avec hubex", "par le robot", "par le logiciel de l'éditeur"))
-    assert [step["id"] for step in steps if f"{step['id']} · Le logiciel" in printed] == ["01", "03"]
+    assert all(
+        words in printed
+        for words in ("livré avec hubex", "par le robot", "par le logiciel de l'éditeur")
+    )
+    assert [step["id"] for step in steps if f"{step['id']} · Le logiciel" in printed] == [
+        "01",
+        "03",
+    ]
     assert printed.count("≈ approché") == 2
 
 
-def test_mistakes_against_the_story_fail_a_run_and_the_hub_confirms_its_report(site: Site, browser: Browser) -> None:
+def test_mistakes_against_the_story_fail_a_run_and_the_hub_confirms_its_report(
+    site: Site, browser: Browser
+) -> None:
     software, guest = site.hub.party(BY_HAND), Guest(site.invite(BY_HAND))
     api, case_id = f"/api/c/{BY_HAND}/recette", f"{BY_HAND}.STORY1"
     names = ("chest-case", "chest-engaged", "chest-arrived", "chest-answer")
     contents = {name: stories.content(name, BY_HAND, case_id) for name in names}
-    contents["update"] = {"createCaseHealthUpdate": {"caseId": case_id, "freetext": "Massage en cours"}}
-    case = {"label": "Histoire", "steps": [{"id": name, "type": "send", "file": name} for name in contents]}
+    contents["update"] = {
+        "createCaseHealthUpdate": {"caseId": case_id, "freetext": "Massage en cours"}
+    }
+    case = {
+        "label": "Histoire",
+        "steps": [{"id": name, "type": "send", "file": name} for name in contents],
+    }
     book = json.dumps([{"categoryLabel": "15-15", "testCases": [case]}]).encode()
     files = {name: json.dumps(content).encode() for name, content in contents.items()}
-    key = json.loads(guest.ask(f"{api}/books", msgspec.json.encode({"name": "story", "book": book, "files": files})))
+    key = json.loads(
+        guest.ask(
+            f"{api}/books", msgspec.json.encode({"name": "story", "book": book, "files": files})
+        )
+    )
     asked = {"book": key["key"], "number": 0, "is_attended": False}
     run = json.loads(guest.ask(f"{api}/runs", json.dumps(asked).encode()))
 
@@ -333,9 +449,17 @@ def test_mistakes_against_the_story_fail_a_run_and_the_hub_confirms_its_report(s
             run.update(json.loads(guest.ask(f"{api}/runs/{run['id']}?after={run['changed_at']}")))
 
     contents["chest-arrived"]["resourcesStatus"]["state"]["datetime"] = "2026-01-01T08:00:00+01:00"
-    contents["update"]["createCaseHealthUpdate"]["qualification"] = {"details": {"priority": "P3", "status": "CLOTURE"}}
+    contents["update"]["createCaseHealthUpdate"]["qualification"] = {
+        "details": {"priority": "P3", "status": "CLOTURE"}
+    }
     send_until(contents.values(), lambda: run["is_closed"])
-    assert [step["verdict"] == "conforme" for step in run["steps"]] == [True, True, False, True, False]
+    assert [step["verdict"] == "conforme" for step in run["steps"]] == [
+        True,
+        True,
+        False,
+        True,
+        False,
+    ]
     contents["chest-answer"]["resourcesResponse"]["response"]["answer"] = "REFUSEE"
     send_until([contents["chest-answer"]], lambda: run["steps"][3]["verdict"] == "non conforme")
 
@@ -376,11 +500,15 @@ def test_the_printed_report_of_an_unattended_book_has_its_own_verdict_and_few_pa
         page.goto((tmp_path / "report.html").as_uri())
         look(page, "recette-report-unattended", "light")
         page.pdf(path=(file := ARTEFACTS / "recette-unattended.pdf"), prefer_css_page_size=True)
-    pages = subprocess.run(["pdftotext", file, "-"], capture_output=True, text=True).stdout.split("\f")[:-1]
+    pages = subprocess.run(["pdftotext", file, "-"], capture_output=True, text=True).stdout.split(
+        "\f"
+    )[:-1]
     assert UNSEEN in pages[0] and len(pages) <= 3
 
 
-def test_the_check_page_warns_about_a_note_for_a_patient_who_is_not_in_the_case(site: Site, browser: Browser) -> None:
+def test_the_check_page_warns_about_a_note_for_a_patient_who_is_not_in_the_case(
+    site: Site, browser: Browser
+) -> None:
     content = stories.content("chest-case", BY_HAND)
     content["createCaseHealth"]["medicalNote"][0]["patientId"] += "9"
     with window(browser, bypass_csp=True) as context:

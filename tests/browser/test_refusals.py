@@ -1,4 +1,5 @@
-"""What the pages say of a message that the hub refuses: before it is sent, to its sender, and to its recipient."""
+"""What the pages say of a message that the hub refuses: before it is sent, to its sender, and to
+its recipient."""
 
 import json
 from collections.abc import Iterator
@@ -29,11 +30,15 @@ def draft(site: Site, page: Page, sender: str, to: str, story: str = "fire-call"
 
 def open_sent(site: Site, page: Page, message: Any) -> None:
     """Send a message by the page of A, and open it."""
-    sent = page.request.post(f"{site.url}/api/c/{A}/messages", data=json.dumps(message)).json()["id"]
+    sent = page.request.post(f"{site.url}/api/c/{A}/messages", data=json.dumps(message)).json()[
+        "id"
+    ]
     page.goto(f"{site.url}/c/{A}/m/{quote(sent, safe='')}")
 
 
-def test_the_web_ui_shows_the_field_errors_of_a_refused_message_sent_by_client_software(site: Site, page: Page) -> None:
+def test_the_web_ui_shows_the_field_errors_of_a_refused_message_sent_by_client_software(
+    site: Site, page: Page
+) -> None:
     software, wrong = site.hub.party(NEW), draft(site, page, NEW, A)
     case = inner(wrong)["createCase"]
     case["location"]["country"], case["creation"], case["Dupont"] = "Absurdie", "hier", 1
@@ -43,7 +48,9 @@ def test_the_web_ui_shows_the_field_errors_of_a_refused_message_sent_by_client_s
     page.locator(f'.rows a[title="{wrong["distributionID"]}"]').click()
     faults = page.locator(".detail .why li")
     expect(faults).to_have_count(4)
-    expect(faults.filter(has_text="createCase.location.country")).to_contain_text("Pays : code hors")
+    expect(faults.filter(has_text="createCase.location.country")).to_contain_text(
+        "Pays : code hors"
+    )
     assert "Dupont" not in site.written() and "Absurdie" not in site.written()
     look(page, "refused-from-software", "light")
     page.set_viewport_size({"width": 1280, "height": 800})
@@ -54,12 +61,16 @@ def test_the_web_ui_shows_the_field_errors_of_a_refused_message_sent_by_client_s
     assert b"Dupont" in reports[0].body, "the page has left them to the software"
 
 
-def test_the_web_ui_shows_the_full_error_report_for_a_message_id_with_a_slash(site: Site, page: Page) -> None:
+def test_the_web_ui_shows_the_full_error_report_for_a_message_id_with_a_slash(
+    site: Site, page: Page
+) -> None:
     wrong = draft(site, page, A, S)
     wrong["distributionID"] += "/1/ack"
     inner(wrong)["createCase"]["caseNumber"] = "misspelt"
     open_sent(site, page, wrong)
-    expect(page.locator(".detail .why li")).to_contain_text(["createCase.caseNumber : champ inconnu"])
+    expect(page.locator(".detail .why li")).to_contain_text(
+        ["createCase.caseNumber : champ inconnu"]
+    )
 
 
 def test_the_web_ui_hides_a_refused_message_from_its_recipient(site: Site, page: Page) -> None:
@@ -70,10 +81,14 @@ def test_the_web_ui_hides_a_refused_message_from_its_recipient(site: Site, page:
     page.goto(f"{site.url}/c/{S}/")
     expect(page.locator(f'.rows a[title="{later}"]')).to_be_visible()
     assert secret["distributionID"] not in page.request.get(f"{site.url}/api/c/{S}/messages").text()
-    assert page.request.get(f"{site.url}/api/c/{S}/messages/{secret['distributionID']}").status == 404
+    assert (
+        page.request.get(f"{site.url}/api/c/{S}/messages/{secret['distributionID']}").status == 404
+    )
 
 
-def test_a_web_ui_guest_can_neither_select_nor_send_to_a_real_client(site: Site, page: Page) -> None:
+def test_a_web_ui_guest_can_neither_select_nor_send_to_a_real_client(
+    site: Site, page: Page
+) -> None:
     peers = page.request.get(f"{site.url}/api/c/{A}/peers").json()
     assert S in peers and REAL not in peers
     fire = draft(site, page, A, REAL)
@@ -83,16 +98,23 @@ def test_a_web_ui_guest_can_neither_select_nor_send_to_a_real_client(site: Site,
     assert site.hub.admin.depth(site.hub.party(REAL).inbox("message")) == 0
 
 
-def test_the_web_ui_never_shows_as_valid_a_message_that_the_hub_would_refuse(site: Site, page: Page) -> None:
+def test_the_web_ui_never_shows_as_valid_a_message_that_the_hub_would_refuse(
+    site: Site, page: Page
+) -> None:
     page.goto(f"{site.url}/c/{A}/ecrire?to={S}")
     for message, cause in (
         (draft(site, page, A, S, "chest-case"), "réservé aux acteurs de santé"),
-        (draft(site, page, A, S) | {"dateTimeExpires": "2020-01-01T00:00:00+01:00"}, "dateTimeExpires est passé"),
+        (
+            draft(site, page, A, S) | {"dateTimeExpires": "2020-01-01T00:00:00+01:00"},
+            "dateTimeExpires est passé",
+        ),
         (draft(site, page, A, S) | {"distributionID": "mine"}, "distributionID doit commencer"),
         (draft(site, page, A, S) | {"senderID": "fr.health.samu999"}, "senderID doit être"),
         (draft(site, page, A, REAL), "client réel"),
     ):
-        page.set_input_files("input[type=file]", {"name": "a.json", "mimeType": "", "buffer": encoded(message)})
+        page.set_input_files(
+            "input[type=file]", {"name": "a.json", "mimeType": "", "buffer": encoded(message)}
+        )
         expect(page.locator(".verdict")).to_contain_text(cause)
         expect(page.locator(".verdict")).not_to_contain_text("Valide")
         warnings = page.request.post(f"{site.url}/check", data=encoded(message)).json()["warnings"]

@@ -1,4 +1,5 @@
-"""The robot partner answers software, obeys its page and its API, and treats each guest by itself."""
+"""The robot partner answers software, obeys its page and its API, and treats each guest by
+itself."""
 
 import json
 import re
@@ -17,7 +18,18 @@ from deploy.local import LocalCluster
 from router.settings.config import load_config
 from tests.support.browser import look, window
 from tests.support.hub import A, B, S
-from tests.support.ihm import CLIENTS, FIRE_ROBOT, HEALTH_ROBOT, NEW, REAL, ROBOTS, Site, enter, follow, running_site
+from tests.support.ihm import (
+    CLIENTS,
+    FIRE_ROBOT,
+    HEALTH_ROBOT,
+    NEW,
+    REAL,
+    ROBOTS,
+    Site,
+    enter,
+    follow,
+    running_site,
+)
 from tests.support.pages import Guest
 from tests.support.party import Party
 from tests.support.waiting import wait_until
@@ -28,12 +40,15 @@ from web.sandbox import stories
 @pytest.fixture(scope="module")
 def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     robots = replace(ROBOTS[0], real_peers=(REAL,)), ROBOTS[1]
-    with running_site(cluster, tmp_path_factory.mktemp("hub"), "robot", (*CLIENTS, *robots)) as made:
+    with running_site(
+        cluster, tmp_path_factory.mktemp("hub"), "robot", (*CLIENTS, *robots)
+    ) as made:
         yield made
 
 
 def next_of(site: Site, party: Party, kind: str) -> tuple[str, dict[str, Any], bool]:
-    """Return the root and the body of the next valid use case, and whether it is marked as a possible duplicate."""
+    """Return the root and the body of the next valid use case, and whether it is marked as a
+    possible duplicate."""
     arrived = party.take(kind)
     judged = judge(site.hub.pack, arrived.body)
     assert judged.faults == ()
@@ -47,7 +62,9 @@ def tell(site: Site, party: Party, story: str, to: str) -> dict[str, Any]:
     return body
 
 
-def test_the_test_robot_acknowledges_a_request_accepts_it_and_sends_vehicle_statuses(site: Site) -> None:
+def test_the_test_robot_acknowledges_a_request_accepts_it_and_sends_vehicle_statuses(
+    site: Site,
+) -> None:
     wanted = {
         (A, HEALTH_ROBOT): ["resourcesInfo", "resourcesStatus"],
         (B, FIRE_ROBOT): ["resourcesInfoCisu"] * 2,
@@ -56,10 +73,18 @@ def test_the_test_robot_acknowledges_a_request_accepts_it_and_sends_vehicle_stat
     sent = {pair: tell(site, site.hub.party(pair[0]), "chest-request", pair[1]) for pair in wanted}
     for pair, roots in wanted.items():
         party, request = site.hub.party(pair[0]), use_case_of(sent[pair])["resourcesRequest"]
-        assert next_of(site, party, "ack")[1] == {"distributionID": sent[pair]["distributionID"], "step": "RECU"}
+        assert next_of(site, party, "ack")[1] == {
+            "distributionID": sent[pair]["distributionID"],
+            "step": "RECU",
+        }
         (_, answer, _), *vehicles = (next_of(site, party, "message") for _ in range(3))
-        assert (answer["requestId"], answer["response"]["answer"]) == (request["request"]["requestId"], "ACCEPTEE")
-        assert [(root, body["caseId"]) for root, body, _ in vehicles] == [(root, request["caseId"]) for root in roots]
+        assert (answer["requestId"], answer["response"]["answer"]) == (
+            request["request"]["requestId"],
+            "ACCEPTEE",
+        )
+        assert [(root, body["caseId"]) for root, body, _ in vehicles] == [
+            (root, request["caseId"]) for root in roots
+        ]
         assert vehicles[0][1]["resource"][0]["requestId"] == answer["requestId"]
 
 
@@ -81,7 +106,10 @@ def test_the_test_robot_misbehaves_only_towards_the_client_that_asked_for_it(sit
     guest.ask(address, b'{"behaviour": "twice"}')
     told = json.loads(guest.ask(f"{address}/send", b'{"story": "fire-call"}'))
     copies = [next_of(site, mine, "message") for _ in range(2)]
-    assert [(body["caseId"], marked) for _, body, marked in copies] == [(told["case"], False), (told["case"], True)]
+    assert [(body["caseId"], marked) for _, body, marked in copies] == [
+        (told["case"], False),
+        (told["case"], True),
+    ]
     guest.ask(address, b'{"behaviour": "answers"}')
 
     for path, body, status in (
@@ -135,7 +163,9 @@ def exchange(site: Site, guest: Guest, client: str, robot: str) -> list[str]:
     return both
 
 
-@pytest.mark.parametrize(("client", "robot"), [(A, FIRE_ROBOT), (B, HEALTH_ROBOT)], ids=["json", "xml"])
+@pytest.mark.parametrize(
+    ("client", "robot"), [(A, FIRE_ROBOT), (B, HEALTH_ROBOT)], ids=["json", "xml"]
+)
 def test_only_the_guest_of_a_client_sees_its_message_contents_exchanged_with_the_test_robot(
     site: Site, client: str, robot: str
 ) -> None:
@@ -153,24 +183,36 @@ def test_the_test_robot_stores_no_message_of_a_real_client(site: Site) -> None:
     tell(site, site.hub.party(REAL), "technical", HEALTH_ROBOT)
     site.hub.party(REAL).take("ack")
     with closing(sqlite3.connect(load_config(site.hub.config, {}).ihm.file)) as database:
-        assert database.execute("SELECT id FROM robot_copy WHERE client = ?", (REAL,)).fetchall() == []
+        assert (
+            database.execute("SELECT id FROM robot_copy WHERE client = ?", (REAL,)).fetchall() == []
+        )
 
 
-def test_the_compose_page_defaults_to_a_test_robot_and_lists_robots_by_name(site: Site, browser: Browser) -> None:
+def test_the_compose_page_defaults_to_a_test_robot_and_lists_robots_by_name(
+    site: Site, browser: Browser
+) -> None:
     with window(browser) as context:
         page = enter(context, site.invite(A))
         page.goto(f"{site.url}/c/{A}/ecrire")
         expect(page.get_by_label("À qui")).to_have_value(HEALTH_ROBOT)
-        expect(page.get_by_label("À qui").locator("option")).to_contain_text(["Robot SAMU", "Robot SDIS"])
+        expect(page.get_by_label("À qui").locator("option")).to_contain_text(
+            ["Robot SAMU", "Robot SDIS"]
+        )
 
 
-def test_the_former_and_the_next_holder_of_a_client_id_see_no_content_of_each_other(site: Site) -> None:
+def test_the_former_and_the_next_holder_of_a_client_id_see_no_content_of_each_other(
+    site: Site,
+) -> None:
     former, of_two = Guest(site.invite(NEW)), Guest(site.invite(NEW, S))
     earlier = exchange(site, former, NEW, HEALTH_ROBOT)
     assert all(shown(former, NEW, each)["content"] for each in earlier)
     site.stop("ihm")  # so that it sees neither the removal nor the return
     earlier.append(tell(site, site.hub.party(NEW), "fire-call", HEALTH_ROBOT)["distributionID"])
-    for words in (("remove", "--force"), ("add", "--test", "--vhost", "robot"), ("add", "--editor", "Next")):
+    for words in (
+        ("remove", "--force"),
+        ("add", "--test", "--vhost", "robot"),
+        ("add", "--editor", "Next"),
+    ):
         done = site.hub.hubex("clients", *words, NEW, "--config", str(site.hub.config))
         assert done.returncode == 0, done.stderr
     assert "work until they are revoked" in done.stdout
@@ -178,7 +220,9 @@ def test_the_former_and_the_next_holder_of_a_client_id_see_no_content_of_each_ot
     site.start("ihm")
     guest = Guest(link)
     later = json.loads(
-        guest.ask(f"/api/c/{NEW}/messages", stories.message("fire-call", site.hub.pack, NEW, HEALTH_ROBOT))
+        guest.ask(
+            f"/api/c/{NEW}/messages", stories.message("fire-call", site.hub.pack, NEW, HEALTH_ROBOT)
+        )
     )
     wait_until("the robot has read all", lambda: shown(guest, NEW, later["id"])["answers"])
     for found in (shown(guest, NEW, each) for each in earlier):
@@ -193,7 +237,9 @@ def test_the_web_ui_shows_no_message_content_on_a_hub_without_test_vhosts(site: 
     both = exchange(site, guest, S, HEALTH_ROBOT)
     site.stop("ihm")
     before, _, after = site.hub.config.read_text().partition("[ihm]")
-    site.hub.config.write_text(f"{before}[ihm]{re.sub(r'vhosts = [^]]*]', 'vhosts = []', after, count=1)}")
+    site.hub.config.write_text(
+        f"{before}[ihm]{re.sub(r'vhosts = [^]]*]', 'vhosts = []', after, count=1)}"
+    )
     site.start("ihm")
     for found in (shown(guest, S, each) for each in both):
         assert (found["content"], found["message"]["title"]) == (None, "")

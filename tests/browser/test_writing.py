@@ -1,4 +1,5 @@
-"""A doctor writes a case in "Écrire" without touching its JSON, and sees what the recipient will get."""
+"""A doctor writes a case in "Écrire" without touching its JSON, and sees what the recipient will
+get."""
 
 import json
 import re
@@ -28,7 +29,9 @@ def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
         Client(S, format=Format.XML, vhosts=("writing-fire",), test=True),
     )
     fire = {"name": "writing-fire", "pack": "v3", "perimeter": "15-18"}
-    with running_site(cluster, tmp_path_factory.mktemp("hub"), "writing", clients, other_vhosts=[fire]) as made:
+    with running_site(
+        cluster, tmp_path_factory.mktemp("hub"), "writing", clients, other_vhosts=[fire]
+    ) as made:
         yield made
 
 
@@ -73,16 +76,24 @@ def test_the_form_writes_a_simple_case_without_menus_and_drops_emptied_fields(pa
     case = written(page, "createCaseHealth")
     assert not judge(pack(), json.dumps({"createCaseHealth": case}).encode()).faults
     assert [each["code"] for each in case["qualification"].values()] == ["L04.09.01", "M03.08"]
-    assert case["location"] == {"detailedAddress": {"complete": "3 place des Essais"}, "city": {"name": "Avranches"}}
+    assert case["location"] == {
+        "detailedAddress": {"complete": "3 place des Essais"},
+        "city": {"name": "Avranches"},
+    }
     (patient,), (note,) = case["patient"], case["medicalNote"]
-    assert (patient["detail"], patient["identity"]["strictFeatures"]) == ({"age": "P67Y"}, {"sex": "F"})
+    assert (patient["detail"], patient["identity"]["strictFeatures"]) == (
+        {"age": "P67Y"},
+        {"sex": "F"},
+    )
     assert case["initialAlert"]["caller"]["callerContact"]["detail"] == PLAIN_CASE["Téléphone"]
     assert note["freetext"] == PLAIN_CASE["Observation médicale"]
 
     for label in (each for each in PLAIN_CASE if each != "Sexe"):
         usual(page, label).fill("")
         page.keyboard.press("Tab")
-    assert written(page, "createCaseHealth")["patient"][0]["identity"] == {"strictFeatures": {"sex": "F"}}
+    assert written(page, "createCaseHealth")["patient"][0]["identity"] == {
+        "strictFeatures": {"sex": "F"}
+    }
     usual(page, "Sexe").select_option("")
     assert written(page, "createCaseHealth") == blank
     expect(page.locator(".verdict")).to_contain_text("Valide")
@@ -96,7 +107,9 @@ def test_changing_the_town_in_the_form_removes_the_old_insee_code(page: Page) ->
     assert "inseeCode" not in written(page, "createCase")["location"]["city"]
 
 
-def test_pressing_enter_does_not_pick_a_code_whose_label_negates_the_search_unless_selected(page: Page) -> None:
+def test_pressing_enter_does_not_pick_a_code_whose_label_negates_the_search_unless_selected(
+    page: Page,
+) -> None:
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     reason = usual(page, "Motif de recours")
     for words, keys, code in (
@@ -114,7 +127,9 @@ def test_a_case_written_from_a_blank_form_is_sent_and_acknowledged(site: Site, p
     page.get_by_role("button", name="RS-EDA", exact=True).click()
     expect(page.get_by_label("Responsable du dossier", exact=True)).to_have_value(A)
     page.locator("select.more").first.select_option("whatsHappen")
-    expect(page.locator(".verdict")).to_contain_text("À remplir encore : Qualification › Nature de fait › Code")
+    expect(page.locator(".verdict")).to_contain_text(
+        "À remplir encore : Qualification › Nature de fait › Code"
+    )
     expect(page.locator(".fault")).to_have_count(0)
     code = page.locator("input[id$=whatsHappen_code]")
     code.focus()
@@ -122,7 +137,9 @@ def test_a_case_written_from_a_blank_form_is_sent_and_acknowledged(site: Site, p
     expect(page.locator(".usual .fault")).to_have_text(["À remplir."])
     code.press_sequentially("incendie habitation")
     found = page.get_by_role("option", name="C04.02.01")
-    expect(found).to_contain_text("Incendie › Incendie d'un bâtiment / local › Bâtiment d’habitation")
+    expect(found).to_contain_text(
+        "Incendie › Incendie d'un bâtiment / local › Bâtiment d’habitation"
+    )
     look(page, "write-code", "light")
     found.click()
     expect(page.locator("input[id$=whatsHappen_label]")).to_have_value("Bâtiment d’habitation")
@@ -146,7 +163,9 @@ def test_a_case_written_from_a_blank_form_is_sent_and_acknowledged(site: Site, p
     arrived = json.loads(recipient.take("message").body)
     case = inner(arrived)["createCaseHealth"]
     assert (case["creation"], case["owner"]) == ("2026-12-25T14:30:00+01:00", A)
-    assert case["qualification"] == {"whatsHappen": {"code": "C04.02.01", "label": "Bâtiment d’habitation"}}
+    assert case["qualification"] == {
+        "whatsHappen": {"code": "C04.02.01", "label": "Bâtiment d’habitation"}
+    }
     recipient.send(recipient.message(A, "Ack", about=arrived["distributionID"]))
     expect(page.locator(".detail .acknowledged").first).to_be_visible()
 
@@ -155,13 +174,19 @@ def test_the_form_matches_the_message_after_a_list_item_is_removed(page: Page) -
     page.get_by_role("button", name="RC-RI", exact=True).click()
     page.locator(".form summary").click()
     page.locator("details > fieldset > button", has_text="Ajouter").click()
-    first, second = (page.locator(f"select[id$=resource_{number}__vehicleType]") for number in (0, 1))
+    first, second = (
+        page.locator(f"select[id$=resource_{number}__vehicleType]") for number in (0, 1)
+    )
     second.select_option("SIS")
     for kind in ("SMUR", "SIS", "SMUR"):
         first.select_option(kind)
     page.locator("details > fieldset > button", has_text="Retirer 1").click()
     expect(second).to_have_count(0)
-    assert first.input_value() == written(page, "resourcesInfoCisu")["resource"][0]["vehicleType"] == "SIS"
+    assert (
+        first.input_value()
+        == written(page, "resourcesInfoCisu")["resource"][0]["vehicleType"]
+        == "SIS"
+    )
 
 
 @pytest.mark.parametrize("form", ["json", "xml"])
@@ -169,16 +194,24 @@ def test_an_uploaded_use_case_without_an_envelope_is_wrapped_in_one(page: Page, 
     case = inner(message(A, A2))["createCase"]
     body = json.dumps({"createCase": case}).encode()
     content = pack().xml.write_case(body) if form == "xml" else body
-    page.set_input_files("input[type=file]", {"name": f"case.{form}", "mimeType": "text/plain", "buffer": content})
-    expect(page.get_by_label("Identifiant partagé du dossier", exact=True)).to_have_value(case["caseId"])
+    page.set_input_files(
+        "input[type=file]", {"name": f"case.{form}", "mimeType": "text/plain", "buffer": content}
+    )
+    expect(page.get_by_label("Identifiant partagé du dossier", exact=True)).to_have_value(
+        case["caseId"]
+    )
     expect(page.locator(".verdict")).to_contain_text("Valide")
     assert written(page, "createCase") == case
 
 
-def test_the_compose_page_previews_the_fields_that_conversion_will_lose(site: Site, page: Page) -> None:
+def test_the_compose_page_previews_the_fields_that_conversion_will_lose(
+    site: Site, page: Page
+) -> None:
     page.get_by_label("À qui").select_option(S)
     draft = page.request.get(f"{site.url}/api/c/{A}/draft?story=chest-case&to={S}").body()
-    page.set_input_files("input[type=file]", {"name": "case.json", "mimeType": "text/plain", "buffer": draft})
+    page.set_input_files(
+        "input[type=file]", {"name": "case.json", "mimeType": "text/plain", "buffer": draft}
+    )
     page.locator(".preview summary", has_text="avec des pertes").click()
     expect(page.locator(".preview li", has_text="Patient").first).to_be_visible()
     expect(page.locator(".preview .reading")).to_contain_text("Version des nomenclatures")

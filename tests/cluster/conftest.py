@@ -10,7 +10,8 @@ from tests.support.needs import HAPROXY, RABBITMQ, need
 
 @pytest.fixture(scope="package")
 def three() -> Iterator[LocalCluster]:
-    """Start three nodes with TLS behind a balancer. Tests break parts of it, so each test begins with `up`."""
+    """Start three nodes with TLS behind a balancer. Tests break parts of it, so each test begins
+    with `up`."""
     need(RABBITMQ)
     need(HAPROXY)
     with temporary_cluster(state_root(), "test3", Shape(3, lb=True, tls=True)) as running:

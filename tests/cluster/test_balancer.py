@@ -1,4 +1,5 @@
-"""The deployed haproxy.cfg before nodes that are mere listeners: who is let in, and when a node is out.
+"""The deployed haproxy.cfg before nodes that are mere listeners: who is let in, and when a node is
+out.
 
 What real nodes answer in a cut is in loss/test_cluster.py.
 """
@@ -26,7 +27,8 @@ OK, LINK_CUT, NO_MAJORITY, SILENT = "up #ok\n", "up #link cut\n", "down #no majo
 
 
 class Nodes:
-    """Listeners in the place of nodes. Each tells a client its number and the address that it knows the client by."""
+    """Listeners in the place of nodes. Each tells a client its number and the address that it knows
+    the client by."""
 
     def __init__(self, stack: ExitStack) -> None:
         self._stack = stack
@@ -35,7 +37,9 @@ class Nodes:
         self._listeners: dict[tuple[int, int], socket.socket] = {}
         for number, address in enumerate(LAYOUT.nodes, 1):
             for port in (self.ports.amqp, self.ports.management, self.ports.check):
-                self._listeners[number, port] = stack.enter_context(socket.create_server((address, port)))
+                self._listeners[number, port] = stack.enter_context(
+                    socket.create_server((address, port))
+                )
                 threading.Thread(target=self._serve, args=(number, port), daemon=True).start()
                 stack.callback(self.close, number, port)
 
@@ -43,9 +47,14 @@ class Nodes:
         with contextlib.suppress(OSError):
             self._listeners[number, port].shutdown(socket.SHUT_RDWR)
 
-    def connect(self, *, admin: bool = False, source: str = INSIDE) -> tuple[socket.socket, int, str]:
-        """Return a connection through the balancer, its node's number (0: refused), and who the node takes it for."""
-        place = (LAYOUT.admin, self.ports.management) if admin else (LAYOUT.balancer, self.ports.amqp)
+    def connect(
+        self, *, admin: bool = False, source: str = INSIDE
+    ) -> tuple[socket.socket, int, str]:
+        """Return a connection through the balancer, its node's number (0: refused), and who the
+        node takes it for."""
+        place = (
+            (LAYOUT.admin, self.ports.management) if admin else (LAYOUT.balancer, self.ports.amqp)
+        )
         client = self._stack.enter_context(socket.socket())
         client.settimeout(30)
         client.bind((source, 0))
@@ -66,7 +75,11 @@ class Nodes:
             while True:
                 connection, (address, peer_port) = self._listeners[number, port].accept()
                 held.enter_context(connection)
-                said = self.verdicts[number - 1] if port == self.ports.check else f"{number} {address}:{peer_port}"
+                said = (
+                    self.verdicts[number - 1]
+                    if port == self.ports.check
+                    else f"{number} {address}:{peer_port}"
+                )
                 with contextlib.suppress(OSError):
                     connection.sendall(said.encode())
 
@@ -102,16 +115,23 @@ def wait_out(balancer: Balancer, *numbers: int) -> None:
     wanted = {f"{side}/node{number}" for side in ("amqp", "admin") for number in numbers}
     wait_until(
         f"exactly {numbers} are out",
-        lambda: {name for name, state in balancer.servers().items() if state.startswith("DOWN")} == wanted,
+        lambda: (
+            {name for name, state in balancer.servers().items() if state.startswith("DOWN")}
+            == wanted
+        ),
     )
 
 
-def test_the_haproxy_admin_frontend_accepts_only_the_allowed_networks(balancer: Balancer, nodes: Nodes) -> None:
+def test_the_haproxy_admin_frontend_accepts_only_the_allowed_networks(
+    balancer: Balancer, nodes: Nodes
+) -> None:
     assert nodes.connect(admin=True, source=INSIDE)[1]
     assert not nodes.connect(admin=True, source=OUTSIDE)[1]
 
 
-def test_haproxy_skips_a_node_whose_amqp_port_is_closed_and_marks_it_down(balancer: Balancer, nodes: Nodes) -> None:
+def test_haproxy_skips_a_node_whose_amqp_port_is_closed_and_marks_it_down(
+    balancer: Balancer, nodes: Nodes
+) -> None:
     nodes.close(2, nodes.ports.amqp)
     # Before the last failed check too.
     assert {nodes.connect()[1] for _ in range(4)} == {1, 3}
@@ -158,15 +178,21 @@ def test_haproxy_admits_operators_but_no_clients_when_the_cluster_has_no_majorit
     assert nodes.reached(admin=True)
 
 
-def test_haproxy_serves_a_cluster_whose_nodes_have_no_health_check_port(balancer: Balancer, nodes: Nodes) -> None:
+def test_haproxy_serves_a_cluster_whose_nodes_have_no_health_check_port(
+    balancer: Balancer, nodes: Nodes
+) -> None:
     for number in (1, 2, 3):
         nodes.close(number, nodes.ports.check)
     wait_out(balancer, 1, 2, 3)
     assert nodes.reached() and nodes.reached(admin=True)
 
 
-def test_the_haproxy_log_maps_the_address_that_a_node_sees_to_the_real_client(balancer: Balancer, nodes: Nodes) -> None:
+def test_the_haproxy_log_maps_the_address_that_a_node_sees_to_the_real_client(
+    balancer: Balancer, nodes: Nodes
+) -> None:
     client, number, peer = nodes.connect(source=OUTSIDE)
     line = rf"{re.escape(OUTSIDE)}:{client.getsockname()[1]} .+ amqp/node(\d) as (\S+) "
-    told = wait_until("it is told", lambda: re.search(line, (balancer.folder / "haproxy.log").read_text()))
+    told = wait_until(
+        "it is told", lambda: re.search(line, (balancer.folder / "haproxy.log").read_text())
+    )
     assert told.groups() == (str(number), peer)

@@ -1,4 +1,5 @@
-"""What the nodes do among themselves: TLS, and the consumers of one that is lost (docs/concepts/broker.md)."""
+"""What the nodes do among themselves: TLS, and the consumers of one that is lost
+(docs/concepts/broker.md)."""
 
 import signal
 import socket
@@ -41,7 +42,9 @@ def test_inter_node_tls_trusts_only_the_cluster_certificate_in_both_directions(
 
     def gets_in(certificate: Path | None) -> bool:
         with socket.create_connection((node.address, node.ports.distribution), 2) as plain:
-            with context(secret, certificate).wrap_socket(plain, server_hostname="nodes.invalid") as tls:
+            with context(secret, certificate).wrap_socket(
+                plain, server_hostname="nodes.invalid"
+            ) as tls:
                 try:
                     return bool(tls.recv(1))
                 except TimeoutError:  # it waits for Erlang's handshake
@@ -54,25 +57,34 @@ def test_inter_node_tls_trusts_only_the_cluster_certificate_in_both_directions(
 
     # The clients' listener stands in for a false peer: its certificate is of another authority.
     options = "application:get_env(osiris, replication_client_ssl_options, [])"
-    assert "unknown_ca" in three.ctl("eval", f'ssl:connect("{node.address}", {node.ports.amqp}, {options}).')
+    assert "unknown_ca" in three.ctl(
+        "eval", f'ssl:connect("{node.address}", {node.ports.amqp}, {options}).'
+    )
 
 
 @pytest.mark.needs(RABBITMQ_4)
-def test_each_node_reports_its_own_certificates_whichever_node_is_asked(three: LocalCluster) -> None:
+def test_each_node_reports_its_own_certificates_whichever_node_is_asked(
+    three: LocalCluster,
+) -> None:
     three.up()
     assert three.certificates
     files, nodes = three.certificates, three.nodes
     files.authority.renew(nodes[-1].short_name)
     issued = {each.name: each.expires.timestamp() for each in files.authority.issued()}
     shared = min(each.not_valid_after_utc for each in read_certificates(files.cluster)).timestamp()
-    wanted = {("server", n.name): issued[n.short_name] for n in nodes} | {("cluster", n.name): shared for n in nodes}
+    wanted = {("server", n.name): issued[n.short_name] for n in nodes} | {
+        ("cluster", n.name): shared for n in nodes
+    }
 
     def is_shown(answer: object) -> bool:
         watch = CertificateExpiry(Config(), None)
         watch.take_nodes(msgspec.convert(answer, list[monitor.Node]))
         return wanted.items() <= watch.expiries().items()
 
-    wait_until("all say the same", lambda: all(is_shown(each.api("nodes?columns=name,applications")) for each in nodes))
+    wait_until(
+        "all say the same",
+        lambda: all(is_shown(each.api("nodes?columns=name,applications")) for each in nodes),
+    )
 
 
 @pytest.fixture
@@ -82,7 +94,9 @@ def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_an_unacked_message_on_a_frozen_node_is_soon_redelivered_to_another_consumer(hub: Hub) -> None:
+def test_an_unacked_message_on_a_frozen_node_is_soon_redelivered_to_another_consumer(
+    hub: Hub,
+) -> None:
     first, _, third = hub.cluster.nodes
     with subscribed(hub, third) as holder, subscribed(hub, first) as heir:
         heir.publish("", QUEUE, b"held", Properties(delivery_mode=2))
@@ -98,7 +112,9 @@ def test_an_unacked_message_on_a_frozen_node_is_soon_redelivered_to_another_cons
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_removed(hub: Hub) -> None:
+def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_removed(
+    hub: Hub,
+) -> None:
     first, second, third = hub.cluster.nodes
     lead(hub, first)
     with subscribed(hub, first) as active, subscribed(hub, third), subscribed(hub, second) as heir:
@@ -109,7 +125,9 @@ def test_a_dead_consumer_left_after_two_leader_changes_stalls_its_queue_until_re
             active.close()
             heir.publish("", QUEUE, b"waits", Properties(delivery_mode=2))
             assert heir.confirm()
-            assert heir.next(5) is None, "RabbitMQ has mended this: see whether hubex_failover.erl is still needed"
+            assert heir.next(5) is None, (
+                "RabbitMQ has mended this: see whether hubex_failover.erl is still needed"
+            )
         arrived = heir.next(FAILOVER_SECONDS)
         assert arrived and arrived.body == b"waits"
 

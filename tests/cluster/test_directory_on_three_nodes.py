@@ -1,4 +1,5 @@
-"""The clients directory on three nodes: routers that have no file of it, and nodes that die while it changes."""
+"""The clients directory on three nodes: routers that have no file of it, and nodes that die while
+it changes."""
 
 import threading
 from collections.abc import Iterator
@@ -58,7 +59,9 @@ def replica(three: LocalCluster, folder: Path) -> Hub:
 
 def is_added(operator: Hub, client_id: str) -> bool:
     """False: the command met a node that died. It says so, and works when it is run again."""
-    done = operator.hubex("clients", "add", client_id, "--vhost", VHOST, "--config", str(operator.config))
+    done = operator.hubex(
+        "clients", "add", client_id, "--vhost", VHOST, "--config", str(operator.config)
+    )
     assert done.returncode == 0 or done.stderr.startswith("hubex: "), done.stderr
     return done.returncode == 0
 
@@ -102,7 +105,9 @@ def test_no_directory_change_is_lost_when_the_leader_of_the_directory_stream_die
 
 
 @pytest.mark.covers("admin/topology", "router/broker")
-def test_a_router_starts_while_one_broker_node_is_down(three: LocalCluster, operator: Hub, tmp_path: Path) -> None:
+def test_a_router_starts_while_one_broker_node_is_down(
+    three: LocalCluster, operator: Hub, tmp_path: Path
+) -> None:
     three.leader(operator.bench.config.hub.vhost, names.DIRECTORY).kill9()
     with replica(three, tmp_path / "late") as late:
         late.start()

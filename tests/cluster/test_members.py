@@ -1,4 +1,5 @@
-"""Queues and streams that lack a member: health says so, a node that starts makes its own, `topology apply` all."""
+"""Queues and streams that lack a member: health says so, a node that starts makes its own,
+`topology apply` all."""
 
 import json
 from collections.abc import Iterator
@@ -15,7 +16,9 @@ from tests.support.needs import RABBITMQ_4
 pytestmark = [
     pytest.mark.needs(RABBITMQ_4),
     pytest.mark.covers(
-        "deploy/rabbitmq/hubex/hubex_members.erl", "admin/topology/members.py", "router/status/members.py"
+        "deploy/rabbitmq/hubex/hubex_members.erl",
+        "admin/topology/members.py",
+        "router/status/members.py",
     ),
 ]
 VHOST = "members"
@@ -50,19 +53,30 @@ def wait_health(hub: Hub, why: str) -> None:
 
 
 def assert_whole(three: LocalCluster, hub: Hub) -> None:
-    """RabbitMQ's own tools find a spare member everywhere, and the directory can be changed through each node."""
+    """RabbitMQ's own tools find a spare member everywhere, and the directory can be changed through
+    each node."""
     # Not the management API, whose figures are some seconds old.
     listed = three.ctl("list_queues", "-p", VHOST, "name", "members", "--formatter", "json")
     assert [queue for queue in json.loads(listed) if len(queue["members"]) != 3] == []
     for number, node in enumerate(three.nodes):
         node.tool("rabbitmq-queues", "check_if_node_is_quorum_critical")
         through = {"HUBEX_BROKER__HOST": node.address, "HUBEX_BROKER__PORT": str(node.ports.amqp)}
-        add = ("clients", "add", f"fr.health.new{number}", "--vhost", VHOST, "--config", str(hub.config))
+        add = (
+            "clients",
+            "add",
+            f"fr.health.new{number}",
+            "--vhost",
+            VHOST,
+            "--config",
+            str(hub.config),
+        )
         done = hub.hubex(*add, **through)
         assert done.returncode == 0, done.stderr
 
 
-def test_a_node_that_rejoins_with_an_empty_disk_recreates_its_queue_replicas(three: LocalCluster, hub: Hub) -> None:
+def test_a_node_that_rejoins_with_an_empty_disk_recreates_its_queue_replicas(
+    three: LocalCluster, hub: Hub
+) -> None:
     node = three.nodes[2]
     node.kill9()
     wait_health(hub, f"broker node {node.name}: it is stopped")
@@ -74,7 +88,9 @@ def test_a_node_that_rejoins_with_an_empty_disk_recreates_its_queue_replicas(thr
     assert_whole(three, hub)
 
 
-def test_topology_apply_recreates_deleted_stopped_or_lost_queue_replicas(three: LocalCluster, hub: Hub) -> None:
+def test_topology_apply_recreates_deleted_stopped_or_lost_queue_replicas(
+    three: LocalCluster, hub: Hub
+) -> None:
     node, own = three.nodes[2], hub.bench.config.hub.vhost
     deleted, stopped, lost = (client.dispatch_queue for client in CLIENTS)
     node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, deleted, node.name)
@@ -87,7 +103,10 @@ def test_topology_apply_recreates_deleted_stopped_or_lost_queue_replicas(three: 
         "ok = ra:force_delete_server(coordination, {rabbit_stream_coordinator, node()}).",
     )
     # Three queues, and without their coordinator all three streams: cases, directory and events.
-    wait_health(hub, f"members {node.name}: queues and streams without their member here: 6, such as {deleted}")
+    wait_health(
+        hub,
+        f"members {node.name}: queues and streams without their member here: 6, such as {deleted}",
+    )
     line = f"+ [{VHOST}] members on {node.name}: 4, such as that of {deleted}"
     assert line in hub.hubex("topology", "plan", "--config", str(hub.config)).stdout
     assert line in hub.apply()

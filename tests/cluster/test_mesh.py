@@ -31,7 +31,11 @@ def mesh(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Mesh]:
 
 def link(mesh: Mesh) -> dict[str, Any]:
     """What the health hub says of its link."""
-    (part,) = (part for part in json.loads(mesh.health.get("/health")[1])["parts"] if part["kind"] == "link")
+    (part,) = (
+        part
+        for part in json.loads(mesh.health.get("/health")[1])["parts"]
+        if part["kind"] == "link"
+    )
     return dict(part)
 
 
@@ -51,7 +55,10 @@ def test_a_case_its_acknowledgement_and_an_error_report_cross_two_linked_hubs(me
     sdis.send(refused)
     report = json.loads(sdis.take("info").body)
     assert error_of(report)["referencedDistributionID"] == refused["distributionID"]
-    assert (report["senderID"], report["descriptor"]["explicitAddress"]["explicitAddressValue"]) == (HEALTH, SDIS)
+    assert (
+        report["senderID"],
+        report["descriptor"]["explicitAddress"]["explicitAddressValue"],
+    ) == (HEALTH, SDIS)
     # Each hub's log tells its half of the way.
     for hub, inbox in ((mesh.fire, f"{HEALTH}.in.message"), (mesh.health, f"{SAMU}.in.message")):
         hub.wait_event("forwarded", distribution_id=case["distributionID"])
@@ -87,7 +94,9 @@ def test_the_possible_duplicate_header_is_trusted_only_from_a_partner_hub(mesh: 
 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")
-def test_a_message_above_the_size_limit_of_a_partner_hub_is_refused_without_blocking_the_link(mesh: Mesh) -> None:
+def test_a_message_above_the_size_limit_of_a_partner_hub_is_refused_without_blocking_the_link(
+    mesh: Mesh,
+) -> None:
     samu, sdis = mesh.health.party(SAMU), mesh.fire.party(SDIS)
     large = samu.message(sdis)
     samu.send(encoded(large) + b" " * PARTNER_MAX_BYTES)
@@ -103,10 +112,14 @@ def test_health_explains_that_the_partner_hub_refuses_the_link_certificate(mesh:
     assert certificates is not None
 
     def broken() -> None:
-        why = wait_until("it is told", lambda: (found := link(mesh))["health"] == "DEGRADED" and found["why"])
+        why = wait_until(
+            "it is told", lambda: (found := link(mesh))["health"] == "DEGRADED" and found["why"]
+        )
         assert "certificates" in why
 
-    apply_links(mesh.health, replace(own, certificate_file=str(certificates.client("fr.police.hub"))))
+    apply_links(
+        mesh.health, replace(own, certificate_file=str(certificates.client("fr.police.hub")))
+    )
     broken()
     apply_links(mesh.health, own)
     wait_until("the link runs again", lambda: link(mesh)["health"] == "UP")
@@ -120,7 +133,9 @@ def test_health_explains_that_the_partner_hub_refuses_the_link_certificate(mesh:
 
 
 @pytest.mark.covers("admin/topology", "router/core", "router/status")
-def test_applying_a_hub_link_is_idempotent_and_removing_it_deletes_all_its_shovels(mesh: Mesh) -> None:
+def test_applying_a_hub_link_is_idempotent_and_removing_it_deletes_all_its_shovels(
+    mesh: Mesh,
+) -> None:
     api, links = mesh.health.management, mesh.health.links
     assert "nothing to change" in mesh.health.apply()
     assert len(api.get("shovels", VHOST)) == SHOVELS

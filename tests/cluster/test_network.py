@@ -27,7 +27,8 @@ ECHO = (
 )
 ASK = (
     "import socket, sys\n"
-    "with socket.create_connection((sys.argv[1], int(sys.argv[2])), timeout=float(sys.argv[3])) as connection:\n"
+    "with socket.create_connection((sys.argv[1], int(sys.argv[2])), "
+    "timeout=float(sys.argv[3])) as connection:\n"
     "    connection.sendall(b'x')\n"
     "    sys.exit(0 if connection.recv(1) == b'x' else 1)\n"
 )

@@ -1,4 +1,5 @@
-"""Overdue notices behind a partner hub, and through faults under load (docs/delivery.md#overdue)."""
+"""Overdue notices behind a partner hub, and through faults under load
+(docs/delivery.md#overdue)."""
 
 import json
 import time
@@ -48,24 +49,41 @@ OPTIONS: dict[str, Any] = {
 }
 
 
-def test_a_disk_alarm_at_the_partner_hub_causes_overdue_notices_until_delivery_resumes(tmp_path: Path) -> None:
-    with linked_hubs(tmp_path, deadlines=(), workers={"count": 1}) as mesh, Watch(mesh.health) as watch:
+def test_a_disk_alarm_at_the_partner_hub_causes_overdue_notices_until_delivery_resumes(
+    tmp_path: Path,
+) -> None:
+    with (
+        linked_hubs(tmp_path, deadlines=(), workers={"count": 1}) as mesh,
+        Watch(mesh.health) as watch,
+    ):
         mesh.pass_on()
         watch.start()
-        samu, sdis, node = mesh.health.party(SAMU), mesh.fire.party(SDIS), mesh.fire.cluster.nodes[0]
+        samu, sdis, node = (
+            mesh.health.party(SAMU),
+            mesh.fire.party(SDIS),
+            mesh.fire.cluster.nodes[0],
+        )
         first = samu.message(sdis)
         sdis.receives(samu.send(first))
         samu.receives(sdis.send(sdis.message(samu, "Ack", about=first["distributionID"])), "ack")
 
         node.tool("rabbitmqctl", "set_disk_free_limit", "900000GB")
-        wait_until("the alarm is on", lambda: mesh.fire.management.get("nodes")[0]["disk_free_alarm"])
+        wait_until(
+            "the alarm is on", lambda: mesh.fire.management.get("nodes")[0]["disk_free_alarm"]
+        )
         lasting, expiring = samu.message(sdis), samu.message(sdis, expires_in_seconds=8)
         payload = samu.send(lasting)
         samu.send(expiring)
-        notices = [samu.report(500, f"The link to {SDIS} is down or blocked", "may still arrive") for _ in range(2)]
+        notices = [
+            samu.report(500, f"The link to {SDIS} is down or blocked", "may still arrive")
+            for _ in range(2)
+        ]
         ids = [body["distributionID"] for body in (expiring, lasting)]
         assert sorted(each["referencedDistributionID"] for each in notices) == sorted(ids)
-        wait_until("health names the alarm", lambda: "disk or memory alarm" in mesh.health.get("/health")[1])
+        wait_until(
+            "health names the alarm",
+            lambda: "disk or memory alarm" in mesh.health.get("/health")[1],
+        )
 
         node.tool("rabbitmqctl", "set_disk_free_limit", "256MB")
         assert sdis.take("message").body == payload
@@ -76,7 +94,8 @@ def test_a_disk_alarm_at_the_partner_hub_causes_overdue_notices_until_delivery_r
 
 
 class Software:
-    """A client that reads its inboxes, acknowledges cases, and comes back after a lost connection."""
+    """A client that reads its inboxes, acknowledges cases, and comes back after a lost
+    connection."""
 
     def __init__(self, party: Party, ignored: set[str]) -> None:
         self.party, self._ignored = party, ignored
@@ -91,14 +110,17 @@ class Software:
         party = self.party
         try:
             amqp, last = party.amqp, None
-            self._kinds = self._kinds or {amqp.consume(party.inbox(kind), 200): kind for kind in KINDS}
+            self._kinds = self._kinds or {
+                amqp.consume(party.inbox(kind), 200): kind for kind in KINDS
+            }
             while (arrived := amqp.next(0.0)) is not None:
                 self._read(self._kinds[arrived.consumer], json.loads(arrived.body))
                 last = arrived
             if last is not None:
                 amqp.ack(last, multiple=True)
             for body in self.unconfirmed:
-                party.publish(body | {"dateTimeExpires": in_seconds(4 * HOUR_SECONDS)})  # whatever clock is wrong
+                # Whatever clock is wrong.
+                party.publish(body | {"dateTimeExpires": in_seconds(4 * HOUR_SECONDS)})
             if amqp.confirm(20.0):
                 self.unconfirmed.clear()
         except (Closed, Lost, OSError):
@@ -111,7 +133,9 @@ class Software:
         elif kind == "ack":
             self.acknowledged.add(inner(body)["reference"]["distributionID"])
         elif body["distributionID"] not in self._ignored:
-            self.unconfirmed.append(self.party.message(body["senderID"], "Ack", about=body["distributionID"]))
+            self.unconfirmed.append(
+                self.party.message(body["senderID"], "Ack", about=body["distributionID"])
+            )
 
 
 class Traffic:
@@ -122,24 +146,35 @@ class Traffic:
         self._clients = [Software(hub.party(client.id), self._ignored) for client in CLIENTS]
 
     def play(self, total: int, faults: Mapping[int, Callable[[], object]]) -> None:
-        """Send so many cases, and wait until all but `UNANSWERED` are acknowledged. A fault precedes its number."""
+        """Send so many cases, and wait until all but `UNANSWERED` are acknowledged. A fault
+        precedes its number."""
         began = time.monotonic()
         for number in range(total):
             if fault := faults.get(number):
                 fault()
             self._send(number, is_ignored=number % (total // UNANSWERED) == 0)
-            if number % 100 == 99:  # at most 300 are under way, so that each is acknowledged in time
-                self._work_until("cases are acknowledged", partial(self._has_answered, number - 200))
+            # At most 300 are under way, so that each is acknowledged in time.
+            if number % 100 == 99:
+                self._work_until(
+                    "cases are acknowledged", partial(self._has_answered, number - 200)
+                )
         self._work_until("all are acknowledged", partial(self._has_answered, total))
-        print(f"{total} cases in {time.monotonic() - began:.0f} s, {len(self._ignored)} of them left unacknowledged")
+        print(
+            f"{total} cases in {time.monotonic() - began:.0f} s, "
+            f"{len(self._ignored)} of them left unacknowledged"
+        )
 
     def expect_notices(self) -> list[Counter[str]]:
-        """Assert that exactly the unacknowledged cases get a notice. Return how often each id came, for each case."""
+        """Assert that exactly the unacknowledged cases get a notice. Return how often each id came,
+        for each case."""
         assert len(self._ignored) == UNANSWERED
         # The notice about a last case of each sender comes behind any false one.
         for number in range(len(self._clients)):
             self._send(number, is_ignored=True)
-        self._work_until("each unacknowledged case has its notice", lambda: self.noticed().keys() >= self._ignored)
+        self._work_until(
+            "each unacknowledged case has its notice",
+            lambda: self.noticed().keys() >= self._ignored,
+        )
         assert self.noticed().keys() == self._ignored
         return [*self.noticed().values()]
 
@@ -147,14 +182,18 @@ class Traffic:
         return {about: ids for client in self._clients for about, ids in client.notices.items()}
 
     def _send(self, number: int, *, is_ignored: bool) -> None:
-        sender, recipient = (self._clients[each % len(self._clients)] for each in (number, number + 1))
+        sender, recipient = (
+            self._clients[each % len(self._clients)] for each in (number, number + 1)
+        )
         is_fire = sender.party.id.startswith("fr.fire.")
         body = holding(sender.party, recipient.party, SAMPLES["RC-EDA" if is_fire else "RS-EDA"])
         self._ignored.update([body["distributionID"]] * is_ignored)
         sender.unconfirmed.append(body)
 
     def _has_answered(self, cases: int) -> bool:
-        return len(self._ignored) + sum(len(client.acknowledged) for client in self._clients) >= cases
+        return (
+            len(self._ignored) + sum(len(client.acknowledged) for client in self._clients) >= cases
+        )
 
     def _work_until(self, what: str, holds: Callable[[], bool]) -> None:
         def is_done() -> bool:
@@ -209,8 +248,9 @@ def test_overdue_notices_continue_when_the_node_holding_the_watch_lock_dies(
 def test_overdue_notices_stay_correct_through_a_watch_failover_and_clock_jumps(
     make_hub: Callable[..., Hub], tmp_path: Path, heir: str
 ) -> None:
-    """Two machines have a router and a watch each. Their clocks step an hour each way, apart and together, and stay
-    wrong. A new watch has no file, and begins after the last case."""
+    """Two machines have a router and a watch each. Their clocks step an hour each way, apart and
+    together, and stay wrong. A new watch has no file, and begins after the last case.
+    """
     hub = make_hub(CLIENTS, workers={"count": 1}, **OPTIONS)
     clocks = [Clock(tmp_path / f"{name}.clock") for name in ("first", "second")]
     with ExitStack() as stack:
@@ -223,7 +263,10 @@ def test_overdue_notices_stay_correct_through_a_watch_failover_and_clock_jumps(
         active.start()
         wait_until("the first watch is active", lambda: active.is_active)
         stand_by.start()
-        wait_until("health has both", lambda: hub.get("/health")[1].count("stands by") and not stand_by.is_active)
+        wait_until(
+            "health has both",
+            lambda: hub.get("/health")[1].count("stands by") and not stand_by.is_active,
+        )
         traffic = Traffic(hub)
 
         def lose_watches() -> None:
@@ -236,8 +279,19 @@ def test_overdue_notices_stay_correct_through_a_watch_failover_and_clock_jumps(
             for clock, ahead in zip(clocks, hours, strict=True):
                 clock.set_ahead(ahead * HOUR_SECONDS)
 
-        steps = {500: (1, 1), 1500: (0, 0), 3000: (-1, -1), 4500: (1, -1), 6000: (-1, 1), 7500: (0, 0), 9000: (1, 1)}
-        traffic.play(ANSWERED, {1000: lose_watches} | {at: partial(step, *hours) for at, hours in steps.items()})
+        steps = {
+            500: (1, 1),
+            1500: (0, 0),
+            3000: (-1, -1),
+            4500: (1, -1),
+            6000: (-1, 1),
+            7500: (0, 0),
+            9000: (1, 1),
+        }
+        traffic.play(
+            ANSWERED,
+            {1000: lose_watches} | {at: partial(step, *hours) for at, hours in steps.items()},
+        )
         step(0, -1)
         began = time.monotonic()
         if heir == "a new watch":
@@ -245,6 +299,9 @@ def test_overdue_notices_stay_correct_through_a_watch_failover_and_clock_jumps(
             wait_until("it has read all", lambda: new.is_active)
             print(f"the new watch was active after {time.monotonic() - began:.1f} s")
         notices = traffic.expect_notices()
-        print(f"{len(notices)} cases have {sum(ids.total() for ids in notices)} notices, {len(CLIENTS)} of them fences")
+        print(
+            f"{len(notices)} cases have {sum(ids.total() for ids in notices)} notices, "
+            f"{len(CLIENTS)} of them fences"
+        )
         assert all(ids.total() == 1 for ids in notices)
         assert health_of(hub, "watch") == "UP" and "clock is 3" in health_of(hub, "clock")

@@ -1,5 +1,7 @@
-"""Three faults reach the pager through a real Prometheus and Alertmanager, and the command of each one's runbook
-mends it. No systemd runs here: a shell function stands in for `systemctl start`, and runs what the unit would."""
+"""Three faults reach the pager through a real Prometheus and Alertmanager, and the command of each
+one's runbook mends it. No systemd runs here: a shell function stands in for `systemctl start`, and
+runs what the unit would.
+"""
 
 import os
 import re
@@ -22,7 +24,9 @@ from tests.unit.deploy.monitoring.deployed import DEPLOY, needs_monitoring
 pytestmark = [
     needs_monitoring,
     pytest.mark.needs(RABBITMQ_4),
-    pytest.mark.covers("deploy/prometheus", "deploy/alertmanager", "deploy/commands.sh", "docs/alerts.md"),
+    pytest.mark.covers(
+        "deploy/prometheus", "deploy/alertmanager", "deploy/commands.sh", "docs/alerts.md"
+    ),
 ]
 VHOST = "paging"
 PATIENCE_SECONDS = 180
@@ -32,7 +36,9 @@ RUNBOOKS = (CHECKOUT / "docs" / "alerts.md").read_text(encoding="utf-8")
 @pytest.fixture(scope="module")
 def hub(three: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     three.up()
-    with Hub(three, tmp_path_factory.mktemp("hub"), [Client(A)], vhost=VHOST, workers={"count": 1}) as made:
+    with Hub(
+        three, tmp_path_factory.mktemp("hub"), [Client(A)], vhost=VHOST, workers={"count": 1}
+    ) as made:
         made.apply()
         made.start()
         yield made
@@ -56,7 +62,8 @@ def paged(receivers: Receivers, name: str, status: str, /, **labels: str) -> Ale
 
 
 def follow_runbook(hub: Hub, alert: Alert, started: str = "nothing) false") -> None:
-    """Run the first command under "Fix" of the entry that the alert links to. `started`: the unit, as a case of sh."""
+    """Run the first command under "Fix" of the entry that the alert links to. `started`: the unit,
+    as a case of sh."""
     heading = alert["annotations"]["runbook_url"].partition("#")[2].replace("-", " ")
     entry = RUNBOOKS[RUNBOOKS.lower().index(f"## {heading}\n") :]
     command = re.search(r"\*\*Fix:\*\*.*?`((?:hubex|start) [^`]+)`", entry, re.DOTALL)
@@ -66,12 +73,19 @@ def follow_runbook(hub: Hub, alert: Alert, started: str = "nothing) false") -> N
         . {DEPLOY}/commands.sh systemd && {command[1]}"""
     environment = os.environ | {"HUBEX_CONFIG": str(hub.config)}
     done = subprocess.run(
-        ["bash", "-c", script], cwd=CHECKOUT, env=environment, capture_output=True, text=True, timeout=PATIENCE_SECONDS
+        ["bash", "-c", script],
+        cwd=CHECKOUT,
+        env=environment,
+        capture_output=True,
+        text=True,
+        timeout=PATIENCE_SECONDS,
     )
     assert done.returncode == 0, (command[1], done.stdout, done.stderr)
 
 
-def test_an_expiring_crl_fires_an_alert_that_its_runbook_command_resolves(hub: Hub, receivers: Receivers) -> None:
+def test_an_expiring_crl_fires_an_alert_that_its_runbook_command_resolves(
+    hub: Hub, receivers: Receivers
+) -> None:
     assert hub.cluster.certificates is not None
     authority = hub.cluster.certificates.authority
     (file,), signer = authority.crl_folder.glob("*.r0"), signer_of(authority)
@@ -94,13 +108,18 @@ def test_a_missing_queue_replica_fires_an_alert_that_its_runbook_command_resolve
     node = hub.cluster.nodes[1]
     node.tool("rabbitmq-queues", "delete_member", "-p", VHOST, f"dispatch.{A}", node.name)
     alert = paged(receivers, "HubUnhealthy", "firing", kind="members", name=node.name)
-    assert "is DEGRADED: queues and streams without their member here: 1" in alert["annotations"]["summary"]
+    assert (
+        "is DEGRADED: queues and streams without their member here: 1"
+        in alert["annotations"]["summary"]
+    )
     follow_runbook(hub, alert)
     paged(receivers, "HubUnhealthy", "resolved", kind="members", name=node.name)
     assert len(node.api(f"queues/{VHOST}/dispatch.{A}")["members"]) == 3
 
 
-def test_a_dead_broker_node_fires_an_alert_that_its_runbook_command_resolves(hub: Hub, receivers: Receivers) -> None:
+def test_a_dead_broker_node_fires_an_alert_that_its_runbook_command_resolves(
+    hub: Hub, receivers: Receivers
+) -> None:
     cluster, node = hub.cluster, hub.cluster.nodes[2]
     node.kill9()
     alert = paged(receivers, "HubUnhealthy", "firing", kind="broker node", name=node.name)

@@ -1,4 +1,5 @@
-"""Three nodes behind the balancer: what they are, and a hub and its clients that reconnect whatever part dies."""
+"""Three nodes behind the balancer: what they are, and a hub and its clients that reconnect whatever
+part dies."""
 
 import json
 import socket
@@ -21,11 +22,14 @@ from tests.support.messages import encoded
 from tests.support.party import Party
 from tests.support.tls import context, secret_of
 
-pytestmark = pytest.mark.covers("deploy/local", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "admin/topology")
+pytestmark = pytest.mark.covers(
+    "deploy/local", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "admin/topology"
+)
 
 VHOST = "three"
 MESSAGE_SECONDS = 60.0
-"""A confirm that was asked of a dying leader comes when another leads; a router's session backs off to 30 s."""
+"""A confirm that was asked of a dying leader comes when another leads; a router's session backs off
+to 30 s."""
 
 
 @pytest.fixture(scope="module")
@@ -60,7 +64,8 @@ def confirmed(sender: Party, payload: bytes) -> bool:
 
 
 def flows(hub: Hub) -> None:
-    """A message passes between clients that connect anew. Copies of what was sent before may come first."""
+    """A message passes between clients that connect anew. Copies of what was sent before may come
+    first."""
     sender, recipient = hub.party(A), hub.party(A2)
     payload = encoded(sender.message(recipient))
     wait_until("it is confirmed", lambda: confirmed(sender, payload), MESSAGE_SECONDS)
@@ -82,7 +87,8 @@ def taken(recipient: Party) -> bytes | None:
 
 
 def leaders(three: LocalCluster) -> dict[str, Node | None]:
-    """Quorum queue -> its leader, None while it is electing one, of all of the hub's: shares are made over all."""
+    """Quorum queue -> its leader, None while it is electing one, of all of the hub's: shares are
+    made over all."""
     queues = three.nodes[0].api(f"queues/{VHOST}")
     found = {queue["name"]: queue["leader"] for queue in queues if queue["type"] == "quorum"}
     return {queue: leader and three.node(leader) for queue, leader in found.items()}
@@ -92,7 +98,9 @@ def wait_out(balancer: Balancer, number: int) -> None:
     """Until the balancer has a node out on both sides."""
     wait_until(
         f"node {number} is out",
-        lambda: all(balancer.servers().get(f"{side}/node{number}") == "DOWN" for side in ("amqp", "admin")),
+        lambda: all(
+            balancer.servers().get(f"{side}/node{number}") == "DOWN" for side in ("amqp", "admin")
+        ),
     )
 
 
@@ -116,7 +124,9 @@ def test_the_generated_hub_configuration_points_at_the_load_balancer(
     assert config.management.url == f"https://{balancer.admin_address}:{three.ports.management}"
 
 
-def test_the_load_balancer_passes_tls_through_to_the_nodes(three: LocalCluster, hub: Hub, balancer: Balancer) -> None:
+def test_the_load_balancer_passes_tls_through_to_the_nodes(
+    three: LocalCluster, hub: Hub, balancer: Balancer
+) -> None:
     """It is a node that shows its certificate, and sees those of clients and router."""
     assert three.certificates is not None
     secret = secret_of(three, A)
@@ -145,7 +155,9 @@ def test_the_load_balancer_passes_tls_through_to_the_nodes(three: LocalCluster, 
         assert each["ssl_protocol"] in ("tlsv1.2", "tlsv1.3")
     lines = hub.hubex("clients", "list", "--config", str(hub.config)).stdout.splitlines()
     (row,) = (line for line in lines if line.startswith(f"{A} "))
-    assert "Pika Python" in row and "tlsv1." in row and ("364 days" in row or "365 days" in row), lines
+    assert "Pika Python" in row and "tlsv1." in row and ("364 days" in row or "365 days" in row), (
+        lines
+    )
 
 
 def _connections(hub: Hub, users: set[str]) -> list[dict[str, Any]] | None:
@@ -161,10 +173,15 @@ def test_every_queue_has_a_replica_on_each_node_and_the_shipped_broker_settings_
     names = {node.name for node in three.nodes}
     assert three.leader(VHOST, "hub.parked") is leaders(three)["hub.parked"]
     assert three.leaders(VHOST)["hub.parked"] == three.leader(VHOST, "hub.parked").name
-    for queue in (*three.nodes[0].api(f"queues/{VHOST}"), three.nodes[0].api(f"queues/{VHOST}-hub/hub.directory")):
+    for queue in (
+        *three.nodes[0].api(f"queues/{VHOST}"),
+        three.nodes[0].api(f"queues/{VHOST}-hub/hub.directory"),
+    ):
         kind = "stream" if queue["name"] in ("hub.directory", "hub.cases") else "quorum"
         assert (queue["type"], set(queue["members"])) == (kind, names), queue["name"]
-    assert three.nodes[2].tool("rabbitmqctl", "eval", "net_kernel:get_net_ticktime().").split() == ["10"]
+    assert three.nodes[2].tool("rabbitmqctl", "eval", "net_kernel:get_net_ticktime().").split() == [
+        "10"
+    ]
 
 
 def test_messages_still_arrive_when_the_inbox_leader_dies_during_the_first_publish(
@@ -183,7 +200,9 @@ def test_messages_still_arrive_when_the_inbox_leader_dies_during_the_first_publi
     living = next(node for node in three.nodes if node is not victim)
     with Hub(three, tmp_path, hub.clients, vhost=VHOST, broker={"host": living.address}) as direct:
         direct.start()
-        with Amqp(living.address, three.amqp_port, VHOST, sender.id, secret_of(three, sender.id)) as sending:
+        with Amqp(
+            living.address, three.amqp_port, VHOST, sender.id, secret_of(three, sender.id)
+        ) as sending:
             sender.publish(sender.message(recipient, expires_in_seconds=-1), amqp=sending)
             assert sending.confirm()
             victim.kill9()
@@ -206,22 +225,35 @@ def test_messages_still_arrive_when_the_inbox_leader_dies_during_the_first_publi
 
 
 def health_of_balancer(hub: Hub) -> tuple[str, str]:
-    (part,) = (part for part in json.loads(hub.get("/health")[1])["parts"] if part["kind"] == "balancer")
+    (part,) = (
+        part for part in json.loads(hub.get("/health")[1])["parts"] if part["kind"] == "balancer"
+    )
     return part["health"], part["why"]
 
 
-def test_health_reports_a_killed_or_frozen_load_balancer_and_the_hub_recovers(hub: Hub, balancer: Balancer) -> None:
-    wait_until("all is well", lambda: hub.get("/health")[0] == 200 and health_of_balancer(hub) == ("UP", ""))
+def test_health_reports_a_killed_or_frozen_load_balancer_and_the_hub_recovers(
+    hub: Hub, balancer: Balancer
+) -> None:
+    wait_until(
+        "all is well",
+        lambda: hub.get("/health")[0] == 200 and health_of_balancer(hub) == ("UP", ""),
+    )
     balancer.kill9()
     wait_until("the hub noticed", lambda: hub.get("/readyz")[0] == 503)
     assert hub.get("/health")[0] == 503
-    wait_until("it is said", lambda: health_of_balancer(hub) == ("DOWN", "no connection (Connection refused)"))
+    wait_until(
+        "it is said",
+        lambda: health_of_balancer(hub) == ("DOWN", "no connection (Connection refused)"),
+    )
     balancer.start()
     flows(hub)
     hub.wait_ready()
     balancer.sigstop()
     assert balancer.servers() == {}
-    wait_until("it is said", lambda: health_of_balancer(hub) == ("DOWN", "no connection (no answer in time)"))
+    wait_until(
+        "it is said",
+        lambda: health_of_balancer(hub) == ("DOWN", "no connection (no answer in time)"),
+    )
     balancer.sigcont()
     flows(hub)
 
@@ -244,7 +276,9 @@ def test_a_drained_node_has_no_clients_and_no_leaders_until_it_is_revived(
     flows(hub)
 
 
-def test_a_local_cluster_cannot_be_reopened_with_another_number_of_nodes(three: LocalCluster) -> None:
+def test_a_local_cluster_cannot_be_reopened_with_another_number_of_nodes(
+    three: LocalCluster,
+) -> None:
     root, name = three.folder.parent, three.name
     assert LocalCluster.open(root, name).layout == three.layout
     with pytest.raises(LocalClusterError, match=f"{name} was made with --nodes 3 --lb"):

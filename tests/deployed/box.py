@@ -1,4 +1,5 @@
-"""The box: namespaces of our own, in which Kubernetes or Docker run and change no setting of the machine (rig/)."""
+"""The box: namespaces of our own, in which Kubernetes or Docker run and change no setting of the
+machine (rig/)."""
 
 import fcntl
 import os
@@ -50,7 +51,9 @@ def obstacle() -> str:
     # Mounting a controller that the machine has not mounted would change the machine.
     if not all(Path("/sys/fs/cgroup", name, "cgroup.procs").exists() for name in CONTROLLERS):
         return "it needs cgroups of version 1, and has never run on version 2"
-    done = subprocess.run(["unshare", "--net", "--mount", "--pid", "--fork", "true"], capture_output=True, text=True)
+    done = subprocess.run(
+        ["unshare", "--net", "--mount", "--pid", "--fork", "true"], capture_output=True, text=True
+    )
     return f"root may make no namespaces here: {done.stderr.strip()}" if done.returncode else ""
 
 
@@ -70,7 +73,12 @@ def outside(script: str) -> str:
 
 def _run(command: list[str], environment: dict[str, str], seconds: float) -> str:
     done = subprocess.run(
-        command, env=environment, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=seconds
+        command,
+        env=environment,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=seconds,
     )
     assert done.returncode == 0, f"{command[-1]}\n{done.stdout[-4000:]}{done.stderr[-4000:]}"
     return done.stdout
@@ -80,10 +88,24 @@ class Box:
     """Runs scripts in the namespaces of a process, in a copy of the checkout's deploy/."""
 
     def __init__(self, pid: int) -> None:
-        self._enter = ["nsenter", f"--target={pid}", "--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup"]
+        self._enter = [
+            "nsenter",
+            f"--target={pid}",
+            "--net",
+            "--mount",
+            "--pid",
+            "--uts",
+            "--ipc",
+            "--cgroup",
+        ]
         self.checkout = STATE / "checkout"
         path = f"{sys.prefix}/bin:/usr/bin:/bin"
-        self.environment = {"CACHE": str(CACHE), "HOME": str(STATE), "LANG": "C.UTF-8", "PATH": path}
+        self.environment = {
+            "CACHE": str(CACHE),
+            "HOME": str(STATE),
+            "LANG": "C.UTF-8",
+            "PATH": path,
+        }
 
     def run(self, script: str) -> str:
         """Return what the script prints. It fails at its first failing command."""
@@ -92,7 +114,9 @@ class Box:
     def start(self, script: str) -> subprocess.Popen[str]:
         """Start a script, with pipes to it and from it."""
         pipe = subprocess.PIPE
-        return subprocess.Popen(self._command(script), env=self.environment, stdin=pipe, stdout=pipe, text=True)
+        return subprocess.Popen(
+            self._command(script), env=self.environment, stdin=pipe, stdout=pipe, text=True
+        )
 
     def _command(self, script: str) -> list[str]:
         return [*self._enter, f"--wdns={self.checkout}", "bash", "-c", IN_RIG + script]
@@ -100,11 +124,20 @@ class Box:
 
 @contextmanager
 def fresh_box() -> Iterator[Box]:
-    """Open an empty box. All in it ends with the block, or with this process; its logs stay until the next one."""
+    """Open an empty box. All in it ends with the block, or with this process; its logs stay until
+    the next one."""
     shutil.rmtree(STATE, ignore_errors=True)
     environment = os.environ | {"CACHE": str(CACHE)}
-    with subprocess.Popen([RIG / "box.sh"], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
-        assert holder.stdout and holder.stdout.readline() == b"ready\n", "this machine refuses the box"
+    with subprocess.Popen(
+        [RIG / "box.sh"], env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as holder:
+        assert holder.stdout and holder.stdout.readline() == b"ready\n", (
+            "this machine refuses the box"
+        )
         box = Box(psutil.Process(holder.pid).children()[0].pid)
-        shutil.copytree(ROOT / "deploy", box.checkout / "deploy", ignore=shutil.ignore_patterns("made", "__pycache__"))
+        shutil.copytree(
+            ROOT / "deploy",
+            box.checkout / "deploy",
+            ignore=shutil.ignore_patterns("made", "__pycache__"),
+        )
         yield box

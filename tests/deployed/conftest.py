@@ -1,4 +1,5 @@
-"""The real programs for `./hubex test --deployed`. docs/reference/what-has-run.md says what they show."""
+"""The real programs for `./hubex test --deployed`. docs/reference/what-has-run.md says what they
+show."""
 
 import re
 import shutil
@@ -29,7 +30,11 @@ def programs() -> Iterator[None]:
 @pytest.fixture(scope="session")
 def sources(programs: None, tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("image") / "sources"
-    shutil.copytree(ROOT, folder, ignore=lambda _, names: [n for n in names if n[0] == "." and n != ".dockerignore"])
+    shutil.copytree(
+        ROOT,
+        folder,
+        ignore=lambda _, names: [n for n in names if n[0] == "." and n != ".dockerignore"],
+    )
     for name in SECRETS:
         (folder / name).parent.mkdir(exist_ok=True)
         (folder / name).write_text(SECRET)
@@ -46,5 +51,7 @@ def image(sources: Path) -> Path:
 def newer_image(sources: Path, image: Path) -> Path:
     """Build the same sources as the next version."""
     project = sources / "pyproject.toml"
-    project.write_text(re.sub(f'(?m)^version = "{VERSION}"', f'version = "{NEWER}"', project.read_text()))
+    project.write_text(
+        re.sub(f'(?m)^version = "{VERSION}"', f'version = "{NEWER}"', project.read_text())
+    )
     return images.build("newer", sources)

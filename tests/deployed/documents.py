@@ -23,10 +23,19 @@ def commands(words: str) -> str:
 
 
 def first_looks() -> list[str]:
-    """Return the runbooks' first looks, without their filters, and without those that need a file of the case."""
-    looks = "; ".join(re.findall(r"\*\*Look:\*\* `([^`]+)`", (ROOT / "docs" / "alerts.md").read_text()))
-    found = {each.partition(" | ")[0] for each in looks.split("; ") if not re.search(r"\b(ID|FILE)\b", each)}
+    """Return the runbooks' first looks, without their filters, and without those that need a file
+    of the case."""
+    looks = "; ".join(
+        re.findall(r"\*\*Look:\*\* `([^`]+)`", (ROOT / "docs" / "alerts.md").read_text())
+    )
+    found = {
+        each.partition(" | ")[0]
+        for each in looks.split("; ")
+        if not re.search(r"\b(ID|FILE)\b", each)
+    }
     assert len(found) > 20
     # Finding nothing is exit code 1.
     found = {f"{each} || [ $? = 1 ]" if each.startswith("hubex trace") else each for each in found}
-    return sorted(each.replace("VHOST", VHOST).replace("QUEUE", "dispatch.unknown") for each in found)
+    return sorted(
+        each.replace("VHOST", VHOST).replace("QUEUE", "dispatch.unknown") for each in found
+    )

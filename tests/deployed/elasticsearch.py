@@ -1,4 +1,5 @@
-"""The makers' bare server of Elasticsearch, from Maven, in the version of deploy/kubernetes, on loopback."""
+"""The makers' bare server of Elasticsearch, from Maven, in the version of deploy/kubernetes, on
+loopback."""
 
 import json
 import re
@@ -46,7 +47,10 @@ class Elasticsearch:
         self.ask("POST", "hubex-logs-*/_refresh")
         search = {"size": 10_000, "sort": ["_seq_no"], "query": query or {"match_all": {}}}
         with _unless_starting():
-            return [hit["_source"] for hit in self.ask("POST", "hubex-logs-*/_search", search)["hits"]["hits"]]
+            return [
+                hit["_source"]
+                for hit in self.ask("POST", "hubex-logs-*/_search", search)["hits"]["hits"]
+            ]
         return []
 
     def answers(self) -> bool:
@@ -65,7 +69,10 @@ def running(folder: Path) -> Iterator[Elasticsearch]:
     """Run a server that has the index template."""
     if not (zipped := CACHE / "es" / f"elasticsearch-{VERSION}.zip").exists():
         artifact = f"org.elasticsearch.distribution.integ-test-zip:elasticsearch:{VERSION}:zip"
-        outside(f'mvn --batch-mode --quiet dependency:copy -Dartifact={artifact} -DoutputDirectory="{zipped.parent}"')
+        outside(
+            f"mvn --batch-mode --quiet dependency:copy -Dartifact={artifact} "
+            f'-DoutputDirectory="{zipped.parent}"'
+        )
     outside(f'unzip -q "{zipped}" -d "{folder}"')
     home, server = folder / f"elasticsearch-{VERSION}", Elasticsearch()
     java = outside('dirname "$(dirname "$(readlink -f "$(command -v java)")")"').strip()
@@ -73,11 +80,23 @@ def running(folder: Path) -> Iterator[Elasticsearch]:
     environment["ES_JAVA_OPTS"] = "-Xms512m -Xmx512m -XX:TieredStopAtLevel=1"
     settings = (*SETTINGS, f"http.port={server.port}", f"transport.port={free_port()}")
     # It refuses to run as root; all its processes end with the first.
-    apart = ("unshare", "--map-user=1000", "--map-group=1000", "--pid", "--fork", "--kill-child", "--mount-proc")
+    apart = (
+        "unshare",
+        "--map-user=1000",
+        "--map-group=1000",
+        "--pid",
+        "--fork",
+        "--kill-child",
+        "--mount-proc",
+    )
     command = [*apart, str(home / "bin" / "elasticsearch"), *(f"-E{each}" for each in settings)]
     with subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL) as process:
         try:
-            wait_until("Elasticsearch answers", lambda: process.poll() is not None or server.answers(), START_SECONDS)
+            wait_until(
+                "Elasticsearch answers",
+                lambda: process.poll() is not None or server.answers(),
+                START_SECONDS,
+            )
             assert process.poll() is None, "it has ended"
             server.ask("PUT", "_index_template/hubex-logs", _template())
             yield server
@@ -86,7 +105,10 @@ def running(folder: Path) -> Iterator[Elasticsearch]:
 
 
 def _template() -> Any:
-    """Return the index template without what needs a module that the bare server lacks: ILM and mapper-extras."""
-    template = json.loads((ELK / "index-template.json").read_text().replace('"match_only_text"', '"text"'))
+    """Return the index template without what needs a module that the bare server lacks: ILM and
+    mapper-extras."""
+    template = json.loads(
+        (ELK / "index-template.json").read_text().replace('"match_only_text"', '"text"')
+    )
     del template["template"]["settings"]["index.lifecycle.name"]
     return template

@@ -1,4 +1,5 @@
-"""Images without a registry: the hub's by its Dockerfile, and stand-ins for those of others, as archives of Docker."""
+"""Images without a registry: the hub's by its Dockerfile, and stand-ins for those of others, as
+archives of Docker."""
 
 import hashlib
 import io
@@ -30,7 +31,10 @@ STAND_INS: Final[dict[str, dict[str, Any]]] = {
             "RUNNING_UNDER_SYSTEMD=true",
         ],
     },
-    "haproxy": {"Cmd": ["haproxy", "-W", "-db", "-f", "/usr/local/etc/haproxy/haproxy.cfg"], "StopSignal": "SIGUSR1"},
+    "haproxy": {
+        "Cmd": ["haproxy", "-W", "-db", "-f", "/usr/local/etc/haproxy/haproxy.cfg"],
+        "StopSignal": "SIGUSR1",
+    },
     "prom/prometheus": {
         "Entrypoint": ["prometheus"],
         "Cmd": ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"],
@@ -46,11 +50,14 @@ STAND_INS: Final[dict[str, dict[str, Any]]] = {
 
 
 def build(name: str, source: Path, options: str = "") -> Path:
-    """Build an image, from the layers of earlier builds where they fit. Return the folder of its layers."""
+    """Build an image, from the layers of earlier builds where they fit. Return the folder of its
+    layers."""
     if BASE.partition(":")[0] not in outside("buildah images"):
         outside(f"""made=$(buildah from scratch); buildah add --quiet $made "{CACHE}/base" /
             buildah config --env PATH={PATH} $made; buildah commit --quiet --rm --format=docker $made {BASE}""")
-    volumes = " ".join(f"--volume={place}:{place}:ro" for place in OF_THE_MACHINE if Path(place).exists())
+    volumes = " ".join(
+        f"--volume={place}:{place}:ro" for place in OF_THE_MACHINE if Path(place).exists()
+    )
     folder = FOLDER / name
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
@@ -63,20 +70,36 @@ def build(name: str, source: Path, options: str = "") -> Path:
 
 def layers(folder: Path) -> list[Path]:
     """Return the layers of a built image, the base first."""
-    return [_blob(folder, layer) for layer in json.loads((folder / "manifest.json").read_text())["layers"]]
+    return [
+        _blob(folder, layer)
+        for layer in json.loads((folder / "manifest.json").read_text())["layers"]
+    ]
 
 
 def stand_ins() -> Path:
-    """Return an archive with an image for each of STAND_INS, under the names that deploy/ gives them."""
+    """Return an archive with an image for each of STAND_INS, under the names that deploy/ gives
+    them."""
     texts = "".join(file.read_text() for file in sorted((ROOT / "deploy").rglob("*.yaml")))
     named = {"pause:1", *re.findall(r"image: (?:&\w+ )?(\S+:\S+)", texts)}
-    wanted = {tag: STAND_INS[name] for tag in sorted(named) if (name := tag.partition(":")[0]) in STAND_INS}
+    wanted = {
+        tag: STAND_INS[name]
+        for tag in sorted(named)
+        if (name := tag.partition(":")[0]) in STAND_INS
+    }
     recipe = RIG / "stand-ins.Dockerfile"
     digest = hashlib.sha256(f"{wanted}{recipe.read_text()}".encode()).hexdigest()[:8]
     if not (file := FOLDER / f"stand-ins-{digest}.tar").exists():
-        rabbitmq, others = (build(e, UNSTABLE, f'--file="{recipe}" --target={e}') for e in ("rabbitmq", "others"))
+        rabbitmq, others = (
+            build(e, UNSTABLE, f'--file="{recipe}" --target={e}') for e in ("rabbitmq", "others")
+        )
         folders = {tag: rabbitmq if tag.startswith("rabbitmq:") else others for tag in wanted}
-        _pack(file, ((tag, folders[tag], {"Env": [f"PATH={PATH}"]} | start) for tag, start in wanted.items()))
+        _pack(
+            file,
+            (
+                (tag, folders[tag], {"Env": [f"PATH={PATH}"]} | start)
+                for tag, start in wanted.items()
+            ),
+        )
     return file
 
 
@@ -92,13 +115,23 @@ def _pack(file: Path, images: Iterable[tuple[str, Path, dict[str, Any]]]) -> Non
     manifest = []
     with tarfile.open(unfinished := file.with_suffix(".part"), "w") as packed:
         for number, (tag, folder, start) in enumerate(images):
-            image = json.loads(_blob(folder, json.loads((folder / "manifest.json").read_text())["config"]).read_text())
+            image = json.loads(
+                _blob(
+                    folder, json.loads((folder / "manifest.json").read_text())["config"]
+                ).read_text()
+            )
             image["config"] |= start
             _add(packed, f"{number}.json", image)
             for layer in layers(folder):
                 if layer.name not in packed.getnames():
                     packed.add(layer, layer.name)
-            manifest.append({"Config": f"{number}.json", "RepoTags": [tag], "Layers": [e.name for e in layers(folder)]})
+            manifest.append(
+                {
+                    "Config": f"{number}.json",
+                    "RepoTags": [tag],
+                    "Layers": [e.name for e in layers(folder)],
+                }
+            )
         _add(packed, "manifest.json", manifest)
     unfinished.rename(file)
 

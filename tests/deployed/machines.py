@@ -1,4 +1,5 @@
-"""Three machines with systemd and SSH (rig/machines.sh), and the operator who runs the playbook on them."""
+"""Three machines with systemd and SSH (rig/machines.sh), and the operator who runs the playbook on
+them."""
 
 import os
 import re
@@ -48,7 +49,10 @@ class Machines:
         self.log = folder / "playbook.log"
         """All that the playbook has printed."""
         self._enter = ["nsenter", f"--target={pid}", "--net", "--mount", "--pid", f"--wdns={ROOT}"]
-        self._ssh = f"-i {folder}/key -o User=alice -o UserKnownHostsFile=/dev/null -o StrictHostKeyChecking=no"
+        self._ssh = (
+            f"-i {folder}/key -o User=alice -o UserKnownHostsFile=/dev/null -o "
+            "StrictHostKeyChecking=no"
+        )
         self._environment = {
             "PATH": f"{self.site}/ansible/bin:{sys.prefix}/bin:/usr/sbin:{os.defpath}",
             "PIP_NO_INDEX": "1",
@@ -95,7 +99,8 @@ class Machines:
         assert self._rig.stdout.readline() == b"ready\n"
 
     def set_round_trip(self, milliseconds: float) -> None:
-        """Delay the network. A round trip between two machines passes a cable four times, and the operator's twice."""
+        """Delay the network. A round trip between two machines passes a cable four times, and the
+        operator's twice."""
         (self.folder / "delay-ms").write_text(str(milliseconds / 4))
 
     def set(self, **variables: object) -> None:
@@ -111,8 +116,13 @@ class Machines:
 
     def play(self, options: str = "", *, fails: bool = False) -> Run:
         began = time.monotonic()
-        output = self.run(f"set -o pipefail; {'!' * fails} {self.playbook(options)} 2>&1 | tee -a {self.log}")
-        changed = {name: int(count) for name, count in re.findall(r"(?m)^(mq\d) +: ok=\d+ +changed=(\d+)", output)}
+        output = self.run(
+            f"set -o pipefail; {'!' * fails} {self.playbook(options)} 2>&1 | tee -a {self.log}"
+        )
+        changed = {
+            name: int(count)
+            for name, count in re.findall(r"(?m)^(mq\d) +: ok=\d+ +changed=(\d+)", output)
+        }
         print(f"playbook {options}: {time.monotonic() - began:.0f} s, changed {changed}")
         return Run(output, changed)
 
@@ -124,9 +134,15 @@ def fresh_machines(folder: Path) -> Iterator[Machines]:
     They end with the block, or with this process; their files stay in `folder`.
     """
     rabbitmq_4_2 = pinned_folder() / "lib" / "rabbitmq"
-    subprocess.run([RIG / "machine-root.sh", cache(), rabbitmq_4_2], check=True, stdin=subprocess.DEVNULL)
-    with subprocess.Popen([RIG / "machines.sh", CACHE, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as rig:
-        assert rig.stdout and rig.stdout.readline() == b"ready\n", "this machine refuses the containers"
+    subprocess.run(
+        [RIG / "machine-root.sh", cache(), rabbitmq_4_2], check=True, stdin=subprocess.DEVNULL
+    )
+    with subprocess.Popen(
+        [RIG / "machines.sh", CACHE, folder], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as rig:
+        assert rig.stdout and rig.stdout.readline() == b"ready\n", (
+            "this machine refuses the containers"
+        )
         machines = Machines(rig, folder)
         machines.run(commands("python3 -m venv ~/site/ansible"))
         machines.set(**PACKAGE_SOURCE)

@@ -62,12 +62,15 @@ class Site:
 
     def machines(self, name: str) -> dict[str, str]:
         """Return the machine of each pod of a workload that is ready and not ending."""
-        pods = json.loads(self.run(f"kubectl get pods --selector app.kubernetes.io/name={name} --output json"))["items"]
+        pods = json.loads(
+            self.run(f"kubectl get pods --selector app.kubernetes.io/name={name} --output json")
+        )["items"]
         return {
             pod["metadata"]["name"]: pod["spec"]["nodeName"]
             for pod in pods
             if "deletionTimestamp" not in pod["metadata"]
-            and ("Ready", "True") in ((each["type"], each["status"]) for each in pod["status"].get("conditions", ()))
+            and ("Ready", "True")
+            in ((each["type"], each["status"]) for each in pod["status"].get("conditions", ()))
         }
 
     def page(self, path: str, options: str = "") -> Any:
@@ -78,24 +81,39 @@ class Site:
         return json.loads(self.run(script))
 
     def wait_whole(self) -> None:
-        """Wait until health says UP. The broker must then agree: each queue has its three members, and all run."""
+        """Wait until health says UP. The broker must then agree: each queue has its three members,
+        and all run."""
         report: dict[str, Any] = {}
         try:
-            eventually("health says UP", lambda: report.update(self.health()) or report.get("health") == "UP")
+            eventually(
+                "health says UP",
+                lambda: report.update(self.health()) or report.get("health") == "UP",
+            )
         except AssertionError as error:
-            raise AssertionError(f"{error}: {[e for e in report.get('parts', ()) if e['health'] != 'UP']}") from None
+            raise AssertionError(
+                f"{error}: {[e for e in report.get('parts', ()) if e['health'] != 'UP']}"
+            ) from None
         for vhost in self.run("rabbitmqctl -s list_vhosts").split():
-            listed = self.run(f"rabbitmqctl -q list_queues -p {vhost} name type online --formatter json")
-            short = [each for each in json.loads(listed) if each["type"] != "classic" and len(each["online"]) != 3]
+            listed = self.run(
+                f"rabbitmqctl -q list_queues -p {vhost} name type online --formatter json"
+            )
+            short = [
+                each
+                for each in json.loads(listed)
+                if each["type"] != "classic" and len(each["online"]) != 3
+            ]
             assert short == [], "health says UP"
 
     @contextmanager
     def traffic(self) -> Iterator[Callable[[], None]]:
-        """Send under the ledger during the block. Yield a function that waits for more messages to arrive."""
+        """Send under the ledger during the block. Yield a function that waits for more messages to
+        arrive."""
         self.run(f"""address=$(kubectl get service broker-clients --output 'jsonpath={{.spec.clusterIP}}')
             rm /etc/hosts; printf '127.0.0.1 localhost\\n%s {ADDRESS}\\n' $address >/etc/hosts""")
         tls = self.folder.parent / "components" / "pilot" / "made" / "tls"
-        with self.box.start(f'cd "{ROOT}"; exec python -m tests.deployed.traffic {ADDRESS} "{tls}"') as process:
+        with self.box.start(
+            f'cd "{ROOT}"; exec python -m tests.deployed.traffic {ADDRESS} "{tls}"'
+        ) as process:
 
             def arrived() -> int:
                 assert process.stdin and process.stdout
@@ -111,5 +129,8 @@ class Site:
             passes()
             outcome = msgspec.json.decode(process.communicate()[0], type=Outcome)
         verdict = outcome.verdict
-        print(f"{verdict.confirmed} confirmed, {verdict.lost} lost, longest gap {outcome.longest_gap_seconds:.0f} s")
+        print(
+            f"{verdict.confirmed} confirmed, {verdict.lost} lost, "
+            f"longest gap {outcome.longest_gap_seconds:.0f} s"
+        )
         assert verdict.ok, verdict

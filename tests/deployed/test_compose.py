@@ -24,22 +24,33 @@ def box(image: Path) -> Iterator[Box]:
     hub, others = images.archive("hub", {f"hubex:{VERSION}": image}), images.stand_ins()
     with fresh_box() as made:
         made.environment["COMPOSE_FILE"] = "deploy/compose.yaml"
-        made.run(f'"{RIG}/docker.sh" "{others}" "{hub}"; docker compose --profile monitoring up --detach')
+        made.run(
+            f'"{RIG}/docker.sh" "{others}" "{hub}"; docker compose --profile monitoring up --detach'
+        )
         eventually("health says UP", lambda: is_up(made))
         yield made
 
 
 def test_docker_compose_serves_the_web_ui_and_prometheus_scrapes_all_targets(box: Box) -> None:
     def jobs() -> set[tuple[str, str]]:
-        targets = json.loads(box.run("curl -fsS 127.0.0.1:9090/api/v1/targets"))["data"]["activeTargets"]
+        targets = json.loads(box.run("curl -fsS 127.0.0.1:9090/api/v1/targets"))["data"][
+            "activeTargets"
+        ]
         return {(each["labels"]["job"], each["health"]) for each in targets}
 
     box.run("curl -fsS --retry 20 --retry-all-errors 127.0.0.1:9449/ 127.0.0.1:9419/readyz")
-    eventually("all are read", lambda: {(job, "up") for job in ("hubex", "hubex-watch", "rabbitmq")} <= jobs())
+    eventually(
+        "all are read",
+        lambda: {(job, "up") for job in ("hubex", "hubex-watch", "rabbitmq")} <= jobs(),
+    )
 
 
-def test_docker_compose_runs_no_container_as_root_and_the_broker_has_tls_and_no_guest(box: Box) -> None:
-    users = box.run("docker inspect --format '{{.Config.User}}' $(docker ps --all --quiet)").splitlines()
+def test_docker_compose_runs_no_container_as_root_and_the_broker_has_tls_and_no_guest(
+    box: Box,
+) -> None:
+    users = box.run(
+        "docker inspect --format '{{.Config.User}}' $(docker ps --all --quiet)"
+    ).splitlines()
     assert set(users) == {"10001", "999:999", "65534"}
     tool = "docker compose exec -T broker rabbitmqctl"
     assert "guest" not in box.run(f"{tool} list_users")
@@ -52,7 +63,10 @@ def test_the_diagnostic_commands_of_the_runbooks_work_on_docker_compose(box: Box
 
 
 def test_a_revoked_certificate_is_refused_also_when_its_client_is_not_blocked(box: Box) -> None:
-    send = f"{EXEC} env HUBEX_DIRECTORY__CLIENTS_CERTIFICATES=old hubex send - --as {CLIENT} --fresh <sample.json"
+    send = (
+        f"{EXEC} env HUBEX_DIRECTORY__CLIENTS_CERTIFICATES=old hubex send - --as {CLIENT} "
+        "--fresh <sample.json"
+    )
     box.run(f"""{EXEC} hubex clients add {CLIENT} --editor X --format json --naming in-out --vhost {VHOST} --test |
             grep '^{{' >sample.json
         {EXEC} sh -ec 'hubex pki issue {CLIENT}; mkdir old; cp tls/clients/{CLIENT}.pem old'
@@ -68,5 +82,7 @@ def test_docker_compose_restarts_a_killed_broker_with_the_right_memory_watermark
     eventually("it is started again", lambda: box.run(started) != before)
     box.run("until docker compose exec -T broker rabbitmqctl await_startup; do sleep 2; done")
     eventually("health says UP", lambda: is_up(box))
-    status = json.loads(box.run("docker compose exec -T broker rabbitmq-diagnostics status --formatter json"))
+    status = json.loads(
+        box.run("docker compose exec -T broker rabbitmq-diagnostics status --formatter json")
+    )
     assert status["vm_memory_high_watermark_limit"] == int(0.6 * 4 * 2**30)

@@ -1,4 +1,5 @@
-"""The log in a real Elasticsearch: the index template, rsyslog as deploy/elk configures it, and what health asks."""
+"""The log in a real Elasticsearch: the index template, rsyslog as deploy/elk configures it, and
+what health asks."""
 
 import json
 import signal
@@ -27,7 +28,8 @@ RSYSLOGD = 'rsyslogd -M "$LD_LIBRARY_PATH/rsyslog"'
 
 
 class Rsyslog:
-    """rsyslogd of our own with the deployed configuration: other places, another port, in a hurry."""
+    """rsyslogd of our own with the deployed configuration: other places, another port, in a
+    hurry."""
 
     def __init__(self, folder: Path, log: Path, port: int) -> None:
         self._folder = folder
@@ -53,7 +55,9 @@ class Rsyslog:
         with (self._folder / "rsyslogd.txt").open("ab") as output:
             script = f"{IN_RIG}exec {RSYSLOGD} -n -f {self._config} -i {self._folder / 'pid'}"
             command = ["env", f"CACHE={CACHE}", "bash", "-c", script]
-            self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=output, stderr=output
+            )
 
     def stop(self) -> None:
         if self._process is not None:
@@ -69,7 +73,13 @@ class Rsyslog:
         """Until so many lines wait on disk."""
         wait_until(
             f"{lines} lines on disk",
-            lambda: sum(file.read_bytes().count(b"@timestamp") for file in self._folder.glob("hubex-elk.0*")) >= lines,
+            lambda: (
+                sum(
+                    file.read_bytes().count(b"@timestamp")
+                    for file in self._folder.glob("hubex-elk.0*")
+                )
+                >= lines
+            ),
             PATIENCE_SECONDS,
         )
 
@@ -127,10 +137,14 @@ def rotate(log: Path) -> None:
 
 
 def wait_for(store: Elasticsearch, rsyslog: Rsyslog, count: int) -> None:
-    wanted = {(f"a_{number}", action) for number in range(count) for action in ("received", "forwarded")}
+    wanted = {
+        (f"a_{number}", action) for number in range(count) for action in ("received", "forwarded")
+    }
 
     def here() -> bool:
-        return wanted <= {(found["hubex.distribution_id"], found["event.action"]) for found in store.documents()}
+        return wanted <= {
+            (found["hubex.distribution_id"], found["event.action"]) for found in store.documents()
+        }
 
     try:
         wait_until(f"{len(wanted)} lines in the store", here, PATIENCE_SECONDS)
@@ -157,12 +171,20 @@ def test_elasticsearch_queries_find_both_flat_and_nested_log_lines(
     settings, host = ElasticsearchConfig(url=store.url), socket.gethostname()
     assert newest_shipped(settings, host) is None
     write(log := tmp_path / "hub.log", 0, 2)
-    Audit(tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(log)).note("clients add", changes=["one", "two"])
+    Audit(tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(log)).note(
+        "clients add", changes=["one", "two"]
+    )
     lines = [json.loads(text) for text in log.read_text().splitlines()]
-    later = lines[0] | {"@timestamp": "2999-01-01T00:00:00Z", "host.name": "another", "hubex.distribution_id": "b"}
+    later = lines[0] | {
+        "@timestamp": "2999-01-01T00:00:00Z",
+        "host.name": "another",
+        "hubex.distribution_id": "b",
+    }
     for each in (*lines, later):
         store.ask("POST", "hubex-logs-2026.01.02/_doc?refresh", form(each))
-    assert store.documents({"term": {"hubex.distribution_id": "a_1"}}) == list(map(form, lines[2:4]))
+    assert store.documents({"term": {"hubex.distribution_id": "a_1"}}) == list(
+        map(form, lines[2:4])
+    )
     assert store.documents({"term": {"user.name": "jo"}}) == [form(lines[-1])]
     newest = max(datetime.fromisoformat(each["@timestamp"]) for each in lines)
     assert newest_shipped(settings, host) == newest
@@ -181,7 +203,11 @@ def test_rsyslog_ships_hub_log_lines_unchanged_and_ignores_other_lines(
     rotate(log)
     write(log, 5, 5)
     wait_for(store, rsyslog, 10)
-    written = [json.loads(text) for text in (tmp_path / "hub.log.1").read_bytes().splitlines() if b"@timestamp" in text]
+    written = [
+        json.loads(text)
+        for text in (tmp_path / "hub.log.1").read_bytes().splitlines()
+        if b"@timestamp" in text
+    ]
     assert store.documents()[:10] == written and len(store.documents()) == 20
     assert list(store.ask("GET", "hubex-logs-*")) == ["hubex-logs-2026.01.02"]
 
@@ -190,11 +216,15 @@ def test_a_long_audit_entry_reaches_elasticsearch_complete(
     tmp_path: Path, rsyslog: Rsyslog, store: Elasticsearch
 ) -> None:
     changes = [f"{number} {'x' * 150}" for number in range(160)]
-    audit = Audit(tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(tmp_path / "hubex-audit.log"))
+    audit = Audit(
+        tmp_path / "audit.log", Person("jo", NameOrigin.LOGIN), str(tmp_path / "hubex-audit.log")
+    )
     audit.note("topology apply", changes=changes, directory=changes)
     rsyslog.start()
     wait_until("ten lines in the store", lambda: len(store.documents()) == 10, PATIENCE_SECONDS)
-    assert [change for found in store.documents() for change in found["labels"]["changes"]] == changes
+    assert [
+        change for found in store.documents() for change in found["labels"]["changes"]
+    ] == changes
 
 
 def test_an_elasticsearch_outage_loses_no_log_line_across_log_rotations(

@@ -1,4 +1,5 @@
-"""Day two on Kubernetes, by the commands of docs/how-to/ and under the ledger. The tests share one cluster."""
+"""Day two on Kubernetes, by the commands of docs/how-to/ and under the ledger. The tests share one
+cluster."""
 
 import json
 import re
@@ -19,7 +20,9 @@ GONE = "fr.health.gone"
 
 @pytest.fixture(scope="module")
 def site(image: Path, newer_image: Path) -> Iterator[Site]:
-    hubs = images.archive("hubs", {f"{REGISTRY}:{VERSION}": image, f"{REGISTRY}:{NEWER}": newer_image})
+    hubs = images.archive(
+        "hubs", {f"{REGISTRY}:{VERSION}": image, f"{REGISTRY}:{NEWER}": newer_image}
+    )
     others = images.stand_ins()
     with fresh_box() as box:
         box.run(f'"{RIG}/kubernetes.sh" "{others}" "{hubs}"')
@@ -27,7 +30,9 @@ def site(image: Path, newer_image: Path) -> Iterator[Site]:
         made.install()
         made.wait_whole()
         talk = made.run(commands("<sample.json"))
-        assert re.findall(rf"sent ({SENDER}_\S+)", talk)[0] in talk.partition("confirmed in")[2], talk
+        assert re.findall(rf"sent ({SENDER}_\S+)", talk)[0] in talk.partition("confirmed in")[2], (
+            talk
+        )
         yield made
 
 
@@ -38,7 +43,10 @@ def enter(site: Site) -> None:
 
 def has_verdicts(site: Site) -> bool:
     """Return whether the pages have both the broker's directory and a watch's answer."""
-    return any(each["id"] == RECIPIENT and each["verdicts"] for each in site.page("/api/overview")["clients"])
+    return any(
+        each["id"] == RECIPIENT and each["verdicts"]
+        for each in site.page("/api/overview")["clients"]
+    )
 
 
 def active_watch(site: Site) -> str:
@@ -47,30 +55,44 @@ def active_watch(site: Site) -> str:
     return found[1] if found else ""
 
 
-def test_the_broker_on_kubernetes_has_the_right_memory_watermark_and_the_shovel_plugins(site: Site) -> None:
+def test_the_broker_on_kubernetes_has_the_right_memory_watermark_and_the_shovel_plugins(
+    site: Site,
+) -> None:
     status = json.loads(site.run("rabbitmq-diagnostics status --formatter json"))
     assert status["vm_memory_high_watermark_limit"] == int(0.6 * 4 * 2**30)
     assert {"rabbitmq_shovel", "rabbitmq_shovel_management"} <= set(status["active_plugins"])
 
 
 def test_audit_entries_name_the_operator_and_appear_in_the_pod_log(site: Site) -> None:
-    lines = [json.loads(line) for line in site.run("logs administration").splitlines() if line[:1] == "{"]
-    assert {line["user.name"] for line in lines if RECIPIENT in str(line.get("labels"))} == {"admin"}
+    lines = [
+        json.loads(line) for line in site.run("logs administration").splitlines() if line[:1] == "{"
+    ]
+    assert {line["user.name"] for line in lines if RECIPIENT in str(line.get("labels"))} == {
+        "admin"
+    }
 
 
-def test_broker_nodes_on_kubernetes_refuse_rabbitmqctl_without_tls_and_have_no_guest(site: Site) -> None:
+def test_broker_nodes_on_kubernetes_refuse_rabbitmqctl_without_tls_and_have_no_guest(
+    site: Site,
+) -> None:
     users = json.loads(site.run("rabbitmqctl list_users --formatter json"))
     assert [each["user"] for each in users if "administrator" in each["tags"]] == ["hubex-admin"]
     assert site.run("rabbitmqctl version").startswith("4.3.")
-    in_clear = site.run("! on broker env RABBITMQ_CONF_ENV_FILE=/dev/null rabbitmqctl list_users 2>&1")
+    in_clear = site.run(
+        "! on broker env RABBITMQ_CONF_ENV_FILE=/dev/null rabbitmqctl list_users 2>&1"
+    )
     assert "TCP connection succeeded but Erlang distribution failed" in in_clear
 
 
 def test_the_web_ui_pod_works_without_the_administrator_or_router_secrets(site: Site) -> None:
     for file in ("admin.password", "tls/hubex-admin.pem", "tls/hubex-router.pem"):
         secret = max(site.run(f"on administration cat /etc/hubex/{file}").split()[-5:], key=len)
-        search = f"grep -RlsF -e {secret} /etc/hubex /run /var/lib/hubex /proc/1/environ || [ $? -le 2 ]"
-        assert site.run(f"on administration {search}") and not site.run(f"on ihm {search}; on watch {search}")
+        search = (
+            f"grep -RlsF -e {secret} /etc/hubex /run /var/lib/hubex /proc/1/environ || [ $? -le 2 ]"
+        )
+        assert site.run(f"on administration {search}") and not site.run(
+            f"on ihm {search}; on watch {search}"
+        )
     enter(site)
     eventually("the overview has verdicts", lambda: has_verdicts(site))
 
@@ -91,7 +113,9 @@ def test_watch_web_ui_and_admin_pods_are_rescheduled_when_their_machine_dies(sit
     enter(site)
 
     def are_replaced() -> bool:
-        return replicas == {name: sum(each != machine for each in site.machines(name).values()) for name in replicas}
+        return replicas == {
+            name: sum(each != machine for each in site.machines(name).values()) for name in replicas
+        }
 
     with site.traffic() as passes:
         site.run(f'"{RIG}/power-off.sh" {number}')
@@ -118,7 +142,10 @@ def test_a_broker_pod_with_an_empty_volume_rejoins_the_cluster(site: Site, pod: 
         site.wait_whole()
         assert "is gone" not in site.run(f"kubectl logs {other}"), "the others kept their clients"
         site.run(f"BROKER={other} rabbitmq-queues check_if_node_is_quorum_critical")
-        site.run(f"hubex clients add fr.health.{pod} --editor X --format json --naming flat --vhost {VHOST}")
+        site.run(
+            f"hubex clients add fr.health.{pod} --editor X --format json --naming flat "
+            f"--vhost {VHOST}"
+        )
 
 
 def test_messages_keep_flowing_while_a_kubernetes_node_is_drained(site: Site) -> None:
@@ -143,10 +170,16 @@ def test_an_upgrade_and_a_rollback_on_kubernetes_keep_messages_flowing(site: Sit
 
 def test_the_crl_cron_job_makes_the_broker_refuse_a_revoked_certificate(site: Site) -> None:
     made = "../components/pilot/made"
-    site.edit("kustomization.yaml", "components/pilot", "components/pilot, ../components/revocation-lists")
+    site.edit(
+        "kustomization.yaml", "components/pilot", "components/pilot, ../components/revocation-lists"
+    )
     site.run("kubectl apply -k .")
-    # Outside the cluster `revoke` cannot block the client, and fails for that: only the list can shut it out.
-    site.run(f"cd {made}; command hubex pki issue {GONE} --folder tls; ! command hubex pki revoke {GONE} --folder tls")
+    # Outside the cluster `revoke` cannot block the client, and fails for that: only the list can
+    # shut it out.
+    site.run(
+        f"cd {made}; command hubex pki issue {GONE} --folder tls; "
+        f"! command hubex pki revoke {GONE} --folder tls"
+    )
     login = f"""address=$(kubectl get service broker --output 'jsonpath={{.spec.clusterIP}}')
         timeout 5 openssl s_client -quiet -connect $address:5671 -cert {made}/tls/clients/{GONE}.pem 2>&1 || true"""
     assert "revoked" not in site.run(login)
@@ -162,7 +195,10 @@ def test_the_crl_cron_job_makes_the_broker_refuse_a_revoked_certificate(site: Si
 
 def test_routers_are_stopped_started_and_restarted_as_the_runbooks_say(site: Site) -> None:
     with site.traffic():
-        site.run("stop router; kubectl wait --for=delete pod --selector app.kubernetes.io/name=router --timeout=120s")
+        site.run(
+            "stop router; kubectl wait --for=delete pod --selector app.kubernetes.io/name=router "
+            "--timeout=120s"
+        )
         assert site.health()["health"] == "DOWN"
         site.run("start router; restart router; kubectl rollout status deployment/router")
         site.wait_whole()

@@ -1,6 +1,7 @@
 """deploy/ansible on three containers of Debian 13, with systemd, SSH and RabbitMQ 4.3.
 
-The tests of a class share their machines, and each leaves the hub UP. They do not need the rig of Kubernetes.
+The tests of a class share their machines, and each leaves the hub UP. They do not need the rig of
+Kubernetes.
 """
 
 import json
@@ -23,7 +24,14 @@ import yaml
 
 from tests.deployed.box import ROOT
 from tests.deployed.documents import NEWER, RECIPIENT, SENDER, VERSION, VHOST, commands
-from tests.deployed.machines import BACKUPS, NAMES, OPERATOR, PATIENCE_SECONDS, Machines, fresh_machines
+from tests.deployed.machines import (
+    BACKUPS,
+    NAMES,
+    OPERATOR,
+    PATIENCE_SECONDS,
+    Machines,
+    fresh_machines,
+)
 from tests.deployed.traffic import Outcome
 from tests.support.messages import encoded, message
 from tests.support.waiting import wait_until
@@ -67,17 +75,26 @@ def wheels(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     shutil.copytree(ROOT, sources, ignore=shutil.ignore_patterns(".*", "__pycache__", "tests"))
     project = sources / "pyproject.toml"
     for version in (VERSION, NEWER, BROKEN):
-        project.write_text(re.sub('(?m)^version = ".*"', f'version = "{version}"', project.read_text()))
+        project.write_text(
+            re.sub('(?m)^version = ".*"', f'version = "{version}"', project.read_text())
+        )
         if version == BROKEN:
-            (sources / "cli" / "__init__.py").write_text("import sys\nassert 'run' not in sys.argv\n")
-        subprocess.run([sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=sources, check=True)
+            (sources / "cli" / "__init__.py").write_text(
+                "import sys\nassert 'run' not in sys.argv\n"
+            )
+        subprocess.run(
+            [sys.executable, "-m", "hatchling", "build", "-t", "wheel"], cwd=sources, check=True
+        )
     return {wheel.name.split("-")[1]: str(wheel) for wheel in sources.glob("dist/*.whl")}
 
 
 def add_clients(machines: Machines) -> None:
     """Add two test clients by the guide's command, each on another machine."""
     for name, client in zip(NAMES, (SENDER, RECIPIENT), strict=False):
-        machines.on(name, f"{commands(f'hubex clients add {STOLEN}').strip().replace(STOLEN, client)} --test")
+        machines.on(
+            name,
+            f"{commands(f'hubex clients add {STOLEN}').strip().replace(STOLEN, client)} --test",
+        )
 
 
 def pages(machines: Machines, name: str) -> list[dict[str, object]]:
@@ -95,7 +112,8 @@ def web_page(machines: Machines, name: str, path: str, cookie: str = "", port: i
 
 
 def connects(machines: Machines, name: str, certificate: str) -> bool:
-    """Return whether the node of one machine lets a certificate log in. The file is on the operator's machine."""
+    """Return whether the node of one machine lets a certificate log in. The file is on the
+    operator's machine."""
     attempt = f"""
 from pathlib import Path
 from tests.support.amqp import Amqp, Closed, Lost
@@ -121,14 +139,18 @@ def processes(machines: Machines, units: str = UNITS) -> list[str]:
 
 def versions(machines: Machines) -> list[str]:
     """Return for each machine the release that its running router and watch were started from."""
-    found = machines.on_each("ps -ww -o args= $(systemctl show --value --property MainPID hubex hubex-watch)")
+    found = machines.on_each(
+        "ps -ww -o args= $(systemctl show --value --property MainPID hubex hubex-watch)"
+    )
     return [" ".join(set(re.findall(r"/opt/hubex-releases/([^-]+)-", each))) for each in found]
 
 
 @contextmanager
 def ledger(machines: Machines) -> Iterator[None]:
     """Send under the ledger before, during and after the block."""
-    with machines.start(f"exec {sys.executable} -m tests.deployed.traffic {ADDRESS} ~/tls") as process:
+    with machines.start(
+        f"exec {sys.executable} -m tests.deployed.traffic {ADDRESS} ~/tls"
+    ) as process:
 
         def arrived() -> int:
             assert process.stdin and process.stdout
@@ -144,16 +166,25 @@ def ledger(machines: Machines) -> Iterator[None]:
         pass_some()
         outcome = msgspec.json.decode(process.communicate()[0], type=Outcome)
     verdict = outcome.verdict
-    print(f"{verdict.confirmed} confirmed, {verdict.lost} lost, longest gap {outcome.longest_gap_seconds:.0f} s")
-    confirm_ms, delivery_ms = 1000 * outcome.median_confirm_seconds, 1000 * outcome.median_delivery_seconds
+    print(
+        f"{verdict.confirmed} confirmed, {verdict.lost} lost, "
+        f"longest gap {outcome.longest_gap_seconds:.0f} s"
+    )
+    confirm_ms, delivery_ms = (
+        1000 * outcome.median_confirm_seconds,
+        1000 * outcome.median_delivery_seconds,
+    )
     print(f"medians: confirmed after {confirm_ms:.0f} ms, delivered after {delivery_ms:.0f} ms")
     assert verdict.ok, verdict
 
 
 def overheard(machines: Machines) -> set[str]:
-    """Capture what passes between the machines. Return where it shows a message's id, which its events have too."""
+    """Capture what passes between the machines. Return where it shows a message's id, which its
+    events have too."""
     marker, capture = f"{SENDER}_".encode(), machines.folder / "all.pcap"
-    with machines.start(f"tcpdump -Z root -Ui switch -w {capture} 2>&1 & cat; kill $!; wait") as tcpdump:
+    with machines.start(
+        f"tcpdump -Z root -Ui switch -w {capture} 2>&1 & cat; kill $!; wait"
+    ) as tcpdump:
         assert tcpdump.stdout and "listening" in tcpdump.stdout.readline()
         with ledger(machines):
             pass
@@ -189,15 +220,21 @@ class TestPilot:
             assert "A test page was sent" in machines.play().output.splitlines()[-1]
             add_clients(machines)
             issue = commands(f"hubex pki issue {STOLEN}")
-            machines.on("mq1", issue + issue.replace(STOLEN, SENDER) + issue.replace(STOLEN, RECIPIENT))
+            machines.on(
+                "mq1", issue + issue.replace(STOLEN, SENDER) + issue.replace(STOLEN, RECIPIENT)
+            )
             machines.run("cp -r ~/mq1/root/etc/hubex/tls ~")
             yield machines
 
-    def test_one_playbook_run_installs_a_healthy_hub_without_ever_creating_the_guest_user(self, hub: Machines) -> None:
+    def test_one_playbook_run_installs_a_healthy_hub_without_ever_creating_the_guest_user(
+        self, hub: Machines
+    ) -> None:
         assert [health(hub, name).split()[0] for name in NAMES] == ["UP"] * 3
         assert hub.on("mq1", "rabbitmqctl version").startswith("4.3.")
         made = "".join(hub.on_each("grep -h 'Created user' /var/log/rabbitmq/*.log || true"))
-        assert "hubex-admin" in made and "guest" not in made + hub.on("mq1", "rabbitmqctl list_users")
+        assert "hubex-admin" in made and "guest" not in made + hub.on(
+            "mq1", "rabbitmqctl list_users"
+        )
         assert hub.on("mq1", "cat /etc/debian_version").startswith("13.")
 
     def test_an_upgrade_of_all_packages_leaves_rabbitmq_in_its_series(self, hub: Machines) -> None:
@@ -208,32 +245,46 @@ class TestPilot:
         assert len(pages(hub, "HubTestPage")) == 1
         assert "HubTestPage" in (hub.folder / "mail.log").read_text()
 
-    def test_commands_of_the_authority_name_its_machine_on_the_others_and_change_nothing(self, hub: Machines) -> None:
+    def test_commands_of_the_authority_name_its_machine_on_the_others_and_change_nothing(
+        self, hub: Machines
+    ) -> None:
         kit = f"clients add fr.health.hub.samu610 --vhost {VHOST} --kit /tmp/kit"
         for command in (f"pki renew {SENDER}", "pki init", "pki list", kit):
             assert "the machine mq1 keeps" in hub.on("mq2", f"! hubex {command} 2>&1")
         assert "samu610" not in hub.on("mq2", "hubex clients list")
         hub.on(
             "mq1",
-            f"hubex {kit}; grep -q CERTIFICATE /tmp/kit/certificat.pem; hubex clients remove fr.health.hub.samu610",
+            f"hubex {kit}; grep -q CERTIFICATE /tmp/kit/certificat.pem; "
+            "hubex clients remove fr.health.hub.samu610",
         )
 
-    def test_an_operators_invitation_from_any_machine_opens_all_until_it_is_revoked(self, hub: Machines) -> None:
+    def test_an_operators_invitation_from_any_machine_opens_all_until_it_is_revoked(
+        self, hub: Machines
+    ) -> None:
         address, _, token = hub.on("mq2", "hubex ihm invite --operator --for Bob").partition("#")
         assert address == "https://hub.example.org/"
-        assert [json.loads(web_page(hub, name, "/api/me", token))["name"] for name in NAMES] == ["Bob"] * 3
+        assert [json.loads(web_page(hub, name, "/api/me", token))["name"] for name in NAMES] == [
+            "Bob"
+        ] * 3
         hub.run(commands("hubex ihm revoke NAME").replace("NAME", "Bob"))
         assert [web_page(hub, name, "/api/me", token) for name in NAMES] == ["null"] * 3
 
-    def test_the_sandbox_is_a_process_of_its_own_whose_machine_the_others_name(self, hub: Machines) -> None:
+    def test_the_sandbox_is_a_process_of_its_own_whose_machine_the_others_name(
+        self, hub: Machines
+    ) -> None:
         invite = f"hubex ihm invite {SENDER} --for Marie"
         assert hub.on("mq1", invite).startswith("https://essais.example.org/#")
         assert "the machine mq1 serves" in hub.on("mq3", f"! {invite} 2>&1")
         assert web_page(hub, "mq1", "/livez", port=9450) == "ok"
 
-    def test_health_says_when_the_backup_is_old_until_the_next_one_succeeds(self, hub: Machines) -> None:
+    def test_health_says_when_the_backup_is_old_until_the_next_one_succeeds(
+        self, hub: Machines
+    ) -> None:
         hub.on("mq2", "touch -d '30 hours ago' /etc/hubex/last-backup")
-        wait_until("health says it", lambda: "succeeded 30 hours ago" in " ".join(health(hub, "mq2").split()))
+        wait_until(
+            "health says it",
+            lambda: "succeeded 30 hours ago" in " ".join(health(hub, "mq2").split()),
+        )
         assert health(hub, "mq2").startswith("DEGRADED")
         hub.on("mq2", ". /usr/local/share/hubex/commands.sh systemd; start backup; metrics router")
         wait_until("the hub is UP", lambda: health(hub, "mq2").startswith("UP"))
@@ -250,11 +301,16 @@ class TestPilot:
         assert len(pages(hub, "HubDown")) == 1
 
     @pytest.mark.parametrize("round_trip_ms", [0, 10, 30])
-    def test_messages_pass_between_distant_machines(self, hub: Machines, round_trip_ms: int) -> None:
+    def test_messages_pass_between_distant_machines(
+        self, hub: Machines, round_trip_ms: int
+    ) -> None:
         hub.set_round_trip(round_trip_ms)
         try:
             with ledger(hub):
-                wait_until("the hub is UP", lambda: all(health(hub, name).startswith("UP") for name in NAMES))
+                wait_until(
+                    "the hub is UP",
+                    lambda: all(health(hub, name).startswith("UP") for name in NAMES),
+                )
         finally:
             hub.set_round_trip(0)
 
@@ -262,9 +318,15 @@ class TestPilot:
         self, hub: Machines
     ) -> None:
         hub.on("mq1", commands(f"hubex clients add {STOLEN}"))
-        hub.on("mq1", "systemctl start hubex-backup; systemctl stop hubex-backup.path hubex-backup.timer")
+        hub.on(
+            "mq1",
+            "systemctl start hubex-backup; systemctl stop hubex-backup.path hubex-backup.timer",
+        )
         assert connects(hub, "mq2", f"tls/clients/{STOLEN}.pem")
-        hub.on("mq1", f"hubex pki revoke {STOLEN}; hubex pki issue {STOLEN}; hubex clients unblock {STOLEN}")
+        hub.on(
+            "mq1",
+            f"hubex pki revoke {STOLEN}; hubex pki issue {STOLEN}; hubex clients unblock {STOLEN}",
+        )
         hub.run(f"cp ~/mq1/root/etc/hubex/tls/clients/{STOLEN}.pem ~/reissued.pem")
         hub.play("--skip-tags backup")
         token = hub.on("mq1", "hubex ihm invite --operator --for Eve").partition("#")[2]
@@ -273,7 +335,9 @@ class TestPilot:
         with ledger(hub):
             hub.power_off("mq1")
         assert json.loads(web_page(hub, "mq2", "/api/me", token))["name"] == "Eve"
-        assert STOLEN in web_page(hub, "mq3", "/annuaire/api/clients") and "status" in web_page(hub, "mq3", "/health")
+        assert STOLEN in web_page(hub, "mq3", "/annuaire/api/clients") and "status" in web_page(
+            hub, "mq3", "/health"
+        )
         with ledger(hub):
             hub.on("mq2", commands("forget_cluster_node").replace("mq3", "mq1"))
             hub.boot_empty("mq1")
@@ -284,39 +348,71 @@ class TestPilot:
         assert [connects(hub, name, f"tls/clients/{STOLEN}.pem") for name in NAMES] == [False] * 3
         assert [connects(hub, name, "reissued.pem") for name in NAMES] == [True] * 3
         (row,) = (line for line in hub.on("mq1", "hubex pki list").splitlines() if STOLEN in line)
-        assert "revoked" in row, "the backup is from before the revocation, and the authority has learned of it"
+        assert "revoked" in row, (
+            "the backup is from before the revocation, and the authority has learned of it"
+        )
 
-    def test_no_service_or_command_installed_by_the_playbook_runs_as_root(self, hub: Machines) -> None:
+    def test_no_service_or_command_installed_by_the_playbook_runs_as_root(
+        self, hub: Machines
+    ) -> None:
         listed = "\n".join(hub.on_each("ps -e -o unit:60=,ruser:20=,euser:20="))
-        accounts = {(unit, user) for unit, *users in map(str.split, listed.splitlines()) for user in users}
+        accounts = {
+            (unit, user) for unit, *users in map(str.split, listed.splitlines()) for user in users
+        }
         assert {each for each in accounts if re.match("hubex|haproxy|rabbitmq", each[0])} == {
             (f"{unit}.service", unit.partition("-")[0]) for unit in UNITS.split()
         }
-        lines = [json.loads(line) for line in hub.on("mq1", "cat /etc/hubex/audit.log").splitlines()]
+        lines = [
+            json.loads(line) for line in hub.on("mq1", "cat /etc/hubex/audit.log").splitlines()
+        ]
         assert {(line["account"], line["user"]) for line in lines} == {("hubex-admin", "alice")}
 
-    def test_the_shipped_haproxy_configuration_drops_root_or_refuses_to_start(self, hub: Machines) -> None:
-        settings = "set -a; . /etc/default/haproxy; HUBEX_AMQP_PORT=7001 HUBEX_ADMIN_PORT=7002 HUBEX_LB_SOCKET=/run/try"
+    def test_the_shipped_haproxy_configuration_drops_root_or_refuses_to_start(
+        self, hub: Machines
+    ) -> None:
+        settings = (
+            "set -a; . /etc/default/haproxy; "
+            "HUBEX_AMQP_PORT=7001 HUBEX_ADMIN_PORT=7002 HUBEX_LB_SOCKET=/run/try"
+        )
         start = "haproxy -f /etc/haproxy/haproxy.cfg -D -p /run/try.pid"
         look = "sleep 2; ps -o user= $(</run/try.pid); kill $(</run/try.pid)"
         assert hub.on("mq1", f"{settings}; {start} &>/dev/null; {look}") == "haproxy"
-        assert "would stay root" in hub.on("mq1", f"{settings}; ! NOTIFY_SOCKET=/run/none {start} 2>&1")
+        assert "would stay root" in hub.on(
+            "mq1", f"{settings}; ! NOTIFY_SOCKET=/run/none {start} 2>&1"
+        )
 
     def test_the_watch_and_the_web_ui_can_read_only_their_own_secrets(self, hub: Machines) -> None:
-        files = "$(find /etc/hubex /etc/rabbitmq/tls /var/lib/rabbitmq/.erlang.cookie -type f ! -name audit.log)"
-        own = "authority-machine ca.pem clients.toml hubex-watch.pem hubex.toml monitor.password watch.token"
+        files = (
+            "$(find /etc/hubex /etc/rabbitmq/tls /var/lib/rabbitmq/.erlang.cookie -type f ! "
+            "-name audit.log)"
+        )
+        own = (
+            "authority-machine ca.pem clients.toml hubex-watch.pem hubex.toml "
+            "monitor.password watch.token"
+        )
         for readable in hub.on_each(f"runuser -u hubex -- grep -ls . {files} || true"):
             assert sorted(Path(each).name for each in readable.split()) == own.split()
 
-    def test_the_web_ui_serves_the_public_directory_and_cannot_inspect_the_router_process(self, hub: Machines) -> None:
+    def test_the_web_ui_serves_the_public_directory_and_cannot_inspect_the_router_process(
+        self, hub: Machines
+    ) -> None:
         pages, router = (processes(hub, unit)[0] for unit in ("hubex-ihm", "hubex"))
-        as_pages = f"nsenter --target {pages} --user --mount --setuid $(id -u hubex) --setgid $(id -g hubex)"
+        as_pages = (
+            f"nsenter --target {pages} --user --mount --setuid $(id -u hubex) --setgid "
+            "$(id -g hubex)"
+        )
         assert "Permission denied" in hub.on("mq1", f"! {as_pages} cat /proc/{router}/environ 2>&1")
         # It lists no test clients. Pages that cannot read the directory answer 503.
         assert SENDER not in web_page(hub, "mq1", "/annuaire/api/clients")
 
-    def test_a_second_playbook_run_changes_nothing_and_keeps_the_clients_file(self, hub: Machines) -> None:
-        hub.on("mq2", 'sed -i \'s/editor = "Example SA"/editor = "not applied yet"/\' /etc/hubex/clients.toml')
+    def test_a_second_playbook_run_changes_nothing_and_keeps_the_clients_file(
+        self, hub: Machines
+    ) -> None:
+        hub.on(
+            "mq2",
+            'sed -i \'s/editor = "Example SA"/editor = "not applied yet"/\' '
+            "/etc/hubex/clients.toml",
+        )
         before = processes(hub), hub.on_each("cat /etc/hubex/clients.toml")
         with ledger(hub):
             assert hub.play().changed == NOTHING
@@ -327,19 +423,26 @@ class TestPilot:
     def test_an_interrupted_playbook_upgrade_resumes_without_message_loss(
         self, hub: Machines, wheels: dict[str, str]
     ) -> None:
-        """Another address of the metrics restarts the nodes too. The cut comes while the first one is drained."""
+        """Another address of the metrics restarts the nodes too. The cut comes while the first one
+        is drained."""
         hub.set(hubex_wheel=wheels[NEWER], hubex_metrics_address="0.0.0.0")
         drains = "cat /var/log/rabbitmq/rabbit@*.log | grep -c 'being put into maintenance' || true"
         nodes = processes(hub, "rabbitmq-server")
         with ledger(hub):
             cut = "kill -KILL -- -$!; for each in /run/ansible/*; do ssh -S $each -O exit any; done"
             with hub.start(f"setsid {hub.playbook()} &>>{hub.log} & cat; {cut}"):
-                wait_until("a node is drained", lambda: hub.on("mq1", f"sleep 2; {drains}") != "0", PATIENCE_SECONDS)
+                wait_until(
+                    "a node is drained",
+                    lambda: hub.on("mq1", f"sleep 2; {drains}") != "0",
+                    PATIENCE_SECONDS,
+                )
             assert processes(hub, "rabbitmq-server")[1:] == nodes[1:]
             hub.play()
         assert versions(hub) == [NEWER] * 3
         assert "0" not in hub.on_each(drains)
-        assert all(old != new for old, new in zip(nodes, processes(hub, "rabbitmq-server"), strict=True))
+        assert all(
+            old != new for old, new in zip(nodes, processes(hub, "rabbitmq-server"), strict=True)
+        )
 
     def test_a_broken_release_stops_the_playbook_at_the_first_machine_and_rollback_loses_nothing(
         self, hub: Machines, wheels: dict[str, str]
@@ -368,18 +471,30 @@ class TestFilesOfASite:
                 cp tls/*.pem tls/servers/broker.pem site/certificates
                 echo http://10.0.0.1:8000/$(ls tls/crl) >site/certificates/sources/list
                 python3 -m http.server --directory tls/crl &>/dev/null &""")
-            hub.set(hubex_wheel=wheels[VERSION], hubex_certificates="{{ inventory_dir }}/certificates")
-            hub.set(hubex_rabbitmq="4.2.*", hubex_prometheus_folder="{{ inventory_dir }}/prometheus")
+            hub.set(
+                hubex_wheel=wheels[VERSION], hubex_certificates="{{ inventory_dir }}/certificates"
+            )
+            hub.set(
+                hubex_rabbitmq="4.2.*", hubex_prometheus_folder="{{ inventory_dir }}/prometheus"
+            )
             assert "Nobody will be paged" in hub.play().output.splitlines()[-1]
             add_clients(hub)
             yield hub
 
-    def test_rabbitmq_is_upgraded_node_by_node_under_traffic_without_loss(self, hub: Machines) -> None:
-        assert hub.on_each("rabbitmqctl status | grep 'RabbitMQ version'") == ["RabbitMQ version: 4.2.5"] * 3
+    def test_rabbitmq_is_upgraded_node_by_node_under_traffic_without_loss(
+        self, hub: Machines
+    ) -> None:
+        assert (
+            hub.on_each("rabbitmqctl status | grep 'RabbitMQ version'")
+            == ["RabbitMQ version: 4.2.5"] * 3
+        )
         hub.set(hubex_rabbitmq="4.3.*")
         with ledger(hub):
             hub.play()
-        assert all("version: 4.3." in each for each in hub.on_each("rabbitmqctl status | grep 'RabbitMQ version'"))
+        assert all(
+            "version: 4.3." in each
+            for each in hub.on_each("rabbitmqctl status | grep 'RabbitMQ version'")
+        )
 
     def test_a_sites_own_prometheus_gets_rules_and_targets_that_answer(self, hub: Machines) -> None:
         folder = hub.site / "prometheus"
@@ -388,9 +503,13 @@ class TestFilesOfASite:
         targets = {each["targets"][0] for job in jobs for each in job["static_configs"]}
         assert len(targets) == 9
         for target in targets:
-            hub.run(f"""python3 -c 'import urllib.request as u; u.urlopen("http://{target}/metrics").read()'""")
+            hub.run(
+                f"""python3 -c 'import urllib.request as u; u.urlopen("http://{target}/metrics").read()'"""
+            )
 
-    def test_a_firewall_before_the_streams_stops_the_playbook_before_any_change(self, hub: Machines) -> None:
+    def test_a_firewall_before_the_streams_stops_the_playbook_before_any_change(
+        self, hub: Machines
+    ) -> None:
         rule = "prohibit ipproto tcp dport 6400-6500"
         hub.run(f"ip -n mq2 rule add {rule}")
         try:
@@ -400,30 +519,45 @@ class TestFilesOfASite:
         assert "cannot be reached on TCP 6400 to 6500" in run.output and run.changed == NOTHING
 
     def test_each_node_fetches_crls_on_a_timer_and_holds_no_local_ca(self, hub: Machines) -> None:
-        hub.on_each("systemctl is-active hubex-revocation-lists.timer; test ! -e /etc/hubex/tls/books.json")
+        hub.on_each(
+            "systemctl is-active hubex-revocation-lists.timer; test ! -e /etc/hubex/tls/books.json"
+        )
         assert hub.on_each("cd /etc/rabbitmq/tls/crl; ls *.r0") == [hub.run("ls ~/tls/crl")] * 3
 
-    def test_a_packet_capture_between_broker_nodes_shows_no_message_content(self, hub: Machines) -> None:
+    def test_a_packet_capture_between_broker_nodes_shows_no_message_content(
+        self, hub: Machines
+    ) -> None:
         assert overheard(hub) == set()
 
-    def test_migrating_a_plaintext_cluster_to_inter_node_tls_keeps_its_messages(self, hub: Machines) -> None:
+    def test_migrating_a_plaintext_cluster_to_inter_node_tls_keeps_its_messages(
+        self, hub: Machines
+    ) -> None:
         stop_all = commands("state=stopped")
         hub.run(stop_all)
         hub.on_each("rm /etc/rabbitmq/tls/cluster.pem; systemctl start --no-block rabbitmq-server")
-        wait_until("health says it", lambda: " ".join(health(hub).split()).count("in clear") == 3, 300)
+        wait_until(
+            "health says it", lambda: " ".join(health(hub).split()).count("in clear") == 3, 300
+        )
         assert overheard(hub) == {"anywhere", *PORTS}
         before = processes(hub)
-        assert "Stop all nodes" in hub.play("-e hubex_repair=all", fails=True).output and processes(hub) == before
+        assert (
+            "Stop all nodes" in hub.play("-e hubex_repair=all", fails=True).output
+            and processes(hub) == before
+        )
         hub.run("install -D -m 644 -t ~/mq1/root/srv/clients ~/tls/clients/fr.*")
         as_client = "HUBEX_DIRECTORY__CLIENTS_CERTIFICATES=/srv/clients hubex"
         body = encoded(message(SENDER, RECIPIENT, identifier=f"{SENDER}_waits")).decode()
         hub.on("mq1", f"echo {shlex.quote(body)} | {as_client} send - --as {SENDER}")
         hub.run(stop_all)
         hub.play()
-        assert f"{SENDER}_waits" in hub.on("mq1", f"timeout 120 env {as_client} recv --as {RECIPIENT} --count 1")
+        assert f"{SENDER}_waits" in hub.on(
+            "mq1", f"timeout 120 env {as_client} recv --as {RECIPIENT} --count 1"
+        )
         assert overheard(hub) == set()
 
-    def test_the_playbook_changes_nothing_on_an_unhealthy_hub_unless_repair_is_requested(self, hub: Machines) -> None:
+    def test_the_playbook_changes_nothing_on_an_unhealthy_hub_unless_repair_is_requested(
+        self, hub: Machines
+    ) -> None:
         with ledger(hub):
             hub.on("mq3", "systemctl stop rabbitmq-server")
             run = hub.play(f"{IMPATIENT} -e hubex_metrics_address=127.0.0.3", fails=True)

@@ -1,6 +1,8 @@
-"""`traffic.py HOST TLS_FOLDER`: one client sends to another under the ledger, and both come back after every cut.
+"""`traffic.py HOST TLS_FOLDER`: one client sends to another under the ledger, and both come back
+after every cut.
 
-Each line on standard input is answered by the number of messages that have arrived. At its end the verdict is printed.
+Each line on standard input is answered by the number of messages that have arrived. At its end the
+verdict is printed.
 """
 
 import itertools
@@ -27,7 +29,8 @@ from tests.support.tls import context
 PAUSE_SECONDS: Final = 0.1
 SILENCE_SECONDS: Final = 20.0
 CONNECT_SECONDS: Final = 4.0
-"""A client gives up a silent connection, and a silent address, as docs/how-to/three-sites.md advises."""
+"""A client gives up a silent connection, and a silent address, as docs/how-to/three-sites.md
+advises."""
 SETTLE_SECONDS: Final = 180.0
 INBOX: Final = f"{RECIPIENT}.in.message"
 
@@ -60,19 +63,28 @@ class Traffic:
         while True:
             with self._lock:
                 if not self._ledger.missing() or time.monotonic() > deadline:
-                    gaps = (later - earlier for earlier, later in itertools.pairwise(self.arrived.values()))
-                    deliveries = [at - self._published_at[number] for number, at in self.arrived.items()]
+                    gaps = (
+                        later - earlier
+                        for earlier, later in itertools.pairwise(self.arrived.values())
+                    )
+                    deliveries = [
+                        at - self._published_at[number] for number, at in self.arrived.items()
+                    ]
                     medians = map(statistics.median, (self._confirm_seconds, deliveries))
                     return Outcome(self._ledger.verdict(), max(gaps, default=0.0), *medians)
             time.sleep(1)
 
-    def _keep(self, client: str, work: Callable[[Amqp], None], stop: threading.Event) -> threading.Thread:
+    def _keep(
+        self, client: str, work: Callable[[Amqp], None], stop: threading.Event
+    ) -> threading.Thread:
         def run() -> None:
             secret = context(self._tls / "ca.pem", self._tls / "clients" / f"{client}.pem")
             while not stop.wait(0.5):
                 with (
                     suppress(OSError, Lost, Closed),
-                    Amqp(self._host, 5671, VHOST, client, secret, connect_seconds=CONNECT_SECONDS) as amqp,
+                    Amqp(
+                        self._host, 5671, VHOST, client, secret, connect_seconds=CONNECT_SECONDS
+                    ) as amqp,
                 ):
                     work(amqp)
 
@@ -105,7 +117,9 @@ class Traffic:
                     self._ledger.reread()
                 else:
                     self.arrived.setdefault(int(number), time.monotonic())
-                    self._ledger.received(prefix, int(number), is_marked(arrived), INBOX, 0, arrived.redelivered)
+                    self._ledger.received(
+                        prefix, int(number), is_marked(arrived), INBOX, 0, arrived.redelivered
+                    )
             amqp.ack(arrived)
 
 

@@ -15,7 +15,9 @@ _LIMITS = {
 def alarm(cluster: LocalCluster, resource: str) -> Iterator[None]:
     """Raise the alarm of "disk" or "memory" during the block, by a limit that cannot be kept."""
     module, limit, impossible = _LIMITS[resource]
-    before = cluster.ctl("eval", f"Old = {module}:get_{limit}(), {module}:set_{limit}({impossible}), Old.")
+    before = cluster.ctl(
+        "eval", f"Old = {module}:get_{limit}(), {module}:set_{limit}({impossible}), Old."
+    )
     try:
         yield
     finally:

@@ -1,7 +1,9 @@
-"""What tests do on the broker, by pika, which shares no code with the hub. One object serves one thread.
+"""What tests do on the broker, by pika, which shares no code with the hub. One object serves one
+thread.
 
-pika's BlockingConnection waits for each confirm before the next publish, without a deadline. Tests publish in bursts
-and stop brokers, so this turns the loop of a SelectConnection. Nothing is read between calls, so heartbeats are off.
+pika's BlockingConnection waits for each confirm before the next publish, without a deadline. Tests
+publish in bursts and stop brokers, so this turns the loop of a SelectConnection. Nothing is read
+between calls, so heartbeats are off.
 """
 
 import ssl
@@ -13,7 +15,10 @@ from contextlib import suppress
 from typing import Any
 
 import pika
-from pika.adapters.utils.connection_workflow import AMQPConnectorStackTimeout, AMQPConnectorTransportSetupError
+from pika.adapters.utils.connection_workflow import (
+    AMQPConnectorStackTimeout,
+    AMQPConnectorTransportSetupError,
+)
 from pika.exceptions import ChannelClosedByBroker, ConnectionClosedByBroker, ConnectionOpenAborted
 from pika.spec import Basic
 
@@ -59,7 +64,8 @@ class Lost(Exception):
 
 
 class NoTls(Lost):
-    """TLS came to no connection. `reason` is OpenSSL's, of our side or of an alert of the broker's."""
+    """TLS came to no connection. `reason` is OpenSSL's, of our side or of an alert of the
+    broker's."""
 
     def __init__(self, error: ssl.SSLError) -> None:
         super().__init__(str(error))
@@ -93,7 +99,8 @@ class RawProperties(Properties):
 
 class _Password(pika.PlainCredentials):
     def response_for(self, start: object) -> tuple[str, bytes]:
-        """Send it also when the broker does not ask for one: the refusal must be the broker's, not pika's."""
+        """Send it also when the broker does not ask for one: the refusal must be the broker's, not
+        pika's."""
         return self.TYPE, f"\0{self.username}\0{self.password}".encode()
 
 
@@ -119,7 +126,8 @@ class _Connection(pika.SelectConnection):
 class Amqp:
     """A connection in confirm mode, with a fresh channel after each one that the broker closed.
 
-    A call that waits raises Closed, Lost or TimeoutError. Connecting raises OSError when nobody listens.
+    A call that waits raises Closed, Lost or TimeoutError. Connecting raises OSError when nobody
+    listens.
     """
 
     def __init__(
@@ -133,7 +141,8 @@ class Amqp:
         password: str | None = None,
         connect_seconds: float | None = None,
     ) -> None:
-        """`secret`: a password, or a context with the user's certificate. `password`: one to try behind that.
+        """`secret`: a password, or a context with the user's certificate. `password`: one to try
+        behind that.
 
         After `connect_seconds` without an answer, the next address of `host` is tried.
         """
@@ -147,7 +156,9 @@ class Amqp:
             host,
             port,
             vhost,
-            pika.credentials.ExternalCredentials() if password is None else _Password(user, password),
+            pika.credentials.ExternalCredentials()
+            if password is None
+            else _Password(user, password),
             ssl_options=None if isinstance(secret, str) else pika.SSLOptions(secret, host),
             heartbeat=0,
             socket_timeout=connect_seconds,
@@ -171,7 +182,8 @@ class Amqp:
         self.close()
 
     def close(self) -> None:
-        """Cut the connection, without waiting for the broker: what was not settled goes back to its queue."""
+        """Cut the connection, without waiting for the broker: what was not settled goes back to its
+        queue."""
         if not self._connection.is_closed:
             self._connection.cut()
         while not self._connection.is_closed:
@@ -202,15 +214,23 @@ class Amqp:
     # ---- publishing ------------------------------------------------------------------------------
 
     def publish(
-        self, exchange: str, key: str, payload: bytes, properties: Properties, *, mandatory: bool = False
+        self,
+        exchange: str,
+        key: str,
+        payload: bytes,
+        properties: Properties,
+        *,
+        mandatory: bool = False,
     ) -> None:
-        """Write a publish; `confirm` waits for what became of it. Each channel numbers its publishes from 1."""
+        """Write a publish; `confirm` waits for what became of it. Each channel numbers its
+        publishes from 1."""
         self._published += 1
         self.unconfirmed.add(self._published)
         self._send(self._channel.basic_publish, exchange, key, payload, properties, mandatory)
 
     def confirm(self, patience_seconds: float = PATIENCE_SECONDS) -> bool:
-        """Wait until every publish is answered; false when the broker did not store one since the last call."""
+        """Wait until every publish is answered; false when the broker did not store one since the
+        last call."""
         self._wait(lambda: not self.unconfirmed, patience_seconds)
         stored = not self.nacked
         self.nacked.clear()
@@ -229,7 +249,9 @@ class Amqp:
     def consume(self, queue: str, prefetch: int = 1, **options: Any) -> str:
         """Subscribe, and return the consumer tag; `next` has what comes."""
         self.call("basic_qos", prefetch_count=prefetch)
-        return self.call("basic_consume", queue=queue, on_message_callback=self._on_delivery, **options).consumer_tag
+        return self.call(
+            "basic_consume", queue=queue, on_message_callback=self._on_delivery, **options
+        ).consumer_tag
 
     def cancel(self, consumer: str) -> None:
         self.call("basic_cancel", consumer_tag=consumer)
@@ -240,9 +262,12 @@ class Amqp:
             self._wait(lambda: self._deliveries, patience_seconds)
         return self._deliveries.popleft() if self._deliveries else None
 
-    def take(self, queue: str, patience_seconds: float = PATIENCE_SECONDS, *, settle: str = "ack") -> Arrived | None:
-        """One message of a queue, waited for, settled by `ack`, `reject` (dead-lettered) or `requeue`; the next ones
-        stay where they are, unread."""
+    def take(
+        self, queue: str, patience_seconds: float = PATIENCE_SECONDS, *, settle: str = "ack"
+    ) -> Arrived | None:
+        """One message of a queue, waited for, settled by `ack`, `reject` (dead-lettered) or
+        `requeue`; the next ones stay where they are, unread.
+        """
         consumer = self.consume(queue)
         arrived = self.next(patience_seconds)
         self.cancel(consumer)
@@ -257,12 +282,14 @@ class Amqp:
             self.depth(queue)
         return arrived
 
-    def take_many(self, queue: str, amount: int, patience_seconds: float = PATIENCE_SECONDS) -> list[Arrived]:
-        """The next messages of a queue, acknowledged; fewer when none comes for so long. Those behind them stay, but
-        not as unread as with `take`.
+    def take_many(
+        self, queue: str, amount: int, patience_seconds: float = PATIENCE_SECONDS
+    ) -> list[Arrived]:
+        """The next messages of a queue, acknowledged; fewer when none comes for so long. Those
+        behind them stay, but not as unread as with `take`.
 
-        The connection must live on for a while: an acknowledgement that a quorum queue's client still holds back dies
-        with its channel.
+        The connection must live on for a while: an acknowledgement that a quorum queue's client
+        still holds back dies with its channel.
         """
         taken: list[Arrived] = []
         consumer = self.consume(queue, prefetch=max(1, min(amount, 200)))
@@ -278,7 +305,9 @@ class Amqp:
         """Fetch a message by `basic.get`, and leave it unsettled."""
         answers: list[Arrived | None] = []
         self._on_empty = lambda: answers.append(None)
-        self._send(self._channel.basic_get, queue, lambda _, *message: answers.append(Arrived(*message)))
+        self._send(
+            self._channel.basic_get, queue, lambda _, *message: answers.append(Arrived(*message))
+        )
         self._wait(lambda: answers)
         return answers[0]
 
@@ -294,7 +323,9 @@ class Amqp:
         self._raise_failure()
         self._channel = self._connection.channel()
         self._channel.add_on_close_callback(self._on_failure)
-        self._channel.add_on_return_callback(lambda _channel, _method, _properties, body: self.returned.append(body))
+        self._channel.add_on_return_callback(
+            lambda _channel, _method, _properties, body: self.returned.append(body)
+        )
         self._channel.add_callback(lambda _: self._on_empty(), [Basic.GetEmpty], one_shot=False)
         self._wait(lambda: self._channel.is_open)
 
@@ -307,7 +338,11 @@ class Amqp:
 
     def _on_confirm(self, frame: Any) -> None:
         last = frame.method.delivery_tag
-        answered = {number for number in self.unconfirmed if number <= last} if frame.method.multiple else {last}
+        answered = (
+            {number for number in self.unconfirmed if number <= last}
+            if frame.method.multiple
+            else {last}
+        )
         self.unconfirmed -= answered
         if isinstance(frame.method, Basic.Nack):
             self.nacked |= answered
@@ -319,7 +354,8 @@ class Amqp:
         self._failure = self._failure or error
 
     def _send(self, write: Callable[..., None], *arguments: Any) -> None:
-        """Write to the socket. However soon the broker closes the channel, only the next call that waits tells it."""
+        """Write to the socket. However soon the broker closes the channel, only the next call that
+        waits tells it."""
         if self._connection.is_closed:
             self._raise_failure()
         if self._channel.is_open:
@@ -327,7 +363,11 @@ class Amqp:
             self._wait(self._connection.is_flushed, is_writing=True)
 
     def _wait(
-        self, is_done: Callable[[], object], patience_seconds: float = PATIENCE_SECONDS, *, is_writing: bool = False
+        self,
+        is_done: Callable[[], object],
+        patience_seconds: float = PATIENCE_SECONDS,
+        *,
+        is_writing: bool = False,
     ) -> None:
         deadline, is_late = time.monotonic() + patience_seconds, False
         while not is_done():
@@ -357,7 +397,8 @@ class Amqp:
 
 
 def _translate(error: Any) -> BaseException:
-    """Find in pika's wrappings what a test asks about: the broker's code, OpenSSL's reason, or the system's error."""
+    """Find in pika's wrappings what a test asks about: the broker's code, OpenSSL's reason, or the
+    system's error."""
     for each in (error, error.__cause__, *error.args):
         if isinstance(each, ChannelClosedByBroker | ConnectionClosedByBroker):
             return Closed(each.reply_code, each.reply_text)
@@ -366,6 +407,10 @@ def _translate(error: Any) -> BaseException:
             cause = getattr(last, "exception", last)
             if isinstance(last, AMQPConnectorTransportSetupError):
                 return NoTls(cause) if isinstance(cause, ssl.SSLError) else Lost(repr(cause))
-            return TimeoutError(repr(cause)) if isinstance(cause, AMQPConnectorStackTimeout) else cause
+            return (
+                TimeoutError(repr(cause)) if isinstance(cause, AMQPConnectorStackTimeout) else cause
+            )
     # A broker that says nothing during the login has refused nobody.
-    return TimeoutError(repr(error)) if isinstance(error, ConnectionOpenAborted) else Lost(repr(error))
+    return (
+        TimeoutError(repr(error)) if isinstance(error, ConnectionOpenAborted) else Lost(repr(error))
+    )

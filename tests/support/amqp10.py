@@ -1,4 +1,5 @@
-"""Just enough of an AMQP 1.0 client to publish messages: RabbitMQ 4 speaks it on the port of 0-9-1."""
+"""Just enough of an AMQP 1.0 client to publish messages: RabbitMQ 4 speaks it on the port of
+0-9-1."""
 
 import socket
 import struct
@@ -36,10 +37,20 @@ def _described(code: int, *fields: bytes, form: int = 0xD0) -> bytes:
 
 
 def publish(
-    address: tuple[str, int], vhost: str, user: str, password: str, key: str, body: bytes, trace: bytes = NULL
+    address: tuple[str, int],
+    vhost: str,
+    user: str,
+    password: str,
+    key: str,
+    body: bytes,
+    trace: bytes = NULL,
 ) -> None:
-    """Publish one message to `hubsante`, with `trace` as an application property. Raises Refused."""
-    with socket.create_connection(address, PATIENCE_SECONDS) as connection, connection.makefile("rb") as incoming:
+    """Publish one message to `hubsante`, with `trace` as an application property. Raises
+    Refused."""
+    with (
+        socket.create_connection(address, PATIENCE_SECONDS) as connection,
+        connection.makefile("rb") as incoming,
+    ):
 
         def send(payload: bytes, kind: int = 0) -> None:
             connection.sendall(struct.pack(">IBBH", len(payload) + 8, 2, kind, 0) + payload)
@@ -56,7 +67,12 @@ def publish(
         connection.sendall(b"AMQP\x03\x01\x00\x00")
         incoming.read(8)
         expect(_SASL_MECHANISMS)
-        send(_described(_SASL_INIT, _sized(0xB3, b"PLAIN"), _sized(0xB0, f"\0{user}\0{password}".encode())), kind=1)
+        send(
+            _described(
+                _SASL_INIT, _sized(0xB3, b"PLAIN"), _sized(0xB0, f"\0{user}\0{password}".encode())
+            ),
+            kind=1,
+        )
         expect(_SASL_OUTCOME)
         connection.sendall(b"AMQP\x00\x01\x00\x00")
         incoming.read(8)
@@ -65,7 +81,20 @@ def publish(
         send(_described(_BEGIN, NULL, _uint(0), _uint(1000), _uint(1000)))
         expect(_BEGIN)
         ends = _described(0x28, NULL), _described(0x29, text(f"/exchanges/hubsante/{key}"))
-        send(_described(_ATTACH, text("out"), _uint(0), FALSE, b"\x50\x00", b"\x50\x00", *ends, NULL, NULL, _uint(0)))
+        send(
+            _described(
+                _ATTACH,
+                text("out"),
+                _uint(0),
+                FALSE,
+                b"\x50\x00",
+                b"\x50\x00",
+                *ends,
+                NULL,
+                NULL,
+                _uint(0),
+            )
+        )
         expect(_FLOW)
         message = b"".join(
             (
@@ -77,7 +106,9 @@ def publish(
         )
         for at in range(0, len(message), _PIECE_BYTES):
             more = TRUE if at + _PIECE_BYTES < len(message) else FALSE
-            transfer = _described(_TRANSFER, _uint(0), _uint(0), _sized(0xB0, b"1"), _uint(0), FALSE, more)
+            transfer = _described(
+                _TRANSFER, _uint(0), _uint(0), _sized(0xB0, b"1"), _uint(0), FALSE, more
+            )
             send(transfer + message[at : at + _PIECE_BYTES])
         if _ACCEPTED not in (answer := expect(_DISPOSITION)):
             raise Refused(answer)

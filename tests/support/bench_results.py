@@ -5,7 +5,9 @@ from bench.ledger import Ledger, LedgerResult
 from bench.procstat import Machine
 from bench.results import ROUTER, SHOVEL, Options, Result, Round
 
-MACHINE = Machine("A CPU", 2, 2**34, "6.1", "3.11.7", {"aiormq": "7.2"}, {"rabbitmq": "3.10.8", "erlang": "25"})
+MACHINE = Machine(
+    "A CPU", 2, 2**34, "6.1", "3.11.7", {"aiormq": "7.2"}, {"rabbitmq": "3.10.8", "erlang": "25"}
+)
 OPTIONS = Options(
     messages=1000, run_up=100, rounds=3, clients=5, workers=2, prefetch=64, seed=1, mix="rc-eda",
     forwarders=(ROUTER, SHOVEL),
@@ -22,18 +24,28 @@ def verdict(lost: int = 0) -> LedgerResult:
 
 def a_round(number: int, forwarder: str, seconds: float, lost: int = 0) -> Round:
     return Round(
-        number=number, forwarder=forwarder, messages=1000, seconds=seconds,
-        cpu_seconds=0.04 if forwarder == ROUTER else 0.0, broker_cpu_seconds=0.1,
+        number=number,
+        forwarder=forwarder,
+        messages=1000,
+        seconds=seconds,
+        cpu_seconds=0.04 if forwarder == ROUTER else 0.0,
+        broker_cpu_seconds=0.1,
         yardstick_us=8.0,
-        workers_rss_bytes=(40 * 2**20, 41 * 2**20) if forwarder == ROUTER else (), verdict=verdict(lost),
-    )  # fmt: skip
+        workers_rss_bytes=(40 * 2**20, 41 * 2**20) if forwarder == ROUTER else (),
+        verdict=verdict(lost),
+    )
 
 
 def a_result(*rounds: Round) -> Result:
     return Result(
-        command="run", started="2026-01-01T00:00:00+0000", options=OPTIONS, body_bytes_mean=3300.0, machine=MACHINE,
-        load_before=0.2, rounds=rounds,
-    )  # fmt: skip
+        command="run",
+        started="2026-01-01T00:00:00+0000",
+        options=OPTIONS,
+        body_bytes_mean=3300.0,
+        machine=MACHINE,
+        load_before=0.2,
+        rounds=rounds,
+    )
 
 
 MS = 1_000_000

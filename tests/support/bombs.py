@@ -1,6 +1,8 @@
-"""Bodies made to cost: as large as the hub takes, valid but for what each is named after, in JSON and in XML.
+"""Bodies made to cost: as large as the hub takes, valid but for what each is named after, in JSON
+and in XML.
 
-Each says what must become of it. They come dense, with as many pieces as fit, or with as many values as the hub takes.
+Each says what must become of it. They come dense, with as many pieces as fit, or with as many
+values as the hub takes.
 """
 
 from collections.abc import Callable, Iterator
@@ -36,13 +38,18 @@ class Room(NamedTuple):
         last: bytes = b"",
         between: bytes = b"",
     ) -> bytes:
-        """As many pieces as there is room for (numbered, if `piece` is a function), `between` them a sign, `last`
-        behind them."""
+        """As many pieces as there is room for (numbered, if `piece` is a function), `between` them
+        a sign, `last` behind them.
+        """
         head, tail = around
         make = piece if callable(piece) else lambda _: piece
         one = make(999_999) + between
         count = (self.bytes - len(head) - len(tail) - len(last)) // len(one)
-        signs = one.count(b"<") - one.count(b"</") if tail.endswith(b">") else sum(map(one.count, (b",", b"[", b"{")))
+        signs = (
+            one.count(b"<") - one.count(b"</")
+            if tail.endswith(b">")
+            else sum(map(one.count, (b",", b"[", b"{")))
+        )
         if self.values and signs:
             count = min(count, (self.values - SPARE) // signs)
         return head + between.join(make(at) for at in range(count)) + last + tail

@@ -40,7 +40,11 @@ def _nested(room: Room, case: Way, whole: Way) -> Made:
     yield "no message, nested lists", b"[" * room.bytes, 300
     yield "no message, nested objects", b'{"a":' * (room.bytes // 5), 300
     yield "nested beyond any reader", room.filled(case("freetext"), b"["), 102
-    yield "nested as deep as it may be, often", room.filled(_list(beside), nest, between=b","), TAKEN
+    yield (
+        "nested as deep as it may be, often",
+        room.filled(_list(beside), nest, between=b","),
+        TAKEN,
+    )
     yield "empty lists beside the case", room.filled(_list(beside), b"[]", between=b","), TAKEN
     yield "empty objects beside the case", room.filled(_list(beside), b"{}", between=b","), TAKEN
 
@@ -63,12 +67,28 @@ def _lists(room: Room, sender: str, case: Way) -> Made:
         room.filled(threats, threat, b',{"code":"R99","label":"x"}', b","),
         TAKEN,
     )
-    yield "right classes with an unlisted code", room.filled(threats, threat.replace(b"20", b"99"), between=b","), TAKEN
-    yield "right classes with a wrong code", room.filled(threats, threat.replace(b"R20", b"x"), between=b","), 300
+    yield (
+        "right classes with an unlisted code",
+        room.filled(threats, threat.replace(b"20", b"99"), between=b","),
+        TAKEN,
+    )
+    yield (
+        "right classes with a wrong code",
+        room.filled(threats, threat.replace(b"R20", b"x"), between=b","),
+        300,
+    )
     yield "whole alerts", room.filled(alerts, alert, between=b","), TAKEN
     yield "whole alerts, the last one spoilt", room.filled(alerts, alert, b",7", b","), 300
-    yield "whole alerts, each spoilt", room.filled(alerts, alert.replace(b"FR", b"fr"), between=b","), 300
-    yield "whole alerts on leap days", room.filled(alerts, alert.replace(b"03-12", b"02-29"), between=b","), TAKEN
+    yield (
+        "whole alerts, each spoilt",
+        room.filled(alerts, alert.replace(b"FR", b"fr"), between=b","),
+        300,
+    )
+    yield (
+        "whole alerts on leap days",
+        room.filled(alerts, alert.replace(b"03-12", b"02-29"), between=b","),
+        TAKEN,
+    )
     yield "alerts without anything", room.filled(alerts, b"{}", between=b","), 300
 
 
@@ -77,12 +97,24 @@ def _names(room: Room, sender: str, recipient: str, case: Way) -> Made:
     inside = head + b"{", b"}" + tail
     escapes = b"\\u0000" * 40
     yield "unknown fields", room.filled(inside, lambda n: b'"%06d":0' % n, between=b","), 300
-    yield "unknown fields, long names", room.filled(inside, lambda n: b'"%06d%s":0' % (n, escapes), between=b","), 300
+    yield (
+        "unknown fields, long names",
+        room.filled(inside, lambda n: b'"%06d%s":0' % (n, escapes), between=b","),
+        300,
+    )
     yield "a name without end", room.filled((inside[0] + b'"', b'":0' + inside[1]), b"n"), 300
-    yield "the same field again and again", room.filled(inside, b'"country":"FR"', between=b","), 300
+    yield (
+        "the same field again and again",
+        room.filled(inside, b'"country":"FR"', between=b","),
+        300,
+    )
     cases = _at(message(sender, recipient), "content", 0, *_MESSAGE, "createCase")
     yield "the same case again and again", room.filled(cases, b'{},"createCase":', b"{}"), 300
-    yield "the same id again and again", room.filled((b"{", b"}"), b'"distributionID":"a"', between=b","), 300
+    yield (
+        "the same id again and again",
+        room.filled((b"{", b"}"), b'"distributionID":"a"', between=b","),
+        300,
+    )
     yield "ids of no message", b'"distributionID"' * (room.bytes // 16), 102
     yield "an id behind blanks", b'{"distributionID"' + b" " * (room.bytes - 18), 102
 
@@ -99,18 +131,31 @@ def _numbers(room: Room, case: Way) -> Made:
     head, tail = case("location", "geometry")
     point = head + b'{"datetime":"2024-03-12T08:12:00+01:00","point":{"coord":{"lat":'
     behind = b',"lon":0.7,"precision":"ADRESSE"}}}' + tail
-    starts = (("digits", b"7", 102), ("a fraction", b"0.", TAKEN), ("an exponent", b"1e", 102), ("a minus", b"-7", 102))
+    starts = (
+        ("digits", b"7", 102),
+        ("a fraction", b"0.", TAKEN),
+        ("an exponent", b"1e", 102),
+        ("a minus", b"-7", 102),
+    )
     for name, start, code in starts:
         yield f"{name} without end", room.filled((point + start, behind), b"7"), code
 
 
 def _texts(room: Room, case: Way, whole: Way) -> Made:
     identifier, name = _text(case("caseId")), _text(case("location", "name"))
-    for what, piece in (("words", b"a"), ("dotted words", b"a."), ("dots", b"."), ("CJK", "\u4e00".encode())):
+    for what, piece in (
+        ("words", b"a"),
+        ("dotted words", b"a."),
+        ("dots", b"."),
+        ("CJK", "\u4e00".encode()),
+    ):
         yield f"an id of {what} without end", room.filled(identifier, piece), 300
         yield f"an id of {what}, wrong at its end", room.filled(identifier, piece, b"!"), 300
     yield "an id of all characters", room.filled(identifier, _any_character), 300
-    for what, around, code in (("a", case("creation"), 300), ("an envelope's", whole("dateTimeSent"), TAKEN)):
+    for what, around, code in (
+        ("a", case("creation"), 300),
+        ("an envelope's", whole("dateTimeSent"), TAKEN),
+    ):
         head, tail = around
         date = head + b'"2024-03-12T08:11:02.', b'"' + tail
         yield f"{what} date with a fraction without end", room.filled(date, b"0", b"+01:00"), code

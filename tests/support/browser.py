@@ -1,4 +1,5 @@
-"""Debian's Chromium without a screen, driven by Playwright. A complaint in a page's console fails its test."""
+"""Debian's Chromium without a screen, driven by Playwright. A complaint in a page's console fails
+its test."""
 
 import os
 import shutil
@@ -23,7 +24,9 @@ expect.set_options(timeout=PATIENCE_MS)
 def chromium() -> Iterator[Browser]:
     """The browser. Nothing of it is left afterwards."""
     with sync_playwright() as playwright:
-        browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=list(ARGUMENTS))
+        browser = playwright.chromium.launch(
+            executable_path=shutil.which("chromium"), args=list(ARGUMENTS)
+        )
         try:
             yield browser
         finally:
@@ -32,11 +35,17 @@ def chromium() -> Iterator[Browser]:
 
 @contextmanager
 def window(browser: Browser, *expected: str, **options: Any) -> Iterator[BrowserContext]:
-    """A person's browser with its own cookies, in French. `expected`: words of complaints that the test provokes."""
+    """A person's browser with its own cookies, in French. `expected`: words of complaints that the
+    test provokes."""
     complaints: list[str] = []
-    with browser.new_context(**{"locale": "fr-FR", "viewport": {"width": 1280, "height": 800}} | options) as context:
+    with browser.new_context(
+        **{"locale": "fr-FR", "viewport": {"width": 1280, "height": 800}} | options
+    ) as context:
         context.set_default_timeout(PATIENCE_MS)
-        context.on("console", lambda said: said.type in ("error", "warning") and complaints.append(said.text))
+        context.on(
+            "console",
+            lambda said: said.type in ("error", "warning") and complaints.append(said.text),
+        )
         context.on("weberror", lambda error: complaints.append(str(error.error)))
         try:
             yield context
@@ -61,13 +70,15 @@ BARS: Final = """() => [...document.querySelectorAll("body *")]
     || ["sticky", "fixed"].includes(getComputedStyle(each).position))
   .filter((each) => !each.querySelector(".preview[open]"))
   .reduce((pixels, each) => pixels + (each.offsetHeight ?? 0), 0) / innerHeight"""
-"""The share of a narrow screen that is not content: the frame, the tools, and whatever stays while the page scrolls."""
+"""The share of a narrow screen that is not content: the frame, the tools, and whatever stays while
+the page scrolls."""
 IS_ONE_ROW: Final = """(header) => [header, ...header.children]
   .every((each) => each.getBoundingClientRect().bottom <= 56 && each.getBoundingClientRect().right <= innerWidth)"""
 
 
 def look(page: Page, name: str, scheme: str) -> None:
-    """Keep a picture of the page, wide and narrow, and check its bars and axe-core. The window needs `bypass_csp`."""
+    """Keep a picture of the page, wide and narrow, and check its bars and axe-core. The window
+    needs `bypass_csp`."""
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
     for size, pixels in SIZES.items():
         page.set_viewport_size(pixels)  # type: ignore[arg-type]
@@ -75,7 +86,9 @@ def look(page: Page, name: str, scheme: str) -> None:
         assert page.evaluate(SIDEWAYS) == [], f"{name}, {size}"
         if page.locator(".brand").count():  # a report has no frame
             assert page.locator("header").evaluate(IS_ONE_ROW), f"{name}, {size}"
-            assert size == "wide" or (share := page.evaluate(BARS)) <= 1 / 5, f"{name}: bars take {share:.0%}"
+            assert size == "wide" or (share := page.evaluate(BARS)) <= 1 / 5, (
+                f"{name}: bars take {share:.0%}"
+            )
         assert serious_violations(page) == [], f"{name}, {size}"
 
 

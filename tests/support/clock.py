@@ -1,6 +1,8 @@
-"""A wall clock that a test can step, for the processes that it starts. The machine's own clock is not touched.
+"""A wall clock that a test can step, for the processes that it starts. The machine's own clock is
+not touched.
 
-Debian's libfaketime cannot serve: if it leaves the monotonic clock alone, as NTP does, `time.sleep` fails.
+Debian's libfaketime cannot serve: if it leaves the monotonic clock alone, as NTP does, `time.sleep`
+fails.
 """
 
 import struct
@@ -16,7 +18,10 @@ class Clock:
     def __init__(self, file: Path) -> None:
         need(COMPILER)
         self._file, library = file, file.with_suffix(".so")
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_suffix(".c"), "-ldl"], check=True)
+        subprocess.run(
+            ["cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_suffix(".c"), "-ldl"],
+            check=True,
+        )
         file.write_bytes(struct.pack("q", 0))
         self.within = "env", f"LD_PRELOAD={library}", f"TEST_CLOCK_FILE={file}"
         """A command that runs another one with this clock, and is replaced by it."""

@@ -1,4 +1,5 @@
-"""Many clients that stay connected, each with one connection and one channel, as the kit's clients have.
+"""Many clients that stay connected, each with one connection and one channel, as the kit's clients
+have.
 
 They run in a thread of the test. The bench's load does not serve here: its recipients connect
 again whenever they have been quiet, so a hub under that load is never idle.

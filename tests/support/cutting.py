@@ -1,7 +1,8 @@
-"""Commands of hubex that end after so many of their requests to the broker, as `kill -9` would end them.
+"""Commands of hubex that end after so many of their requests to the broker, as `kill -9` would end
+them.
 
-A process that has loaded all that commands need forks for each one. What counts as a request changes something: one to
-the management API, or a publish, a declaration or a rejection over AMQP.
+A process that has loaded all that commands need forks for each one. What counts as a request
+changes something: one to the management API, or a publish, a declaration or a rejection over AMQP.
 """
 
 import json
@@ -26,7 +27,8 @@ VERSION_WRITTEN: Final = "basic_publish"
 
 
 class Ended(Struct, frozen=True):
-    """How a command ended, which requests it had made (none are told of one that was cut), and all that it said."""
+    """How a command ended, which requests it had made (none are told of one that was cut), and all
+    that it said."""
 
     code: int
     requests: list[str]
@@ -39,7 +41,12 @@ class Cutter:
     def __init__(self) -> None:
         command = [sys.executable, "-m", "tests.support.cutting"]
         self._process = subprocess.Popen(
-            command, cwd=CHECKOUT, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True
+            command,
+            cwd=CHECKOUT,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            start_new_session=True,
         )
 
     def __enter__(self) -> "Cutter":

@@ -1,4 +1,5 @@
-"""Each form that the hub accepts, as the router hands it to a reader of JSON and to a reader of XML."""
+"""Each form that the hub accepts, as the router hands it to a reader of JSON and to a reader of
+XML."""
 
 from collections.abc import Iterator
 from itertools import product
@@ -26,7 +27,8 @@ class Delivered(NamedTuple):
 
 
 def delivered() -> Iterator[Delivered]:
-    """Yield the messages, each with an id of its own. Fail if the hub refuses a form that needs no conversion."""
+    """Yield the messages, each with an id of its own. Fail if the hub refuses a form that needs no
+    conversion."""
     for number, ((name, form), read_in) in enumerate(product(accepted(), Format)):
         body, written_in = form.replace(b"9b1c0f5e", b"%d" % number), judge(pack(), form).format
         given = delivery(body, SENDER.id, content_type=f"Application/{written_in}; charset=utf-8")
@@ -36,4 +38,7 @@ def delivered() -> Iterator[Delivered]:
             read = judge(pack(), decision.body).json
             yield Delivered(f"{name}, as {read_in}", decision.content_type, decision.body, read)
         else:
-            assert written_in != read_in and decision.code is Code.MESSAGE_CONVERSION_ERROR, (name, decision)
+            assert written_in != read_in and decision.code is Code.MESSAGE_CONVERSION_ERROR, (
+                name,
+                decision,
+            )

@@ -37,21 +37,31 @@ class Cluster:
         """Yield each container, with the name of its workload."""
         for name, template in self.pods():
             spec = template["spec"]
-            yield from ((name, each) for each in (*spec.get("initContainers", ()), *spec["containers"]))
+            yield from (
+                (name, each) for each in (*spec.get("initContainers", ()), *spec["containers"])
+            )
 
 
 def built(folder: Path, resource: str, *components: str) -> Cluster:
     """Build `base` or `example` with these components, in a copy of deploy/."""
     kubernetes = (
-        shutil.copytree(DEPLOY, folder / "deploy", ignore=shutil.ignore_patterns("made", "site")) / "kubernetes"
+        shutil.copytree(DEPLOY, folder / "deploy", ignore=shutil.ignore_patterns("made", "site"))
+        / "kubernetes"
     )
-    subprocess.run(["sh", kubernetes / "components/prometheus-operator/rules.sh", RUNBOOKS], check=True)
+    subprocess.run(
+        ["sh", kubernetes / "components/prometheus-operator/rules.sh", RUNBOOKS], check=True
+    )
     wanted = {"resources": [resource], "components": [f"components/{each}" for each in components]}
     if resource == "example":  # a site lists its components beside its image
-        wanted["images"] = yaml.safe_load((kubernetes / "example/kustomization.yaml").read_text())["images"]
+        wanted["images"] = yaml.safe_load((kubernetes / "example/kustomization.yaml").read_text())[
+            "images"
+        ]
     (kubernetes / "kustomization.yaml").write_text(yaml.safe_dump(wanted))
     done = subprocess.run(
-        [f"{sys.prefix}/bin/kustomize", "build", kubernetes], capture_output=True, text=True, timeout=60
+        [f"{sys.prefix}/bin/kustomize", "build", kubernetes],
+        capture_output=True,
+        text=True,
+        timeout=60,
     )
     assert done.returncode == 0, done.stderr
     return Cluster(done.stdout)

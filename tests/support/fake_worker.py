@@ -15,7 +15,9 @@ from router.observe.metrics import Counts
 from router.process.heartbeat import SupervisorLink, crash_marks, refuse, supervised_workers
 
 BEAT_SECONDS = 0.1
-WHY_REFUSED = f"model pack 'v9': {'; '.join(f'file-{number}.json: a schema is due' for number in range(200))}"
+WHY_REFUSED = (
+    f"model pack 'v9': {'; '.join(f'file-{number}.json: a schema is due' for number in range(200))}"
+)
 """As long as a pack can be wrong."""
 
 

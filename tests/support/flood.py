@@ -1,7 +1,7 @@
 """A client that floods a hub, and neighbours that go on working meanwhile.
 
-The flooder and the readers of its messages are processes of their own. As threads they would slow each other down, and
-the neighbours' waits would measure the test.
+The flooder and the readers of its messages are processes of their own. As threads they would slow
+each other down, and the neighbours' waits would measure the test.
 """
 
 import json
@@ -22,8 +22,9 @@ FLOODER: Final = "fr.health.floods"
 BYSTANDER, READER, SAME_RECIPIENT, RECIPIENT, TOLD, ABSENT = (
     f"fr.health.{name}" for name in ("bystander", "reader", "writer", "recipient", "told", "absent")
 )
-"""`BYSTANDER` writes to `READER`. `SAME_RECIPIENT` writes to `RECIPIENT`, as the flooder does. `TOLD` writes to
-`ABSENT`, and gets overdue notices."""
+"""`BYSTANDER` writes to `READER`. `SAME_RECIPIENT` writes to `RECIPIENT`, as the flooder does.
+`TOLD` writes to `ABSENT`, and gets overdue notices.
+"""
 NEIGHBOURS: Final = (
     *map(Client, (BYSTANDER, SAME_RECIPIENT, RECIPIENT, TOLD, ABSENT)),
     Client(READER, acknowledges=False),
@@ -47,7 +48,9 @@ class Login(NamedTuple):
 
 def login_of(hub: Hub, client_id: str) -> Login:
     target = hub.bench.target
-    return Login(target.address.host, target.address.port, hub.vhost, client_id, target.clients_password)
+    return Login(
+        target.address.host, target.address.port, hub.vhost, client_id, target.clients_password
+    )
 
 
 class Style(NamedTuple):
@@ -78,19 +81,25 @@ class _Line:
 
 
 def _connect_again(login: Login) -> _Line:
-    """Connect until it works. The broker counts closed connections for a while, and may close new ones too."""
+    """Connect until it works. The broker counts closed connections for a while, and may close new
+    ones too."""
     while True:
         with suppress(Closed, Lost, TimeoutError):
             return _Line(login)
         time.sleep(0.1)
 
 
-def flood(login: Login, body: bytes, style: Style, seconds: float, most: int) -> tuple[set[int], int]:
-    """Publish as fast as a loop can, for so long or so many, and connect again whenever the broker hangs up.
+def flood(
+    login: Login, body: bytes, style: Style, seconds: float, most: int
+) -> tuple[set[int], int]:
+    """Publish as fast as a loop can, for so long or so many, and connect again whenever the broker
+    hangs up.
 
     Return the confirmed numbers, and the count of all others.
     """
-    properties = Properties("application/json", delivery_mode=2, expiration=style.expiration, priority=style.priority)
+    properties = Properties(
+        "application/json", delivery_mode=2, expiration=style.expiration, priority=style.priority
+    )
     key, parts = Client(FLOODER).publish_keys[0], body.split(NUMBERED.encode())
     lines = [_Line(login) for _ in range(style.connections)]
     ends_at, number, confirmed = time.monotonic() + seconds, 0, set[int]()
@@ -99,7 +108,9 @@ def flood(login: Login, body: bytes, style: Style, seconds: float, most: int) ->
         line = lines[number % len(lines)]
         line.numbers.append(number)
         try:
-            line.amqp.publish(ENTRANCE, key, f"{NUMBERED[:-8]}{number:08d}".encode().join(parts), properties)
+            line.amqp.publish(
+                ENTRANCE, key, f"{NUMBERED[:-8]}{number:08d}".encode().join(parts), properties
+            )
             if style.waits_for_confirms:
                 line.wait_for_answers()
             elif len(line.numbers) % 100 == 0:
@@ -115,13 +126,19 @@ def flood(login: Login, body: bytes, style: Style, seconds: float, most: int) ->
 
 
 def read(login: Login, kind: str, stop: Path, acknowledges_flood: bool = False) -> set[int]:
-    """Read an inbox until the file `stop` exists and nothing more comes, and acknowledge the neighbours' cases.
+    """Read an inbox until the file `stop` exists and nothing more comes, and acknowledge the
+    neighbours' cases.
 
-    Return the numbers of the flooder's messages that came, or about which a final report came."""
+    Return the numbers of the flooder's messages that came, or about which a final report came.
+    """
     numbers, client = set[int](), Client(login.user)
     with Amqp(*login) as amqp:
         amqp.consume(client.inbox(kind), _PREFETCH)
-        while (arrived := amqp.next(0.5)) is not None or not stop.exists() or amqp.depth(client.inbox(kind)):
+        while (
+            (arrived := amqp.next(0.5)) is not None
+            or not stop.exists()
+            or amqp.depth(client.inbox(kind))
+        ):
             if arrived is None:
                 continue
             amqp.ack(arrived)
@@ -136,12 +153,25 @@ def read(login: Login, kind: str, stop: Path, acknowledges_flood: bool = False) 
 
 
 class Errand:
-    """A neighbour sends two cases a second. Each is done when a message that names it comes to an inbox of `reader`."""
+    """A neighbour sends two cases a second. Each is done when a message that names it comes to an
+    inbox of `reader`."""
 
-    def __init__(self, hub: Hub, sender: str, recipient: str, reader: str, kind: str, after_seconds: float = 0) -> None:
+    def __init__(
+        self,
+        hub: Hub,
+        sender: str,
+        recipient: str,
+        reader: str,
+        kind: str,
+        after_seconds: float = 0,
+    ) -> None:
         """Subscribe. A wait counts from `after_seconds` after the publish."""
         self._after_seconds = after_seconds
-        self._sender, self._recipient, self._reader = hub.party(sender), recipient, hub.party(reader)
+        self._sender, self._recipient, self._reader = (
+            hub.party(sender),
+            recipient,
+            hub.party(reader),
+        )
         self._reader.amqp.consume(self._reader.inbox(kind), _PREFETCH)
         self.is_sending = True
         self.due_at: dict[str, float] = {}

@@ -24,7 +24,12 @@ from tests.unit.router.core.making import pack, report_for, rules
 FRAME_BYTES = 4096
 CHANNEL = 1
 RULES = rules()
-HUBS_OWN = {names.HEADER_CLIENT, names.HEADER_FIRST_SEEN, names.HEADER_PUBLISH, names.HEADER_CONVERSION}
+HUBS_OWN = {
+    names.HEADER_CLIENT,
+    names.HEADER_FIRST_SEEN,
+    names.HEADER_PUBLISH,
+    names.HEADER_CONVERSION,
+}
 """What a recipient sees of the hub, besides the mark of what may come twice."""
 
 
@@ -64,8 +69,12 @@ def judged(one: Delivery, now: float) -> tuple[Decision, tuple[Output, ...]]:
         case Park():
             made = outputs.build_parked_copy(one, decision, RULES, now)
         case Wait():  # in vain
-            made = outputs.build_parked_copy(one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now)
-    return decision, tuple(output for output in (made, report_for(one, decision, RULES, now)) if output is not None)
+            made = outputs.build_parked_copy(
+                one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now
+            )
+    return decision, tuple(
+        output for output in (made, report_for(one, decision, RULES, now)) if output is not None
+    )
 
 
 def holds(one: Delivery, decision: Decision, made: tuple[Output, ...], rnd: Random) -> None:
@@ -75,7 +84,8 @@ def holds(one: Delivery, decision: Decision, made: tuple[Output, ...], rnd: Rand
     if isinstance(decision, Forward):
         _nothing_forged(one, made[0])
         assert decision.converted_to is not None or decision.body == one.body
-        if decision.body[:1] == b"{":  # whichever of two fields its reader takes, it is what the hub judged
+        # Whichever of two fields its reader takes, it is what the hub judged.
+        if decision.body[:1] == b"{":
             assert judged_by(decision.body, first=True) == judged_by(decision.body, first=False)
     if isinstance(decision, Refuse) and made:
         _is_a_report(made[0].body)
@@ -98,7 +108,9 @@ def _nothing_forged(one: Delivery, output: Output) -> None:
     headers.discard(names.HEADER_POSSIBLE_DUPLICATE)
     assert headers <= HUBS_OWN, headers - HUBS_OWN
     assert written.headers.texts.keys() <= set(RULES.forwarded_headers)
-    assert not int.from_bytes(output.first[:2], "big") & 0x4A7C, "encoding, priority, reply_to, timestamp … cluster_id"
+    assert not int.from_bytes(output.first[:2], "big") & 0x4A7C, (
+        "encoding, priority, reply_to, timestamp … cluster_id"
+    )
     assert written.persistent
     if not one.has_trusted_headers:
         assert written.text(names.HEADER_CLIENT) == names.sender_of(one.routing_key)[0]

@@ -1,4 +1,5 @@
-"""Valid messages made to grow or to take long when they are converted, and the hub that converts them."""
+"""Valid messages made to grow or to take long when they are converted, and the hub that converts
+them."""
 
 from collections.abc import Callable
 from datetime import UTC, datetime
@@ -32,7 +33,12 @@ CLIENTS = {
     for vhost in VHOSTS
     for form in Format
 }
-V1, V2, V3, FIRE = "fr.health.v1-json", "fr.health.v2-json", "fr.health.v3-json", "fr.fire.fire-json"
+V1, V2, V3, FIRE = (
+    "fr.health.v1-json",
+    "fr.health.v2-json",
+    "fr.health.v3-json",
+    "fr.fire.fire-json",
+)
 V2_XML, V3_XML, FIRE_XML = "fr.health.v2-xml", "fr.health.v3-xml", "fr.fire.fire-xml"
 LONG = "x" * 400_000
 MANY_VEHICLES = 2000
@@ -49,15 +55,23 @@ class Sent(NamedTuple):
 @cache
 def hub() -> dict[str, Rules]:
     """Return the rules of each vhost, with default limits."""
-    clients = tuple(Client(name, format=form, vhosts=(vhost,)) for name, (vhost, form) in CLIENTS.items())
-    version = next_version(None, completed(Content(clients, vhosts=VHOSTS), None), by="a test", at=datetime.now(UTC))
+    clients = tuple(
+        Client(name, format=form, vhosts=(vhost,)) for name, (vhost, form) in CLIENTS.items()
+    )
+    version = next_version(
+        None, completed(Content(clients, vhosts=VHOSTS), None), by="a test", at=datetime.now(UTC)
+    )
     return dict(rules_of(Config(), version, {vhost.name: pack(vhost.pack) for vhost in VHOSTS}))
 
 
 def decided(sent: Sent, fleet: Fleet | None = None) -> Decision:
     """Decide on a message and convert it, as a worker does."""
     rules, form = hub()[CLIENTS[sent.sender][0]], "xml" if sent.body.startswith(b"<") else "json"
-    decision = decide(delivery(sent.body, f"{sent.sender}.out.message", content_type=f"application/{form}"), rules, NOW)
+    decision = decide(
+        delivery(sent.body, f"{sent.sender}.out.message", content_type=f"application/{form}"),
+        rules,
+        NOW,
+    )
     return convert_for_reader(decision, fleet, rules) if isinstance(decision, Convert) else decision
 
 
@@ -68,7 +82,12 @@ def send(sender: str, recipient: str, content: Json, /, **envelope: Any) -> Sent
 
 def alone(sender: str, recipient: str, content: Json) -> Sent:
     """Build a message without a header."""
-    return send(sender, recipient, {}, content=[{"jsonContent": {"embeddedJsonContent": {"message": content}}}])
+    return send(
+        sender,
+        recipient,
+        {},
+        content=[{"jsonContent": {"embeddedJsonContent": {"message": content}}}],
+    )
 
 
 def _longest_id(prefix: str, filler: str = "x") -> str:
@@ -81,8 +100,14 @@ def _longest_envelope_id(sender: str) -> str:
 
 
 def vehicles(count: int, **more: Any) -> list[Json]:
-    least = {"datetime": SENT, "vehicleType": "SIS", "state": {"datetime": SENT, "status": "DEPART"}}
-    return [{"resourceId": f"fr.fire.f.resource.{number}", **least, **more} for number in range(count)]
+    least = {
+        "datetime": SENT,
+        "vehicleType": "SIS",
+        "state": {"datetime": SENT, "status": "DEPART"},
+    }
+    return [
+        {"resourceId": f"fr.fire.f.resource.{number}", **least, **more} for number in range(count)
+    ]
 
 
 def rc_ri(count: int, case_id: str = "fr.fire.f.K1", **more: Any) -> Json:
@@ -98,7 +123,13 @@ def _decisions(owner: str = V3) -> Json:
     """Build a case whose decisions each become a medical note in v2."""
     decision = {"creation": SENT, "decisionType": "ORIENT", "operator": {"role": "ARM"}}
     decisions = [decision | {"destination": {"freetext": "CHU"}}] * 3500
-    case = {"caseId": "fr.health.a.K1", "creation": SENT, "qualification": {}, "location": {}, "owner": owner}
+    case = {
+        "caseId": "fr.health.a.K1",
+        "creation": SENT,
+        "qualification": {},
+        "location": {},
+        "owner": owner,
+    }
     return {"createCaseHealth": case | {"decision": decisions}}
 
 
@@ -106,7 +137,10 @@ def _diagnoses() -> Json:
     """Build a case in which each diagnosis of one patient becomes a medical note in v2."""
     hypothesis = {"otherDiagnosis": [{"code": "A00.0000", "label": "a"}] * 4000}
     patient = {"idPat": f"fr.health.a.patient.{LONG}", "hypothesis": hypothesis}
-    return {"createCaseHealth": _decisions()["createCaseHealth"] | {"decision": [], "patient": [patient]}}
+    return {
+        "createCaseHealth": _decisions()["createCaseHealth"]
+        | {"decision": [], "patient": [patient]}
+    }
 
 
 def _nested(levels: int, inner: Json) -> Json:
@@ -116,13 +150,15 @@ def _nested(levels: int, inner: Json) -> Json:
 
 
 def _deep_xml() -> Sent:
-    """Build free content in which each of many deep elements has an attribute, which is a warning."""
+    """Build free content in which each of many deep elements has an attribute, which is a
+    warning."""
     text = alone(V3_XML, V3, {"customContent": _nested(190, {"a": [""] * 500})}).body
     return Sent(V3_XML, pack("v3").xml.write_message(text).replace(b"<a></a>", b'<a b=""/>'))
 
 
 def _open_fields() -> Sent:
-    """Build a header that XML cannot carry twice: a text needs a repair, and an open field has many long paths."""
+    """Build a header that XML cannot carry twice: a text needs a repair, and an open field has many
+    long paths."""
     extra = _nested(240, {f"a{number}": [] for number in range(15_000)})
     return send(V3, V3_XML, rs_ri(vehicles(1)) | {"messageId": "\x0b", "extra": extra})
 
@@ -134,19 +170,30 @@ TOO_LARGE: dict[str, Callable[[], Sent]] = {
         FIRE, V3, rc_ri(MANY_VEHICLES) | {"sender": _PARTY | {"name": _longest_id("")}}
     ),
     "recipients in each RS-SR": lambda: send(FIRE, V3, rc_ri(300) | {"recipient": [_PARTY] * 9000}),
-    "id in each RS-SR": lambda: send(FIRE, V3, rc_ri(MANY_VEHICLES), distributionID=_longest_envelope_id(FIRE)),
+    "id in each RS-SR": lambda: send(
+        FIRE, V3, rc_ri(MANY_VEHICLES), distributionID=_longest_envelope_id(FIRE)
+    ),
     "address in each RS-SR": lambda: send(
-        FIRE, V3, rc_ri(MANY_VEHICLES), descriptor={"language": "fr-FR", "explicitAddress": _ADDRESS}
+        FIRE,
+        V3,
+        rc_ri(MANY_VEHICLES),
+        descriptor={"language": "fr-FR", "explicitAddress": _ADDRESS},
     ),
     "caseId in each RS-SR": lambda: send(FIRE, V3, rc_ri(MANY_VEHICLES, _longest_id("fr.fire.f."))),
-    "folded caseId in each RS-SR": lambda: send(FIRE, V2, rc_ri(MANY_VEHICLES // 2, _longest_id("", "_"))),
+    "folded caseId in each RS-SR": lambda: send(
+        FIRE, V2, rc_ri(MANY_VEHICLES // 2, _longest_id("", "_"))
+    ),
     "escaped name in each RS-SR": lambda: send(
-        FIRE, V3_XML, rc_ri(MANY_VEHICLES // 4) | {"sender": _PARTY | {"name": _longest_id("", "&")}}
+        FIRE,
+        V3_XML,
+        rc_ri(MANY_VEHICLES // 4) | {"sender": _PARTY | {"name": _longest_id("", "&")}},
     ),
     "thousands of vehicles": lambda: send(FIRE, V3, rc_ri(4500)),
     "owner in each note": lambda: send(V3, V2, _decisions(f"fr.health.{LONG[:100_000]}")),
     "patient in each note": lambda: send(V1, V2, _diagnoses()),
-    "name around each item in XML": lambda: alone(V3, V3_XML, {"customContent": {LONG[:10_000]: [0] * 30_000}}),
+    "name around each item in XML": lambda: alone(
+        V3, V3_XML, {"customContent": {LONG[:10_000]: [0] * 30_000}}
+    ),
     "name around each item in XML, after a repair": lambda: alone(
         V3, V2_XML, {"customContent": {"a": "\x0b", LONG[:10_000]: [0] * 30_000}}
     ),
@@ -155,11 +202,15 @@ TOO_LARGE: dict[str, Callable[[], Sent]] = {
 }
 """Their results are larger than the hub allows."""
 COSTLY: dict[str, Callable[[], Sent]] = {
-    "id hashed for each note": lambda: send(V3, V2, _decisions(), distributionID=_longest_envelope_id(V3)),
+    "id hashed for each note": lambda: send(
+        V3, V2, _decisions(), distributionID=_longest_envelope_id(V3)
+    ),
     "id to unfold": lambda: send(FIRE, V2, rc_ri(300, _longest_id("fr.hub.id-_-.x", "_5f_"))),
     "paths of repaired fields": _open_fields,
     "paths of warnings": _deep_xml,
-    "unknown fields of a header": lambda: send(FIRE, V3_XML, rc_ri(300) | {f"a{n}": 0 for n in range(30_000)}),
+    "unknown fields of a header": lambda: send(
+        FIRE, V3_XML, rc_ri(300) | {f"a{n}": 0 for n in range(30_000)}
+    ),
     "one vehicle many times": lambda: send(V3, FIRE_XML, rs_ri(vehicles(1) * 4000)),
     "as many vehicles as pass": lambda: send(FIRE, V2, rc_ri(MANY_VEHICLES)),
 }

@@ -1,4 +1,5 @@
-"""Hostile inputs by chance: bodies, and AMQP properties as bytes, from a `Random`, so that a seed tells each of them.
+"""Hostile inputs by chance: bodies, and AMQP properties as bytes, from a `Random`, so that a seed
+tells each of them.
 
 Most are valid but for one or a few changes: what is wrong everywhere is refused at the first look.
 """
@@ -92,7 +93,9 @@ CONTENT_TYPES = (
     "x" * 255,
     "application/json;" + "y" * 200,
 )
-HUB_HEADERS = tuple(value for name, value in sorted(vars(names).items()) if name.startswith("HEADER_"))
+HUB_HEADERS = tuple(
+    value for name, value in sorted(vars(names).items()) if name.startswith("HEADER_")
+)
 """Every header that the hub has, the next one too."""
 BROKER_HEADERS = (
     "x-death",
@@ -107,7 +110,8 @@ BROKER_HEADERS = (
 
 
 class Hostile(NamedTuple):
-    """One input: how its body came about, its body, and the property list of its content header (flags first)."""
+    """One input: how its body came about, its body, and the property list of its content header
+    (flags first)."""
 
     what: str
     body: bytes
@@ -141,9 +145,19 @@ def _body(rnd: Random, sender: str, recipient: str, form: Format, pack: Pack) ->
             return "spoilt bytes", spoilt(rnd, plain)
         case 6:
             return "no message", rnd.choice(
-                (b"", b"null", b"[]", b"{}", b"<a/>", rnd.choice(_TOKENS), rnd.randbytes(rnd.randrange(200)))
+                (
+                    b"",
+                    b"null",
+                    b"[]",
+                    b"{}",
+                    b"<a/>",
+                    rnd.choice(_TOKENS),
+                    rnd.randbytes(rnd.randrange(200)),
+                )
             )
-    return "in the other format", pack.xml.write_message(encoded(value)) if form is Format.JSON else encoded(value)
+    return "in the other format", pack.xml.write_message(
+        encoded(value)
+    ) if form is Format.JSON else encoded(value)
 
 
 def _written(value: Any, form: Format, pack: Pack) -> bytes:
@@ -234,7 +248,9 @@ def _headers(rnd: Random) -> bytes:
 
 
 def _name(rnd: Random) -> str:
-    return rnd.choice(("", "own", "x-hub-", "X-HUB-KEY", "x-match", "cc", "é" * 100, "x-death-x", "x" * 255))
+    return rnd.choice(
+        ("", "own", "x-hub-", "X-HUB-KEY", "x-match", "cc", "é" * 100, "x-death-x", "x" * 255)
+    )
 
 
 _ODD: dict[str, Callable[[Random], Any]] = {
@@ -300,9 +316,15 @@ def table(*entries: bytes) -> bytes:
 def _field(rnd: Random, depth: int) -> bytes:
     match rnd.randrange(11 if depth < 4 else 7):
         case 0:
-            return text(rnd.choice((b"", b"fr.health.x.out.message", b"replay", b"x" * 500, b"\xff\xfe", b"\n")))
+            return text(
+                rnd.choice(
+                    (b"", b"fr.health.x.out.message", b"replay", b"x" * 500, b"\xff\xfe", b"\n")
+                )
+            )
         case 1:
-            return b"l" + rnd.choice((b"\x00" * 8, b"\xff" * 8, b"\x7f" + b"\xff" * 7, b"\x00" * 7 + b"\x63"))
+            return b"l" + rnd.choice(
+                (b"\x00" * 8, b"\xff" * 8, b"\x7f" + b"\xff" * 7, b"\x00" * 7 + b"\x63")
+            )
         case 2:
             return b"t" + rnd.choice((b"\x00", b"\x01", b"\xff"))
         case 3:
@@ -324,7 +346,9 @@ def _field(rnd: Random, depth: int) -> bytes:
         case 7 | 8:
             return array(*(_field(rnd, depth + 1) for _ in range(rnd.randrange(4))))
         case 9:
-            return table(*(header(_name(rnd), _field(rnd, depth + 1)) for _ in range(rnd.randrange(4))))
+            return table(
+                *(header(_name(rnd), _field(rnd, depth + 1)) for _ in range(rnd.randrange(4)))
+            )
     return _nested(rnd.choice((3, 50, 400)))
 
 

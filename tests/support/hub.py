@@ -1,7 +1,8 @@
-"""A real hub for end-to-end tests: `hubex topology apply`, then `hubex run` as a child process, on the shared broker.
+"""A real hub for end-to-end tests: `hubex topology apply`, then `hubex run` as a child process, on
+the shared broker.
 
-The law: a hub lives in a vhost of its own, and ends nothing but the processes that it started. When it is stopped
-no input may be left in any of its queues: every message that a test sent was settled.
+The law: a hub lives in a vhost of its own, and ends nothing but the processes that it started. When
+it is stopped no input may be left in any of its queues: every message that a test sent was settled.
 """
 
 import json
@@ -84,13 +85,18 @@ CLIENTS = (
     Client(TWIN),
     *(Client(f"fr.health.samu{number:03d}") for number in range(1, 9)),
 )
-"""A and A2 health clients in JSON (one of each naming), S a fire-service client, PARTNER a partner hub."""
+"""A and A2 health clients in JSON (one of each naming), S a fire-service client, PARTNER a partner
+hub."""
 
 
 def budget_for(dispatch_bytes: int) -> dict[str, int]:
-    """Return the `topology` that gives this limit to the dispatch queues of a hub with one vhost."""
+    """Return the `topology` that gives this limit to the dispatch queues of a hub with one
+    vhost."""
     budget_bytes = own_max_bytes(dispatch_bytes, 1)
-    return {"disk_budget_bytes": budget_bytes, "inbox_max_bytes": min(TopologyConfig().inbox_max_bytes, budget_bytes)}
+    return {
+        "disk_budget_bytes": budget_bytes,
+        "inbox_max_bytes": min(TopologyConfig().inbox_max_bytes, budget_bytes),
+    }
 
 
 @contextmanager
@@ -98,7 +104,12 @@ def started(*arguments: str) -> Iterator[subprocess.Popen[str]]:
     """A `hubex` command that goes on; killed at the end, if it still does."""
     pipe = subprocess.PIPE
     with subprocess.Popen(
-        [*HUBEX, *arguments], cwd=CHECKOUT, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe, text=True
+        [*HUBEX, *arguments],
+        cwd=CHECKOUT,
+        stdin=subprocess.DEVNULL,
+        stdout=pipe,
+        stderr=pipe,
+        text=True,
     ) as running:
         try:
             yield running
@@ -107,7 +118,8 @@ def started(*arguments: str) -> Iterator[subprocess.Popen[str]]:
 
 
 class Hub:
-    """A hub with its configuration in `folder`. Get one from the fixture `make_hub`, or use it in `with`."""
+    """A hub with its configuration in `folder`. Get one from the fixture `make_hub`, or use it in
+    `with`."""
 
     def __init__(
         self,
@@ -123,9 +135,10 @@ class Hub:
         deadlines: Sequence[Deadline] = NO_DEADLINES,
         **sections: dict[str, Any],
     ) -> None:
-        """`pack`: one that ships with the hub, or one in `folder`/packs. `other_vhosts` and `links` are tables of the
-        directory; a vhost's perimeter is 15-15 unless it says another. A client without vhosts is on all of them, and
-        receives on the first of each perimeter."""
+        """`pack`: one that ships with the hub, or one in `folder`/packs. `other_vhosts` and `links`
+        are tables of the directory; a vhost's perimeter is 15-15 unless it says another. A client
+        without vhosts is on all of them, and receives on the first of each perimeter.
+        """
         self.cluster, self.folder, self.vhost = cluster, folder, vhost
         self.log = folder / "hub.log"
         self.output = folder / "output.txt"
@@ -136,17 +149,31 @@ class Hub:
             "log": {"target": str(self.log)},
         }
         fitting |= {"hub": {"vhost": f"{vhost}-hub"}, "directory": {}}
-        merged = fitting | {name: fitting.get(name, {}) | section for name, section in sections.items()}
+        merged = fitting | {
+            name: fitting.get(name, {}) | section for name, section in sections.items()
+        }
         self.vhosts = (
             Vhost(vhost, pack, perimeter),
             *(Vhost(**({"perimeter": HEALTH} | each)) for each in other_vhosts),
         )
-        self.links = tuple(msgspec.convert(json.loads(json.dumps(each, default=str)), PartnerLink) for each in links)
-        self._packs = {each.name: load_pack(pack_folder(each.pack, folder / "packs")) for each in self.vhosts}
-        self.bench = BenchHub(
-            cluster, folder, (), vhost=vhost, vhosts=self.vhosts, deadlines=deadlines, sections=merged
+        self.links = tuple(
+            msgspec.convert(json.loads(json.dumps(each, default=str)), PartnerLink)
+            for each in links
         )
-        """The same hub as the bench sees it: the loaded configuration, the management API, the target of a load."""
+        self._packs = {
+            each.name: load_pack(pack_folder(each.pack, folder / "packs")) for each in self.vhosts
+        }
+        self.bench = BenchHub(
+            cluster,
+            folder,
+            (),
+            vhost=vhost,
+            vhosts=self.vhosts,
+            deadlines=deadlines,
+            sections=merged,
+        )
+        """The same hub as the bench sees it: the loaded configuration, the management API, the
+        target of a load."""
         self.bench.api = self.management
         self.config = self.bench.config_file
         self.pack = self._packs[vhost]
@@ -169,7 +196,10 @@ class Hub:
         everywhere = tuple(vhost.name for vhost in self.vhosts)
         firsts = tuple({vhost.perimeter: vhost.name for vhost in reversed(self.vhosts)}.values())
         receives = () if len(firsts) == len(everywhere) else firsts
-        listed = [each if each.vhosts else replace(each, vhosts=everywhere, receives=receives) for each in clients]
+        listed = [
+            each if each.vhosts else replace(each, vhosts=everywhere, receives=receives)
+            for each in clients
+        ]
         file = self.folder / "clients.toml"
         first = {} if file.exists() else {"vhosts": self.vhosts}
         write_directory(file, listed, load_config(self.config, {}).ids, links=self.links, **first)
@@ -193,17 +223,21 @@ class Hub:
         )
 
     def start(self, *, ready: bool = True, sabotage: str = "", within: Sequence[str] = ()) -> None:
-        """`hubex run`; back when it is ready, unless told otherwise. `sabotage`: a module of tests/support/sabotage.
-        `within`: a command that runs it and is replaced by it."""
+        """`hubex run`; back when it is ready, unless told otherwise. `sabotage`: a module of
+        tests/support/sabotage. `within`: a command that runs it and is replaced by it.
+        """
         command = ["-m", "tests.support.sabotage", sabotage, str(self.config)]
         with self.output.open("ab") as output:
             self.process = subprocess.Popen(
-                [sys.executable, *command] if sabotage else [*within, *HUBEX, "run", "--config", str(self.config)],
+                [sys.executable, *command]
+                if sabotage
+                else [*within, *HUBEX, "run", "--config", str(self.config)],
                 cwd=CHECKOUT,
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
-                # A group of its own: the end of the hub is the end of this group, and of nothing else.
+                # A group of its own: the end of the hub is the end of this group, and of nothing
+                # else.
                 start_new_session=True,
             )
         if ready:
@@ -211,13 +245,19 @@ class Hub:
 
     def wait_ready(self, patience_seconds: float = PATIENCE_SECONDS) -> None:
         try:
-            wait_until("the hub is ready", lambda: self.running() and self.get("/readyz")[0] == 200, patience_seconds)
+            wait_until(
+                "the hub is ready",
+                lambda: self.running() and self.get("/readyz")[0] == 200,
+                patience_seconds,
+            )
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.get('/readyz')}\n{self.tail()}") from None
 
     def running(self) -> bool:
         assert self.process is not None
-        assert self.process.poll() is None, f"the hub ended with {self.process.returncode}\n{self.tail()}"
+        assert self.process.poll() is None, (
+            f"the hub ended with {self.process.returncode}\n{self.tail()}"
+        )
         return True
 
     @property
@@ -255,12 +295,14 @@ class Hub:
     # ---- replicas and load -----------------------------------------------------------------------
 
     def run(self, sabotage: str = "") -> HubexProcess:
-        """Start a router that the caller ends. `sabotage` names a module of tests/support/sabotage."""
+        """Start a router that the caller ends. `sabotage` names a module of
+        tests/support/sabotage."""
         command = (sys.executable, "-m", "tests.support.sabotage", sabotage) if sabotage else ROUTER
         return HubexProcess(self.config, self.folder, self.bench.config.http.port, command)
 
     def replica(self, name: str, within: Sequence[str] = ()) -> HubexProcess:
-        """Start another router of the same hub, with its log in `<name>.log`. The caller ends it."""
+        """Start another router of the same hub, with its log in `<name>.log`. The caller ends
+        it."""
         table = tomllib.loads(self.config.read_text())
         table["log"]["target"] = str(self.folder / f"{name}.log")
         table["http"]["port"] = port = free_port()
@@ -277,7 +319,9 @@ class Hub:
 
     def subscriptions(self) -> dict[str, QueueConsumers]:
         """Return the workers of each queue. The management API is a second late."""
-        return group_by_queue(Monitor(self.bench.api).consumers(self.vhost), self.bench.config.broker.user)
+        return group_by_queue(
+            Monitor(self.bench.api).consumers(self.vhost), self.bench.config.broker.user
+        )
 
     def consumers(self) -> dict[str, str]:
         """Return the active worker of each client's dispatch queue."""
@@ -317,7 +361,8 @@ class Hub:
         return [
             line
             for line in log_lines.read(text)
-            if (event is None or line["event"] == event) and all(line.get(name) == fields[name] for name in fields)
+            if (event is None or line["event"] == event)
+            and all(line.get(name) == fields[name] for name in fields)
         ]
 
     def wait_event(self, event: str, **fields: Any) -> dict[str, Any]:
@@ -326,7 +371,8 @@ class Hub:
 
     @property
     def ends_before_its_alert(self) -> bool:
-        """Whether the end of a refused TLS 1.2 connection may overtake the alert that says why: 4.0's does."""
+        """Whether the end of a refused TLS 1.2 connection may overtake the alert that says why:
+        4.0's does."""
         return self._broker_major >= 4
 
     @property
@@ -338,7 +384,12 @@ class Hub:
         """The end of what it logged and said; long lines are cut."""
         text = self.log.read_bytes()[since:].decode("utf-8", "replace") if self.log.exists() else ""
         said = self.output.read_text() if self.output.exists() else ""
-        lines = ["--- the hub's log", *text.splitlines()[-most:], "--- its output", *said.splitlines()[-most:]]
+        lines = [
+            "--- the hub's log",
+            *text.splitlines()[-most:],
+            "--- its output",
+            *said.splitlines()[-most:],
+        ]
         return "\n".join(line[:400] for line in lines)
 
     def remove(self) -> None:
@@ -347,7 +398,9 @@ class Hub:
         self.disconnect()
         api = self.management
         users = {user["name"] for user in api.get("users")}
-        for vhost in {*self._packs, self.bench.config.hub.vhost} & {vhost["name"] for vhost in api.get("vhosts")}:
+        for vhost in {*self._packs, self.bench.config.hub.vhost} & {
+            vhost["name"] for vhost in api.get("vhosts")
+        }:
             api.delete("vhosts", vhost)
         for login in users & {login for client in self.clients for login in client.users}:
             api.delete("users", login)
@@ -359,7 +412,9 @@ class Hub:
         """A connection that may do everything."""
         if self._admin is None:
             self._admin = Amqp(
-                *self._address, self.cluster.admin_user, secret_of(self.cluster, self.cluster.admin_user)
+                *self._address,
+                self.cluster.admin_user,
+                secret_of(self.cluster, self.cluster.admin_user),
             )
         return self._admin
 
@@ -386,7 +441,11 @@ class Hub:
         client = next(client for client in self.clients if client.id == client_id)
         host, port, vhost = self._address
         vhost = client.vhosts[0] if client.vhosts else vhost
-        return Party(client, (host, port, vhost, secret_of(self.cluster, client.users[0])), self._packs[vhost])
+        return Party(
+            client,
+            (host, port, vhost, secret_of(self.cluster, client.users[0])),
+            self._packs[vhost],
+        )
 
     @property
     def _address(self) -> tuple[str, int, str]:
@@ -402,11 +461,11 @@ class Hub:
             self._admin = None
 
     def quiet(self, *parties: Party) -> None:
-        """Nothing (else) came to any inbox of these clients, nor will of what they have sent so far, and no input
-        waits.
+        """Nothing (else) came to any inbox of these clients, nor will of what they have sent so
+        far, and no input waits.
 
-        A fence proves it without waiting: a message through each one's dispatch queue, behind whatever it sent
-        before; then one to each inbox, which must be the next thing there.
+        A fence proves it without waiting: a message through each one's dispatch queue, behind
+        whatever it sent before; then one to each inbox, which must be the next thing there.
         """
         fence = self.party(FENCE)
         for party in parties:
@@ -415,7 +474,9 @@ class Hub:
             sent = {kind: fence.send(fence.message(party, kind=_ANY[kind])) for kind in KINDS}
             for kind in KINDS:
                 in_xml = party.client.wire_format is Format.XML
-                party.receives(self.pack.xml.write_message(sent[kind]) if in_xml else sent[kind], kind)
+                party.receives(
+                    self.pack.xml.write_message(sent[kind]) if in_xml else sent[kind], kind
+                )
         self.nothing_waits()
 
     def nothing_waits(self) -> None:
@@ -424,20 +485,27 @@ class Hub:
 
     def clear(self) -> dict[str, int]:
         """Empties every inbox and the parking queue; what was in them."""
-        queues = ["hub.parked", *(self.party(client.id).inbox(kind) for client in self.clients for kind in KINDS)]
+        queues = [
+            "hub.parked",
+            *(self.party(client.id).inbox(kind) for client in self.clients for kind in KINDS),
+        ]
         left = {queue: depth for queue in queues if (depth := self.admin.depth(queue))}
         for queue in left:
             self.admin.call("queue_purge", queue=queue)
         return left
 
     def dispatch_queues(self) -> list[str]:
-        """Return the clients' dispatch queues that are on the broker now, including those of former clients."""
+        """Return the clients' dispatch queues that are on the broker now, including those of former
+        clients."""
         queues = (queue["name"] for queue in self.management.get("queues", self.vhost))
         return sorted(queue for queue in queues if client_of_dispatch_queue(queue) is not None)
 
     def waiting(self) -> dict[str, int]:
         """Inputs that no worker has taken. After the end of the hub: that were not settled."""
-        depths = {queue: self.admin.depth(queue) for queue in (*self.dispatch_queues(), *SHARED_INPUT_QUEUES)}
+        depths = {
+            queue: self.admin.depth(queue)
+            for queue in (*self.dispatch_queues(), *SHARED_INPUT_QUEUES)
+        }
         return {queue: depth for queue, depth in depths.items() if depth}
 
 

@@ -36,14 +36,22 @@ class Site:
     def __init__(self, hub: Hub) -> None:
         self.hub = hub
         config = load_config(hub.config, {})
-        self.url, self._ports = config.ihm.address, {"watch": config.watch.port, "ihm": config.ihm.port}
+        self.url, self._ports = (
+            config.ihm.address,
+            {"watch": config.watch.port, "ihm": config.ihm.port},
+        )
         self._processes: dict[str, HubexProcess] = {}
 
     def start(self, name: str) -> None:
         """`watch` or `ihm`; back when it answers."""
         command = (*HUBEX, name, "--config")
         self._processes[name] = HubexProcess(
-            self.hub.config, self.hub.folder, self._ports[name], command, name=name, ready_page="/livez"
+            self.hub.config,
+            self.hub.folder,
+            self._ports[name],
+            command,
+            name=name,
+            ready_page="/livez",
         )
         self._processes[name].wait_ready(60)
 
@@ -63,18 +71,29 @@ class Site:
 
     def written(self) -> str:
         """All that its processes wrote, but for the messages' own store."""
-        files = [self.hub.log, self.hub.output, *self.hub.folder.glob("*.stderr"), *self.hub.folder.glob("audit*")]
+        files = [
+            self.hub.log,
+            self.hub.output,
+            *self.hub.folder.glob("*.stderr"),
+            *self.hub.folder.glob("audit*"),
+        ]
         return "\n".join(file.read_text(errors="replace") for file in files if file.exists())
 
 
 @contextmanager
 def running_site(
-    cluster: LocalCluster, folder: Path, vhost: str, clients: Sequence[Client] = CLIENTS, **more: Any
+    cluster: LocalCluster,
+    folder: Path,
+    vhost: str,
+    clients: Sequence[Client] = CLIENTS,
+    **more: Any,
 ) -> Iterator[Site]:
     """A hub with its watch and its pages. `more` goes to `Hub`."""
     robots = [client.id for client in clients if client.id in (HEALTH_ROBOT, FIRE_ROBOT)]
     vhosts = [vhost, *(each["name"] for each in more.get("other_vhosts", ()))]
-    with Hub(cluster, folder, clients, vhost=vhost, ihm={"vhosts": vhosts, "robots": robots}, **more) as hub:
+    with Hub(
+        cluster, folder, clients, vhost=vhost, ihm={"vhosts": vhosts, "robots": robots}, **more
+    ) as hub:
         hub.apply()
         hub.start()
         made = Site(hub)

@@ -31,7 +31,9 @@ class Program:
     def wait(self, words: str, count: int = 1) -> list[str]:
         try:
             while (have := len(self.said(words))) < count:
-                wait_until(f"line {have + 1} of '{words}'", lambda: len(self.said(words)) > have, SECONDS)
+                wait_until(
+                    f"line {have + 1} of '{words}'", lambda: len(self.said(words)) > have, SECONDS
+                )
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self._output.read_text()[-3000:]}") from None
         return self.said(words)
@@ -42,7 +44,9 @@ def running(folder: Path, *command: str) -> Iterator[Program]:
     output = folder / "output.txt"
     with (
         output.open("wb") as file,
-        subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=file, stderr=file) as process,
+        subprocess.Popen(
+            command, cwd=folder, stdin=subprocess.DEVNULL, stdout=file, stderr=file
+        ) as process,
     ):
         try:
             yield Program(output, process)
@@ -61,7 +65,9 @@ def written(hub: Hub, client_id: str, *options: str) -> Path:
 
 def python(folder: Path, oldest: bool) -> list[str]:
     pika = f"pika=={OLDEST['PIKA']}" if oldest else "pika"
-    installed([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), pika], pika)
+    installed(
+        [sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), pika], pika
+    )
     return [sys.executable, "client.py"]
 
 
@@ -72,8 +78,20 @@ def node(folder: Path, oldest: bool) -> list[str]:
 
 
 def java(folder: Path, oldest: bool) -> list[str]:
-    versions = [f"-Damqp-client.version={OLDEST['AMQP_CLIENT']}", f"-Dgson.version={OLDEST['GSON']}"] if oldest else []
-    copy = ["mvn", "-B", "-q", "-f", str(folder / "pom.xml"), "dependency:copy-dependencies", "-DoutputDirectory=lib"]
+    versions = (
+        [f"-Damqp-client.version={OLDEST['AMQP_CLIENT']}", f"-Dgson.version={OLDEST['GSON']}"]
+        if oldest
+        else []
+    )
+    copy = [
+        "mvn",
+        "-B",
+        "-q",
+        "-f",
+        str(folder / "pom.xml"),
+        "dependency:copy-dependencies",
+        "-DoutputDirectory=lib",
+    ]
     installed([*copy, *versions], "the libraries of pom.xml")
     return ["java", "-Dfile.encoding=UTF-8", "-cp", "lib/*", "Client.java"]
 

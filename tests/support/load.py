@@ -1,4 +1,5 @@
-"""Clients that go on sending while a test does something to the hub, and the ledger of what became of it."""
+"""Clients that go on sending while a test does something to the hub, and the ledger of what became
+of it."""
 
 import json
 import secrets
@@ -17,10 +18,16 @@ PAUSE_SECONDS = 0.02
 
 
 class Sender:
-    """One client in a thread of its own: batches of messages to one recipient, each batch confirmed before the next."""
+    """One client in a thread of its own: batches of messages to one recipient, each batch confirmed
+    before the next."""
 
     def __init__(
-        self, party: Party, recipient: Party, stop: threading.Event, go: threading.Event, pause_seconds: float
+        self,
+        party: Party,
+        recipient: Party,
+        stop: threading.Event,
+        go: threading.Event,
+        pause_seconds: float,
     ) -> None:
         self.party, self.recipient = party, recipient
         self.prefix = f"{party.id}_{secrets.token_hex(4)}"
@@ -45,7 +52,9 @@ class Sender:
                 while not self._stop.wait(self._pause_seconds):
                     self._go.wait()
                     for number in range(self.confirmed + 1, self.confirmed + 1 + BATCH):
-                        body = self.party.message(self.recipient, identifier=f"{self.prefix}_{number}")
+                        body = self.party.message(
+                            self.recipient, identifier=f"{self.prefix}_{number}"
+                        )
                         self.party.publish(encoded(body), amqp=amqp)
                     assert amqp.confirm(), "the broker did not store it"
                     self.confirmed += BATCH
@@ -54,14 +63,19 @@ class Sender:
 
 
 class Load:
-    """`with Load(...)`: every sender sends from the beginning to the end of the block. Then `verdict`."""
+    """`with Load(...)`: every sender sends from the beginning to the end of the block. Then
+    `verdict`."""
 
-    def __init__(self, senders: Sequence[Party], recipient: Party, *, pause_seconds: float = PAUSE_SECONDS) -> None:
+    def __init__(
+        self, senders: Sequence[Party], recipient: Party, *, pause_seconds: float = PAUSE_SECONDS
+    ) -> None:
         """Each sender pauses so long between two batches."""
         self.recipient = recipient
         self._stop, self._go = threading.Event(), threading.Event()
         self._go.set()
-        self.senders = [Sender(sender, recipient, self._stop, self._go, pause_seconds) for sender in senders]
+        self.senders = [
+            Sender(sender, recipient, self._stop, self._go, pause_seconds) for sender in senders
+        ]
 
     def __enter__(self) -> "Load":
         for sender in self.senders:
@@ -88,7 +102,8 @@ class Load:
         return sum(sender.confirmed for sender in self.senders)
 
     def verdict(self, patience_seconds: float = PATIENCE_SECONDS) -> LedgerResult:
-        """Reads the recipient's inbox until nothing is missing and the inbox is empty, then the senders' reports."""
+        """Reads the recipient's inbox until nothing is missing and the inbox is empty, then the
+        senders' reports."""
         ledger = Ledger()
         inbox = self.recipient.inbox("message")
         for sender in self.senders:
@@ -99,10 +114,12 @@ class Load:
             missing = self.confirmed
             amqp.consume(inbox, prefetch=200)
             while missing > 0 and self._receive(ledger, amqp, patience_seconds):
-                # Counted down between looks at the ledger: copies only make the next look come sooner.
+                # Counted down between looks at the ledger: copies only make the next look come
+                # sooner.
                 missing -= 1
                 missing = missing or ledger.missing()
-            # To its end; the silence also lets the last acknowledgements pass before their channel goes.
+            # To its end; the silence also lets the last acknowledgements pass before their channel
+            # goes.
             while self._receive(ledger, amqp, 0.5):
                 pass
         for sender in self.senders:
@@ -110,7 +127,9 @@ class Load:
             for report in party.take_many("info", party.amqp.depth(party.inbox("info"))):
                 error = error_of(json.loads(report.body))
                 client, _, number = error["referencedDistributionID"].rpartition("_")
-                ledger.reported(client, int(number), error["errorCode"]["statusCode"], is_marked(report))
+                ledger.reported(
+                    client, int(number), error["errorCode"]["statusCode"], is_marked(report)
+                )
         return ledger.verdict()
 
     def _receive(self, ledger: Ledger, amqp: Amqp, patience_seconds: float) -> bool:
@@ -120,5 +139,7 @@ class Load:
         amqp.ack(arrived)
         client, _, number = json.loads(arrived.body)["distributionID"].rpartition("_")
         if any(client == sender.prefix for sender in self.senders):
-            ledger.received(client, int(number), is_marked(arrived), self.recipient.inbox("message"))
+            ledger.received(
+                client, int(number), is_marked(arrived), self.recipient.inbox("message")
+            )
         return True

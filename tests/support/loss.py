@@ -56,7 +56,8 @@ def workers_of(router: HubexProcess) -> list[int]:
 
 
 def kill_all(router: HubexProcess) -> None:
-    """The supervisor first, so that it starts no worker again; the workers with it, so that none drains."""
+    """The supervisor first, so that it starts no worker again; the workers with it, so that none
+    drains."""
     for process in tree(router.pid):
         os.kill(process.pid, signal.SIGSTOP)
     for process in tree(router.pid)[1:]:
@@ -65,7 +66,10 @@ def kill_all(router: HubexProcess) -> None:
 
 
 def wait_even_shares(hub: Hub, workers: int) -> None:
-    """Wait until so many workers read all the clients' dispatch queues, and their shares differ by one at most."""
+    """Wait until so many workers read all the clients' dispatch queues, and their shares differ by
+    one at most."""
     share, left_over = divmod(len(hub.dispatch_queues()), workers)
     shares = [share] * (workers - left_over) + [share + 1] * left_over
-    wait_until(f"shares of {shares}", lambda: sorted(Counter(hub.consumers().values()).values()) == shares)
+    wait_until(
+        f"shares of {shares}", lambda: sorted(Counter(hub.consumers().values()).values()) == shares
+    )

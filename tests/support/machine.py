@@ -4,7 +4,8 @@ from pathlib import Path
 
 
 class Machine:
-    """`groups` are mounted in `folder`/groups: version 2 there itself, version 1 in a folder for each controller."""
+    """`groups` are mounted in `folder`/groups: version 2 there itself, version 1 in a folder for
+    each controller."""
 
     def __init__(self, folder: Path) -> None:
         self.proc, self.groups = folder / "proc", folder / "groups"
@@ -21,7 +22,9 @@ class Machine:
         self._mount(f"{root} {self.groups}/cpu,cpuacct rw,nosuid - cgroup cgroup rw,cpu,cpuacct")
         self._mount(f"{root} {self.groups}/memory rw,nosuid - cgroup cgroup rw,memory")
         self._mount(f"/ {self.groups}/unified rw - cgroup2 cgroup2 rw")
-        (self.proc / "self/cgroup").write_text(f"4:memory:{path}\n3:cpu,cpuacct:{path}\n2:cpuset:/other\n0::/\n")
+        (self.proc / "self/cgroup").write_text(
+            f"4:memory:{path}\n3:cpu,cpuacct:{path}\n2:cpuset:/other\n0::/\n"
+        )
 
     def limit(self, file: str, text: str) -> None:
         """A file of a group, as the kernel shows it."""

@@ -1,4 +1,5 @@
-"""A fire hub and a health hub, each with a broker and an authority of its own, linked by the health hub."""
+"""A fire hub and a health hub, each with a broker and an authority of its own, linked by the health
+hub."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -38,8 +39,9 @@ def linked_hubs(
     deadlines: Sequence[Deadline] = NO_DEADLINES,
     **sections: dict[str, Any],
 ) -> Iterator[Mesh]:
-    """Both brokers with their topology; no router runs yet. `port`: where the link connects, if not to the fire hub's
-    broker itself. `sections`: of both configurations."""
+    """Both brokers with their topology; no router runs yet. `port`: where the link connects, if not
+    to the fire hub's broker itself. `sections`: of both configurations.
+    """
     with ExitStack() as stack:
 
         def broker(name: str) -> LocalCluster:
@@ -57,7 +59,13 @@ def linked_hubs(
             place = folder / name
             place.mkdir()
             made = Hub(
-                broker(f"mesh-{name}"), place, (*clients, there), vhost=VHOST, deadlines=deadlines, **sections, **more
+                broker(f"mesh-{name}"),
+                place,
+                (*clients, there),
+                vhost=VHOST,
+                deadlines=deadlines,
+                **sections,
+                **more,
             )
             made.apply()
             return stack.enter_context(made)

@@ -1,5 +1,6 @@
-"""Messages of our own writing for the end-to-end tests: invented cases, valid for the v3 pack unless a test spoils
-them."""
+"""Messages of our own writing for the end-to-end tests: invented cases, valid for the v3 pack
+unless a test spoils them.
+"""
 
 import json
 import re
@@ -30,7 +31,9 @@ def in_seconds(seconds: float) -> str:
 
 def to_the_second(body: Body) -> Body:
     """The same message with the envelope's dates as XML has them, without a fraction."""
-    times = {name: re.sub(r"\.[0-9]+", "", body[name]) for name in ("dateTimeSent", "dateTimeExpires")}
+    times = {
+        name: re.sub(r"\.[0-9]+", "", body[name]) for name in ("dateTimeSent", "dateTimeExpires")
+    }
     return {**body, **times}
 
 
@@ -47,7 +50,8 @@ def message(
     expires_in_seconds: float = 3600.0,
     about: str | None = None,
 ) -> Body:
-    """A valid message: RC-EDA, RC-REF for kind Ack, RS-ERROR for kind Error (`about` is the id that these refer to)."""
+    """A valid message: RC-EDA, RC-REF for kind Ack, RS-ERROR for kind Error (`about` is the id that
+    these refer to)."""
     identifier = new_id(sender) if identifier is None else identifier
     now = datetime.now(UTC)
     return {
@@ -59,10 +63,19 @@ def message(
         "distributionKind": kind,
         "descriptor": {
             "language": "fr-FR",
-            "explicitAddress": {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient},
+            "explicitAddress": {
+                "explicitAddressScheme": "hubex",
+                "explicitAddressValue": recipient,
+            },
         },
         "content": [
-            {"jsonContent": {"embeddedJsonContent": {"message": _inner(sender, recipient, kind, identifier, about)}}}
+            {
+                "jsonContent": {
+                    "embeddedJsonContent": {
+                        "message": _inner(sender, recipient, kind, identifier, about)
+                    }
+                }
+            }
         ],
     }
 
@@ -91,7 +104,9 @@ def _inner(sender: str, recipient: str, kind: str, identifier: str, about: str |
         "recipient": [{"name": recipient.rpartition(".")[2], "URI": f"hubex:{recipient}"}],
     }
     if kind == "Ack":
-        return header | {"reference": {"distributionID": about or new_id(recipient), "step": "RECU"}}
+        return header | {
+            "reference": {"distributionID": about or new_id(recipient), "step": "RECU"}
+        }
     return header | {"createCase": _case(sender, identifier, sent)}
 
 

@@ -1,7 +1,8 @@
-"""A real Prometheus and Alertmanager on the deployed configuration, and a webhook and a mailbox that keep what comes.
+"""A real Prometheus and Alertmanager on the deployed configuration, and a webhook and a mailbox
+that keep what comes.
 
-The law: the rules, routes and inhibitions are those of deploy/. Only times may be shortened, and the servers are
-those of the test.
+The law: the rules, routes and inhibitions are those of deploy/. Only times may be shortened, and
+the servers are those of the test.
 """
 
 import json
@@ -26,7 +27,8 @@ from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, PROMETHEUS, RULE
 
 HURRY: Final = "1s"
 SCRAPE: Final = "2s"
-"""Also its timeout: on a busy machine a shorter one makes the broker look down, which silences all else."""
+"""Also its timeout: on a busy machine a shorter one makes the broker look down, which silences all
+else."""
 PAGE_SECONDS: Final = 30.0
 END_SECONDS: Final = 10.0
 
@@ -34,8 +36,9 @@ Alert = dict[str, Any]
 
 
 class Receivers:
-    """Every receiver of the configuration, on loopback: `alerts` has what Alertmanager posted, with `receiver`, the
-    path that it went to, and `at`, in monotonic seconds; mail is in the mailbox."""
+    """Every receiver of the configuration, on loopback: `alerts` has what Alertmanager posted, with
+    `receiver`, the path that it went to, and `at`, in monotonic seconds; mail is in the mailbox.
+    """
 
     def __init__(self) -> None:
         self.mailbox = Mailbox()
@@ -54,7 +57,9 @@ class Receivers:
             def log_message(self, format: str, *args: object) -> None: ...
 
         self._server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        self._thread = threading.Thread(target=self._server.serve_forever, kwargs={"poll_interval": 0.05})
+        self._thread = threading.Thread(
+            target=self._server.serve_forever, kwargs={"poll_interval": 0.05}
+        )
         self._thread.start()
 
     @property
@@ -71,22 +76,36 @@ class Receivers:
         """The text of the first mail to somebody with this in its subject, waited for."""
 
         def found() -> list[EmailMessage]:
-            return [mail for mail in list(self.mailbox.mails) if mail["To"] == to and subject in mail["Subject"]]
+            return [
+                mail
+                for mail in list(self.mailbox.mails)
+                if mail["To"] == to and subject in mail["Subject"]
+            ]
 
         mail = wait_until(f"a mail to {to} about {subject}", found, PAGE_SECONDS)[0]
         part = mail.get_body()
         assert part is not None
         return str(part.get_content())
 
-    def wait(self, receiver: str, alert: str, status: str, seconds: float = PAGE_SECONDS, /, **labels: str) -> Alert:
-        """The first post about an alert with these labels to a receiver, waited for. The broker is shared: what other
-        tests left in vhosts of their own is alerted too."""
+    def wait(
+        self,
+        receiver: str,
+        alert: str,
+        status: str,
+        seconds: float = PAGE_SECONDS,
+        /,
+        **labels: str,
+    ) -> Alert:
+        """The first post about an alert with these labels to a receiver, waited for. The broker is
+        shared: what other tests left in vhosts of their own is alerted too.
+        """
 
         def found() -> list[Alert]:
             return [
                 each
                 for each in list(self.alerts)
-                if (each["receiver"], each["labels"]["alertname"], each["status"]) == (receiver, alert, status)
+                if (each["receiver"], each["labels"]["alertname"], each["status"])
+                == (receiver, alert, status)
                 and labels.items() <= each["labels"].items()
             ]
 
@@ -106,19 +125,32 @@ def monitoring(
     """Both, scraping a hub and a broker on loopback; nothing of them is left afterwards."""
     base = free_base_port("127.0.0.1")
     receivers = Receivers()
-    ports = {"hubex": hub_port, "rabbitmq": broker_port, "rabbitmq-queues": broker_port, "prometheus": base}
+    ports = {
+        "hubex": hub_port,
+        "rabbitmq": broker_port,
+        "rabbitmq-queues": broker_port,
+        "prometheus": base,
+    }
     ports |= {"alertmanager": base + 1} | ({"hubex-watch": watch_port} if watch_port else {})
     prometheus, alertmanager = _prometheus(ports, broker_host), _alertmanager(receivers)
     rules = {file.relative_to(PROMETHEUS): load(file) for file in RULE_FILES}
     if is_hurried:
         _hurry(prometheus, alertmanager, rules.values())
     (folder / "alerts").mkdir()
-    for name, content in (("prometheus.yml", prometheus), ("alertmanager.yml", alertmanager), *rules.items()):
+    for name, content in (
+        ("prometheus.yml", prometheus),
+        ("alertmanager.yml", alertmanager),
+        *rules.items(),
+    ):
         _write(folder / name, content)
     started: list[subprocess.Popen[bytes]] = []
     try:
-        started.append(_start(folder, "prometheus-alertmanager", base + 1, "--cluster.listen-address="))
-        started.append(_start(folder, "prometheus", base, *["--rules.alert.resend-delay=1s"] * is_hurried))
+        started.append(
+            _start(folder, "prometheus-alertmanager", base + 1, "--cluster.listen-address=")
+        )
+        started.append(
+            _start(folder, "prometheus", base, *["--rules.alert.resend-delay=1s"] * is_hurried)
+        )
         for port in (base, base + 1):
             wait_until(f"port {port} is ready", lambda port=port: _ready(port))  # type: ignore[misc]
         yield receivers
@@ -136,8 +168,9 @@ def monitoring(
 
 @contextmanager
 def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str]]]:
-    """A real Alertmanager with the deployed inhibitions, which tells nobody. Gives a function: labels of alerts, all of
-    which fire -> names of those that are silenced."""
+    """A real Alertmanager with the deployed inhibitions, which tells nobody. Gives a function:
+    labels of alerts, all of which fire -> names of those that are silenced.
+    """
     settings: dict[str, Any] = load(ALERTMANAGER)
     settings["receivers"] = [{"name": receiver["name"]} for receiver in settings["receivers"]]
     _write(folder / "alertmanager.yml", settings)
@@ -146,10 +179,16 @@ def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str
 
     def silenced(alerts: list[dict[str, str]]) -> set[str]:
         body = json.dumps([{"labels": labels} for labels in alerts]).encode()
-        with opener().open(urllib.request.Request(url, body, {"Content-Type": "application/json"}), timeout=5):
+        with opener().open(
+            urllib.request.Request(url, body, {"Content-Type": "application/json"}), timeout=5
+        ):
             pass
         with opener().open(url, timeout=5) as answer:
-            return {each["labels"]["alertname"] for each in json.load(answer) if each["status"]["inhibitedBy"]}
+            return {
+                each["labels"]["alertname"]
+                for each in json.load(answer)
+                if each["status"]["inhibitedBy"]
+            }
 
     process = _start(folder, "prometheus-alertmanager", port, "--cluster.listen-address=")
     try:
@@ -162,7 +201,9 @@ def silencing(folder: Path) -> Iterator[Callable[[list[dict[str, str]]], set[str
 
 def _prometheus(ports: dict[str, int], broker_host: str) -> dict[str, Any]:
     settings: dict[str, Any] = load(PROMETHEUS / "prometheus.yml")
-    settings["scrape_configs"] = [job for job in settings["scrape_configs"] if job["job_name"] in ports]
+    settings["scrape_configs"] = [
+        job for job in settings["scrape_configs"] if job["job_name"] in ports
+    ]
     for job in settings["scrape_configs"]:
         job.pop("dns_sd_configs", None)
         host = broker_host if job["job_name"].startswith("rabbitmq") else "127.0.0.1"
@@ -172,12 +213,20 @@ def _prometheus(ports: dict[str, int], broker_host: str) -> dict[str, Any]:
     return settings
 
 
-def _hurry(prometheus: dict[str, Any], alertmanager: dict[str, Any], rule_files: Iterable[dict[str, Any]]) -> None:
+def _hurry(
+    prometheus: dict[str, Any], alertmanager: dict[str, Any], rule_files: Iterable[dict[str, Any]]
+) -> None:
     """Shorten the times of these settings."""
-    prometheus["global"] |= {"scrape_interval": SCRAPE, "scrape_timeout": SCRAPE, "evaluation_interval": HURRY}
+    prometheus["global"] |= {
+        "scrape_interval": SCRAPE,
+        "scrape_timeout": SCRAPE,
+        "evaluation_interval": HURRY,
+    }
     for job in prometheus["scrape_configs"]:
         job.pop("scrape_interval", None)
-    for rule in (rule for file in rule_files for group in file["groups"] for rule in group["rules"]):
+    for rule in (
+        rule for file in rule_files for group in file["groups"] for rule in group["rules"]
+    ):
         rule |= {key: HURRY for key in ("for", "keep_firing_for") if key in rule}
         rule["expr"] = rule["expr"].replace("[30s]", "[5s]").replace("[45s:15s]", "[3s:1s]")
     for route in (alertmanager["route"], *alertmanager["route"]["routes"]):

@@ -1,5 +1,7 @@
-"""What not every machine has. `./hubex test` installs it for the first test that needs it, where it may (root, or sudo
-without a password). Without it that test is skipped, with a line that says what is missing."""
+"""What not every machine has. `./hubex test` installs it for the first test that needs it, where it
+may (root, or sudo without a password). Without it that test is skipped, with a line that says what
+is missing.
+"""
 
 import shutil
 import subprocess
@@ -36,14 +38,17 @@ class Need(NamedTuple):
 
     what: str
     packages: str
-    """Debian's, a lock file, or a module of Go with its version. Empty for what `./hubex` itself installs."""
+    """Debian's, a lock file, or a module of Go with its version. Empty for what `./hubex` itself
+    installs."""
     is_there: Callable[[], bool]
 
 
 RABBITMQ: Final = Need("RabbitMQ", "", lambda: _finds(find_broker))
 RABBITMQ_4: Final = Need("RabbitMQ 4", "", lambda: not find_broker().version().startswith("3."))
 RABBITMQ_4_3: Final = Need("RabbitMQ 4.3", "", lambda: find_broker().version().startswith("4.3."))
-RABBITMQ_4_0_TO_4_2: Final = Need("RabbitMQ 4.0 to 4.2", "", lambda: "4." < find_broker().version() < "4.3.")
+RABBITMQ_4_0_TO_4_2: Final = Need(
+    "RabbitMQ 4.0 to 4.2", "", lambda: "4." < find_broker().version() < "4.3."
+)
 HAPROXY: Final = Need("the balancer HAProxy", "haproxy", lambda: _finds(haproxy))
 NETWORK_TOOLS: Final = Need("the command ip", "iproute2", lambda: _has("ip"))
 MONITORING: Final = Need(
@@ -52,7 +57,9 @@ MONITORING: Final = Need(
     lambda: _has("prometheus", "promtool", "prometheus-alertmanager", "amtool"),
 )
 BROWSER: Final = Need("the browser Chromium", "chromium", lambda: _has("chromium"))
-PDF_READER: Final = Need("the commands pdfinfo and pdftotext", "poppler-utils", lambda: _has("pdfinfo", "pdftotext"))
+PDF_READER: Final = Need(
+    "the commands pdfinfo and pdftotext", "poppler-utils", lambda: _has("pdfinfo", "pdftotext")
+)
 KUSTOMIZE: Final = Need(
     "kustomize 5",
     # Debian's kubectl has an older one. 5.8.3 needs Go 1.27.
@@ -61,8 +68,12 @@ KUSTOMIZE: Final = Need(
 )
 COMPILER: Final = Need("a C compiler", "gcc libc6-dev", lambda: _has("cc"))
 NODE: Final = Need("Node and npm", "nodejs npm", lambda: _has("node", "npm"))
-FUZZER: Final = Need("the fuzzer atheris", "requirements/fuzz.lock", lambda: find_spec("atheris") is not None)
-SPHINX: Final = Need("Sphinx", "requirements/site.lock", lambda: find_spec("myst_parser") is not None)
+FUZZER: Final = Need(
+    "the fuzzer atheris", "requirements/fuzz.lock", lambda: find_spec("atheris") is not None
+)
+SPHINX: Final = Need(
+    "Sphinx", "requirements/site.lock", lambda: find_spec("myst_parser") is not None
+)
 
 _config: pytest.Config
 
@@ -74,7 +85,8 @@ def configure(config: pytest.Config) -> None:
 
 
 def need(wanted: Need) -> None:
-    """Back when it is there. Otherwise the test is skipped; without a broker it fails, as most would be skipped."""
+    """Back when it is there. Otherwise the test is skipped; without a broker it fails, as most
+    would be skipped."""
     if not wanted.packages:
         return _need_broker(wanted)
     if wanted.is_there():
@@ -94,12 +106,16 @@ def need(wanted: Need) -> None:
             subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL)
         if wanted.is_there():
             return
-    pytest.skip(f"{wanted.what} is missing: `./hubex test` installs it where it may, or by hand: {by_hand}")
+    pytest.skip(
+        f"{wanted.what} is missing: `./hubex test` installs it where it may, or by hand: {by_hand}"
+    )
 
 
 def _need_broker(wanted: Need) -> None:
     if not RABBITMQ.is_there():
-        pytest.fail("RabbitMQ is missing: `./hubex test` installs it, or says why it cannot", pytrace=False)
+        pytest.fail(
+            "RabbitMQ is missing: `./hubex test` installs it, or says why it cannot", pytrace=False
+        )
     if not wanted.is_there():
         pytest.skip(f"needs {wanted.what}, and this is {find_broker().version()}")
 
@@ -108,7 +124,9 @@ def installed(command: list[str], what: str) -> None:
     """By the registry's ordinary client; the test is skipped where that cannot be."""
     if shutil.which(command[0]) is None:
         pytest.skip(f"{what} cannot be installed: there is no {command[0]}")
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600)
+    done = subprocess.run(
+        command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600
+    )
     if done.returncode:
         pytest.skip(f"{what} cannot be installed here: {' '.join(done.stderr.split())[-200:]}")
 
@@ -140,7 +158,12 @@ def need_namespaces() -> None:
 def need_mounts() -> None:
     """Folders of a test's own, full or read-only, that nobody else sees."""
     done = subprocess.run(
-        ["unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", "/mnt"], capture_output=True, text=True
+        ["unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", "/mnt"],
+        capture_output=True,
+        text=True,
     )
     if done.returncode != 0:
-        pytest.skip(f"a mount namespace needs root, and a container that lets root make one: {done.stderr.strip()}")
+        pytest.skip(
+            "a mount namespace needs root, and a container that lets root make one: "
+            f"{done.stderr.strip()}"
+        )

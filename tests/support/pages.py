@@ -20,7 +20,9 @@ def page(port: int, path: str, token: str = "") -> tuple[int, str]:
     """Status and text of a GET; (0, reason) when nobody answers."""
     headers = {"Authorization": f"Bearer {token}"} if token else {}
     try:
-        with opener().open(Request(f"http://127.0.0.1:{port}{path}", headers=headers), timeout=PAGE_SECONDS) as answer:
+        with opener().open(
+            Request(f"http://127.0.0.1:{port}{path}", headers=headers), timeout=PAGE_SECONDS
+        ) as answer:
             return answer.status, answer.read().decode()
     except urllib.error.HTTPError as error:
         with error:
@@ -41,16 +43,21 @@ def served(routes: Sequence[Route], request_seconds: float = GUEST_SECONDS) -> I
 
 
 class Guest:
-    """Whoever enters the test interface by an invitation's link, and asks as the page does, without a browser."""
+    """Whoever enters the test interface by an invitation's link, and asks as the page does, without
+    a browser."""
 
     def __init__(self, link: str) -> None:
         self._address, _, token = link.strip().partition("/#")
-        with opener().open(Request(f"{self._address}/api/enter", token.encode()), timeout=GUEST_SECONDS) as entered:
+        with opener().open(
+            Request(f"{self._address}/api/enter", token.encode()), timeout=GUEST_SECONDS
+        ) as entered:
             self.cookie: str = entered.headers["Set-Cookie"]
 
     def ask(self, path: str, body: bytes | None = None) -> bytes:
         """A GET, or a POST of `body`. Raises HTTPError."""
         headers = {"Cookie": self.cookie.partition(";")[0]}
-        with opener().open(Request(f"{self._address}{path}", body, headers), timeout=GUEST_SECONDS) as answer:
+        with opener().open(
+            Request(f"{self._address}{path}", body, headers), timeout=GUEST_SECONDS
+        ) as answer:
             found: bytes = answer.read()
         return found

@@ -1,4 +1,5 @@
-"""A client of the hub as an editor would write it: logged in as itself, with its own keys and inboxes."""
+"""A client of the hub as an editor would write it: logged in as itself, with its own keys and
+inboxes."""
 
 import re
 from datetime import datetime
@@ -14,7 +15,13 @@ from validators import Pack
 
 MARK = "x-hub-possible-duplicate"
 KINDS = ("message", "ack", "info")
-KIND_OF = {"Report": "message", "Update": "message", "Cancel": "message", "Ack": "ack", "Error": "info"}
+KIND_OF = {
+    "Report": "message",
+    "Update": "message",
+    "Cancel": "message",
+    "Ack": "ack",
+    "Error": "info",
+}
 STATUS = {
     100: "DELIVERY_MODE_INCONSISTENCY",
     101: "NOT_ALLOWED_CONTENT_TYPE",
@@ -27,7 +34,9 @@ STATUS = {
     600: "MESSAGE_CONVERSION_ERROR",
 }
 UNAVAILABLE = "distributionId_could_not_be_extracted"
-_REPORT_ID = re.compile(r"fr\.health\.hub_[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
+_REPORT_ID = re.compile(
+    r"fr\.health\.hub_[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}"
+)
 _DAY_SECONDS = 86_400
 
 
@@ -70,7 +79,9 @@ class Party:
 
     def message(self, recipient: "Party | str", kind: str = "Report", **more: Any) -> Body:
         """A valid message from this client."""
-        return message(self.id, recipient.id if isinstance(recipient, Party) else recipient, kind, **more)
+        return message(
+            self.id, recipient.id if isinstance(recipient, Party) else recipient, kind, **more
+        )
 
     def publish(
         self,
@@ -85,7 +96,11 @@ class Party:
         """Writes a publish; `amqp.confirm` tells what became of it. Returns the bytes."""
         payload = body if isinstance(body, bytes) else encoded(body)
         if key is None:
-            kind = "message" if isinstance(body, bytes) else KIND_OF.get(body.get("distributionKind", ""), "message")
+            kind = (
+                "message"
+                if isinstance(body, bytes)
+                else KIND_OF.get(body.get("distributionKind", ""), "message")
+            )
             key = self.key(kind)
         given = Properties(content_type=content_type, delivery_mode=delivery_mode, **properties)
         (amqp or self.amqp).publish("hubsante", key, payload, given)
@@ -99,7 +114,9 @@ class Party:
 
     # ---- receiving -------------------------------------------------------------------------------
 
-    def take(self, kind: str, patience_seconds: float = PATIENCE_SECONDS, *, settle: str = "ack") -> Arrived:
+    def take(
+        self, kind: str, patience_seconds: float = PATIENCE_SECONDS, *, settle: str = "ack"
+    ) -> Arrived:
         """The next message of an inbox."""
         arrived = self.amqp.take(self.inbox(kind), patience_seconds, settle=settle)
         assert arrived is not None, f"nothing came to {self.inbox(kind)} in {patience_seconds} s"
@@ -114,15 +131,18 @@ class Party:
     def receives(self, payload: bytes, kind: str = "message", *, marked: bool = False) -> Arrived:
         """The next message of an inbox is this one, byte for byte."""
         arrived = self.take(kind)
-        assert arrived.body == payload, f"in {self.inbox(kind)}, not {payload[:100]!r} but {arrived.body[-400:]!r}"
+        assert arrived.body == payload, (
+            f"in {self.inbox(kind)}, not {payload[:100]!r} but {arrived.body[-400:]!r}"
+        )
         assert is_marked(arrived) is marked
         assert arrived.properties.delivery_mode == 2
         assert arrived.properties.user_id is None
         return arrived
 
     def reported(self, code: int, reference: str, *words: str, marked: bool = False) -> Body:
-        """The next message of the info inbox is the hub's error report of this code about this id; `words` are all in
-        its cause. Returns its `error`."""
+        """The next message of the info inbox is the hub's error report of this code about this id;
+        `words` are all in its cause. Returns its `error`.
+        """
         error = self.report(code, *words, marked=marked)
         assert error["referencedDistributionID"] == reference, error
         return error
@@ -131,7 +151,11 @@ class Party:
         """As `reported`, about whatever it is."""
         arrived = self.take("info")
         written_in = self.client.wire_format
-        text = arrived.body if written_in is Format.JSON else self._pack.xml.read_message(arrived.body).json
+        text = (
+            arrived.body
+            if written_in is Format.JSON
+            else self._pack.xml.read_message(arrived.body).json
+        )
         body = msgspec.json.decode(text)
         error = error_of(body)
         assert self._pack.check_message(text) == ()
@@ -141,9 +165,14 @@ class Party:
         assert _REPORT_ID.fullmatch(body["distributionID"])
         assert (body["senderID"], body["distributionKind"]) == ("fr.health.hub", "Error")
         assert body["descriptor"]["explicitAddress"]["explicitAddressValue"] == self.id
-        sent, expires = (datetime.fromisoformat(body[name]) for name in ("dateTimeSent", "dateTimeExpires"))
+        sent, expires = (
+            datetime.fromisoformat(body[name]) for name in ("dateTimeSent", "dateTimeExpires")
+        )
         assert (expires - sent).total_seconds() == _DAY_SECONDS
-        assert (arrived.properties.content_type, arrived.properties.delivery_mode) == (f"application/{written_in}", 2)
+        assert (arrived.properties.content_type, arrived.properties.delivery_mode) == (
+            f"application/{written_in}",
+            2,
+        )
         assert is_marked(arrived) is marked
         return error
 

@@ -6,7 +6,8 @@ from tests.support.hub import Hub
 
 
 class Policies:
-    """Policies above the hub's own, for a while: each a copy of one of those for one queue, with more in it."""
+    """Policies above the hub's own, for a while: each a copy of one of those for one queue, with
+    more in it."""
 
     def __init__(self, hub: Hub) -> None:
         self._hub = hub

@@ -1,4 +1,5 @@
-"""A real identity provider on loopback: npm's oidc-provider, which the OpenID Foundation has certified."""
+"""A real identity provider on loopback: npm's oidc-provider, which the OpenID Foundation has
+certified."""
 
 import json
 import shutil

@@ -24,33 +24,56 @@ EDITOR, ROBOT = "fr.health.samu940", "fr.health.robot"
 PACK: Final = load_pack(shipped_packs() / "v3")
 MODELS: Final = models_in(shipped_packs() / "v3")
 NOW: Final = 1_800_000_000.0
-_CHEST: Final = ("case", "request", "answer", "team", "engaged", "arrived", "findings", "ecg", "update")
+_CHEST: Final = (
+    "case",
+    "request",
+    "answer",
+    "team",
+    "engaged",
+    "arrived",
+    "findings",
+    "ecg",
+    "update",
+)
 
 
 def write_public_book(folder: Path) -> Path:
-    """Write a book of 14 cases and 126 steps as the published one is written: its files lie in a folder for each model
-    and are named without it, empty cells are null, and 14 ignored paths are in no file."""
+    """Write a book of 14 cases and 126 steps as the published one is written: its files lie in a
+    folder for each model and are named without it, empty cells are null, and 14 ignored paths are
+    in no file.
+    """
     categories: dict[str, list[dict[str, Any]]] = {}
     for number in range(14):
         steps = [*_steps(folder, number)]
         case = {"label": f"Histoire {number + 1:02d}", "description": None, "steps": steps}
         categories.setdefault("15-15" if number < 7 else "15-SMUR", []).append(case)
     book = folder / "test_cases.json"
-    book.write_text(json.dumps([{"categoryLabel": name, "testCases": cases} for name, cases in categories.items()]))
+    book.write_text(
+        json.dumps(
+            [{"categoryLabel": name, "testCases": cases} for name, cases in categories.items()]
+        )
+    )
     return book
 
 
 def _steps(folder: Path, number: int) -> Iterator[dict[str, Any]]:
-    sides = islice(cycle(["send"] * (1 + number % 3) + ["receive"] * (1 + number % 2)), number, None)
+    sides = islice(
+        cycle(["send"] * (1 + number % 3) + ["receive"] * (1 + number % 2)), number, None
+    )
     for at, (name, side) in enumerate(zip(_CHEST, sides, strict=False)):
         model = stories.cards()[f"chest-{name}"]["model"]
         if number >= 7 and model in ("RS-DR", "RS-RR"):  # 15-SMUR does not carry them
             name, model = "arrived", "RS-SR"
-        content = stories.content(f"chest-{name}", "fr.health.samu770", f"fr.health.samu770.DRFR{number}")
+        content = stories.content(
+            f"chest-{name}", "fr.health.samu770", f"fr.health.samu770.DRFR{number}"
+        )
         file = folder / "examples" / model / f"{model}_histoire{number}.{at:02d}.json"
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(json.dumps(content, ensure_ascii=False))
-        ignored = [f"$.{next(iter(content))}.caseId", *["$.createCaseHealth.patient[0].idPat"] * (at == 0)]
+        ignored = [
+            f"$.{next(iter(content))}.caseId",
+            *["$.createCaseHealth.patient[0].idPat"] * (at == 0),
+        ]
         step = {
             "id": f"{at + 1:02d}a",
             "type": side,
@@ -58,14 +81,32 @@ def _steps(folder: Path, number: int) -> Iterator[dict[str, Any]]:
             "description": f"Étape {at + 1}",
             "file": file.name,
         }
-        overridden = {"idOverrideProperties": ["$.createCaseHealth.owner"]} if (at, side) == (0, "receive") else {}
+        overridden = (
+            {"idOverrideProperties": ["$.createCaseHealth.owner"]}
+            if (at, side) == (0, "receive")
+            else {}
+        )
         yield step | {"model": model, "ignoredProperties": ignored} | overridden
 
 
 def new_run(case: Case, *, is_attended: bool = False, partner: str = ROBOT) -> Run:
     attempts = [Attempt() for _ in case.steps]
     edition = Edition("essai", "a" * 64, "b" * 64)
-    run = Run("r1", EDITOR, partner, "v", "v3", edition, 0, case, attempts, NOW, 60.0, is_attended, people=["Marie"])
+    run = Run(
+        "r1",
+        EDITOR,
+        partner,
+        "v",
+        "v3",
+        edition,
+        0,
+        case,
+        attempts,
+        NOW,
+        60.0,
+        is_attended,
+        people=["Marie"],
+    )
     run.health_side = tuple(each for each in (EDITOR, partner) if each.startswith("fr.health."))
     return run
 
@@ -73,7 +114,14 @@ def new_run(case: Case, *, is_attended: bool = False, partner: str = ROBOT) -> R
 def case_of(*steps: tuple[str, str], **more: Any) -> Case:
     """Return a case of (type, story) steps. `more` goes to each step."""
     made = [
-        Step(f"{at:02d}", side, "f", model=stories.cards()[name]["model"], content=_content(name), **more)  # type: ignore[arg-type]
+        Step(
+            f"{at:02d}",
+            side,
+            "f",
+            model=stories.cards()[name]["model"],
+            content=_content(name),
+            **more,
+        )  # type: ignore[arg-type]
         for at, (side, name) in enumerate(steps, 1)
     ]
     return Case("15-15", "Essai", "", tuple(made))
@@ -84,7 +132,8 @@ def _content(name: str) -> dict[str, Any]:
 
 
 def send(run: Run, at: int, now: float = 0.0) -> dict[str, Any] | None:
-    """Begin a step, as the runner does. Return what the robot sends in it, under the id `robot_<at>`."""
+    """Begin a step, as the runner does. Return what the robot sends in it, under the id
+    `robot_<at>`."""
     content = rules.begin(run, at, now or NOW)
     if content is not None:
         run.attempts[at].message_ids = [f"robot_{at}"]
@@ -93,7 +142,11 @@ def send(run: Run, at: int, now: float = 0.0) -> dict[str, Any] | None:
 
 
 def envelope_of(
-    distribution_id: str, content: dict[str, Any], now: float = NOW, kind: str = "", status: str = "Actual"
+    distribution_id: str,
+    content: dict[str, Any],
+    now: float = NOW,
+    kind: str = "",
+    status: str = "Actual",
 ) -> dict[str, Any]:
     """Return a whole message of the editor, by default with the usual kind of its model."""
     kind = kind or stories.KIND_OF_ROOT.get(next(iter(content)), "Report")
@@ -112,7 +165,12 @@ def take_whole(run: Run, envelope: dict[str, Any], now: float = NOW) -> int | No
 
 
 def take(
-    run: Run, distribution_id: str, content: dict[str, Any], now: float = NOW, kind: str = "", status: str = "Actual"
+    run: Run,
+    distribution_id: str,
+    content: dict[str, Any],
+    now: float = NOW,
+    kind: str = "",
+    status: str = "Actual",
 ) -> int | None:
     """Hand a use case of the editor to a run, in a right envelope."""
     return take_whole(run, envelope_of(distribution_id, content, now, kind, status), now)
@@ -121,7 +179,9 @@ def take(
 def report_of(*runs: Run, lang: Lang = "fr") -> view.View:
     """Return the JSON report of some runs."""
     issued = confirmation_of(runs, len(runs), "fr.health.hub", NOW)
-    return view.summarise([view.describe(run, MODELS, lang) for run in runs], issued, "https://hub.example")
+    return view.summarise(
+        [view.describe(run, MODELS, lang) for run in runs], issued, "https://hub.example"
+    )
 
 
 def acknowledge(run: Run, about: str, kind: str = "Ack", **more: Any) -> None:

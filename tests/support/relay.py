@@ -1,4 +1,5 @@
-"""A TCP relay on loopback whose connections a test can cut or silence: what was under way is lost."""
+"""A TCP relay on loopback whose connections a test can cut or silence: what was under way is
+lost."""
 
 import contextlib
 import socket
@@ -12,11 +13,14 @@ _RESET = struct.pack("ii", 1, 0)
 class Relay:
     """Leave it by `with`. `target` may be set after the first connection was refused."""
 
-    def __init__(self, host: str = "127.0.0.1", port: int = 0, target_host: str = "127.0.0.1") -> None:
+    def __init__(
+        self, host: str = "127.0.0.1", port: int = 0, target_host: str = "127.0.0.1"
+    ) -> None:
         self.target = 0
         self._target_host = target_host
         self.is_silent = False
-        """Once True, nothing passes in either direction, not even the end of a connection, as with a frozen machine."""
+        """Once True, nothing passes in either direction, not even the end of a connection, as with
+        a frozen machine."""
         self.cuts = 0
         """Connections that were cut."""
         self._listener = socket.create_server((host, port))

@@ -1,4 +1,5 @@
-"""JSON in which a field stands twice, and what readers make of it: most take the last one, some the first."""
+"""JSON in which a field stands twice, and what readers make of it: most take the last one, some the
+first."""
 
 import json
 from collections.abc import Iterator
@@ -17,8 +18,11 @@ def places(value: Any, at: Place = ()) -> Iterator[Place]:
             yield from places(inside, (*at, key))
 
 
-def doubled(value: Any, place: Place, again: Any, *, escaped: bool = False, first: bool = False) -> bytes:
-    """The JSON of `value` with a second field at `place`, whose value is `again`; `first`: before all others."""
+def doubled(
+    value: Any, place: Place, again: Any, *, escaped: bool = False, first: bool = False
+) -> bytes:
+    """The JSON of `value` with a second field at `place`, whose value is `again`; `first`: before
+    all others."""
     value = json.loads(json.dumps(value))
     around: Any = value
     for key in place[:-1]:
@@ -32,8 +36,11 @@ def doubled(value: Any, place: Place, again: Any, *, escaped: bool = False, firs
 
 
 def judged_by(body: bytes, *, first: bool) -> tuple[Any, ...]:
-    """What a message is judged by, as a reader sees it who takes the first, or the last, of two fields."""
-    value = json.loads(body, object_pairs_hook=lambda pairs: dict(reversed(pairs) if first else pairs))
+    """What a message is judged by, as a reader sees it who takes the first, or the last, of two
+    fields."""
+    value = json.loads(
+        body, object_pairs_hook=lambda pairs: dict(reversed(pairs) if first else pairs)
+    )
     content = value.pop("content")
     messages = [element["jsonContent"]["embeddedJsonContent"]["message"] for element in content]
     return value, [sorted(message) for message in messages]

@@ -32,18 +32,30 @@ def signed(
     hours: float = 8000,
     key: Key | None = None,
 ) -> Signer:
-    """Make a certificate that names these distribution points, and ends in so many hours. `by` None: a root."""
+    """Make a certificate that names these distribution points, and ends in so many hours. `by`
+    None: a root."""
     key, ends = key or new_key(), datetime.now(UTC) + timedelta(hours=hours)
     name = x509.Name.from_rfc4514_string(subject) if isinstance(subject, str) else subject
     issuer, issuers_key = (by.certificate.subject, by.key) if by else (name, key)
     serial, is_authority = x509.random_serial_number(), is_authority or by is None
-    builder = x509.CertificateBuilder(issuer, name, key.public_key(), serial, ends - timedelta(days=365), ends)
+    builder = x509.CertificateBuilder(
+        issuer, name, key.public_key(), serial, ends - timedelta(days=365), ends
+    )
     builder = builder.add_extension(x509.BasicConstraints(is_authority, None), critical=True)
-    usage = x509.KeyUsage(True, False, False, False, False, is_authority, is_authority, False, False)
+    usage = x509.KeyUsage(
+        True, False, False, False, False, is_authority, is_authority, False, False
+    )
     builder = builder.add_extension(usage, critical=True)
-    builder = builder.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(issuers_key.public_key()), False)
-    builder = builder.add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
-    if points := [x509.DistributionPoint([x509.UniformResourceIdentifier(url)], None, None, None) for url in urls]:
+    builder = builder.add_extension(
+        x509.AuthorityKeyIdentifier.from_issuer_public_key(issuers_key.public_key()), False
+    )
+    builder = builder.add_extension(
+        x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False
+    )
+    if points := [
+        x509.DistributionPoint([x509.UniformResourceIdentifier(url)], None, None, None)
+        for url in urls
+    ]:
         builder = builder.add_extension(x509.CRLDistributionPoints(points), critical=False)
     return Signer(builder.sign(issuers_key, hashes.SHA256()), key)
 
@@ -53,14 +65,22 @@ def ends_of(signer: Signer) -> float:
 
 
 def made_list(
-    signer: Signer, from_hours: float, to_hours: float, *extensions: x509.ExtensionType, revoked: Iterable[Signer] = ()
+    signer: Signer,
+    from_hours: float,
+    to_hours: float,
+    *extensions: x509.ExtensionType,
+    revoked: Iterable[Signer] = (),
 ) -> bytes:
     """Make a list in DER, valid between so many hours from now."""
     first, last = (datetime.now(UTC) + timedelta(hours=hours) for hours in (from_hours, to_hours))
     builder = x509.CertificateRevocationListBuilder(signer.certificate.subject, first, last)
-    builder = builder.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key()), False)
+    builder = builder.add_extension(
+        x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key()), False
+    )
     for extension in extensions:
-        builder = builder.add_extension(extension, critical=not isinstance(extension, x509.CRLNumber))
+        builder = builder.add_extension(
+            extension, critical=not isinstance(extension, x509.CRLNumber)
+        )
     for each in revoked:
         builder = builder.add_revoked_certificate(
             x509.RevokedCertificateBuilder(each.certificate.serial_number, first).build()

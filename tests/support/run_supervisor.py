@@ -22,7 +22,11 @@ def main() -> int:
     log = EventLog(sys.argv[2])
     supervisor = Supervisor(rules, log)
     metrics = SupervisorMetrics(lambda: supervisor.status, lambda: log.lost_lines, "0.0")
-    health.serve(router_routes(registry_of(metrics, supervisor.metrics), lambda: supervisor.status, lambda: report([])))
+    health.serve(
+        router_routes(
+            registry_of(metrics, supervisor.metrics), lambda: supervisor.status, lambda: report([])
+        )
+    )
     print(health.port, flush=True)
     try:
         return supervisor.run()

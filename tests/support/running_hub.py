@@ -32,8 +32,15 @@ class RunningHub:
         self.folder = folder
         self.journal = folder / "journal"
         self.log = folder / "log"
-        times = {"startup_seconds": 20.0, "heartbeat_timeout_seconds": 2.0, "drain_seconds": 5.0, "grace_seconds": 0.5}
-        self.plan = Supervision(**({"workers": 2, "worker_module": "tests.support.fake_worker"} | times | plan))
+        times = {
+            "startup_seconds": 20.0,
+            "heartbeat_timeout_seconds": 2.0,
+            "drain_seconds": 5.0,
+            "grace_seconds": 0.5,
+        }
+        self.plan = Supervision(
+            **({"workers": 2, "worker_module": "tests.support.fake_worker"} | times | plan)
+        )
         command = [sys.executable, "-m", "tests.support.run_supervisor"]
         with (folder / "stderr").open("wb") as stderr:
             self.process = subprocess.Popen(
@@ -61,7 +68,10 @@ class RunningHub:
     def facts(self) -> list[tuple[int, int, str]]:
         """(worker, pid, word) as the workers wrote them."""
         lines = self.journal.read_text().splitlines() if self.journal.exists() else []
-        return [(int(index), int(pid), word) for index, pid, word in (line.split(" ", 2) for line in lines)]
+        return [
+            (int(index), int(pid), word)
+            for index, pid, word in (line.split(" ", 2) for line in lines)
+        ]
 
     def words(self, index: int) -> list[str]:
         return [word for who, _, word in self.facts() if who == index]

@@ -8,7 +8,8 @@ from cli import app as command_line
 
 
 class Shell:
-    """`shell("clients", "list")`: exit code, lines of output, and what was said on standard error."""
+    """`shell("clients", "list")`: exit code, lines of output, and what was said on standard
+    error."""
 
     def __init__(self, folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
         self.folder, self._capsys = folder, capsys

@@ -1,4 +1,5 @@
-"""An operator's folder for a hub on a real broker: a configuration, a `clients.toml`, and commands."""
+"""An operator's folder for a hub on a real broker: a configuration, a `clients.toml`, and
+commands."""
 
 from pathlib import Path
 
@@ -23,16 +24,24 @@ class Site(Shell):
     """Leave it by `close`: its vhosts go, and all users whose names begin as `prefix`."""
 
     def __init__(
-        self, cluster: LocalCluster, folder: Path, capsys: pytest.CaptureFixture[str], prefix: str, *vhosts: str
+        self,
+        cluster: LocalCluster,
+        folder: Path,
+        capsys: pytest.CaptureFixture[str],
+        prefix: str,
+        *vhosts: str,
     ) -> None:
         super().__init__(folder, capsys)
         self.prefix, self.vhosts = prefix, vhosts
         self.own_vhost = f"{vhosts[0]}-hub"
-        self.file = cluster.write_config(folder / "hubex.toml", hub={"vhost": self.own_vhost}, topology=SMALL)
+        self.file = cluster.write_config(
+            folder / "hubex.toml", hub={"vhost": self.own_vhost}, topology=SMALL
+        )
         self.write()
 
     def write(self, *ids: str) -> None:
-        """Write a directory that was never applied: these clients on all vhosts. They receive on the first."""
+        """Write a directory that was never applied: these clients on all vhosts. They receive on
+        the first."""
         self.directory.unlink(missing_ok=True)
         receives = self.vhosts[:1] if len(self.vhosts) > 1 else ()
         clients = [Client(each, vhosts=self.vhosts, receives=receives) for each in ids]
@@ -76,7 +85,11 @@ class Site(Shell):
     def rights(self, client: str) -> dict[str, str]:
         """Of a client, by vhost: what it may read."""
         all_rights = self.api.get("permissions")
-        return {right["vhost"]: right["read"] for right in all_rights if right["user"] == self.prefix + client}
+        return {
+            right["vhost"]: right["read"]
+            for right in all_rights
+            if right["user"] == self.prefix + client
+        }
 
     def queues(self) -> set[str]:
         """Those of its clients, less the prefix."""
@@ -85,7 +98,10 @@ class Site(Shell):
 
     def close(self) -> None:
         api = self.api
-        for vhost in {vhost["name"] for vhost in api.get("vhosts")} & {*self.vhosts, self.own_vhost}:
+        for vhost in {vhost["name"] for vhost in api.get("vhosts")} & {
+            *self.vhosts,
+            self.own_vhost,
+        }:
             api.delete("vhosts", vhost)
         for user in api.get("users"):
             if user["name"].startswith(self.prefix):

@@ -6,14 +6,18 @@ from contextlib import contextmanager
 from typing import TypeVar
 
 PATIENCE_SECONDS = 60.0
-"""A busy machine takes ten times as long as an idle one. Whoever passes waits no longer than it takes."""
+"""A busy machine takes ten times as long as an idle one. Whoever passes waits no longer than it
+takes."""
 STALL_CPU_SECONDS = 5.0
-"""Twenty times the cost of the worst message. Quadratic work on an input of a mebibyte takes minutes."""
+"""Twenty times the cost of the worst message. Quadratic work on an input of a mebibyte takes
+minutes."""
 
 _T = TypeVar("_T")
 
 
-def wait_until(what: str, test: Callable[[], _T | None], patience_seconds: float = PATIENCE_SECONDS) -> _T:
+def wait_until(
+    what: str, test: Callable[[], _T | None], patience_seconds: float = PATIENCE_SECONDS
+) -> _T:
     """The first true value of `test`; an AssertionError that names `what` after the patience."""
     deadline = time.monotonic() + patience_seconds
     while not (value := test()):
@@ -24,7 +28,8 @@ def wait_until(what: str, test: Callable[[], _T | None], patience_seconds: float
 
 @contextmanager
 def no_stall(what: object = "") -> Iterator[None]:
-    """Fail if the block uses more than `STALL_CPU_SECONDS`. Give it an input large enough to show a stall."""
+    """Fail if the block uses more than `STALL_CPU_SECONDS`. Give it an input large enough to show a
+    stall."""
     began = time.process_time()
     yield
     used_seconds = time.process_time() - began

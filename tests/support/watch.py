@@ -14,20 +14,37 @@ from watch.api import ClientStatus, EventsError, IndexedEvent, WatchClient
 
 
 class Watch:
-    """A `hubex watch`. One with a `name` is another watch of the same hub, with a file and a port of its own.
+    """A `hubex watch`. One with a `name` is another watch of the same hub, with a file and a port
+    of its own.
 
-    `within` is a command that runs it and is replaced by it. `sabotage` names a fault of tests/support/sabotage/watch.
+    `within` is a command that runs it and is replaced by it. `sabotage` names a fault of
+    tests/support/sabotage/watch.
     """
 
-    def __init__(self, hub: Hub, name: str = "", *, within: Sequence[str] = (), sabotage: str = "") -> None:
+    def __init__(
+        self, hub: Hub, name: str = "", *, within: Sequence[str] = (), sabotage: str = ""
+    ) -> None:
         self._hub = hub
-        own = {"HUBEX_WATCH__FILE": str(hub.folder / f"{name}.sqlite"), "HUBEX_WATCH__PORT": str(free_port())}
+        own = {
+            "HUBEX_WATCH__FILE": str(hub.folder / f"{name}.sqlite"),
+            "HUBEX_WATCH__PORT": str(free_port()),
+        }
         own = own if name else {}
         settings = load_config(hub.config, own).watch
         self.port, self.token, self.file = settings.port, settings.pages_secret(), settings.file
         self.api = WatchClient(settings)
-        program = (sys.executable, "-m", "tests.support.sabotage.watch", sabotage) if sabotage else HUBEX
-        self._command = [*within, "env", *map("=".join, own.items()), *program, "watch", "--config", str(hub.config)]
+        program = (
+            (sys.executable, "-m", "tests.support.sabotage.watch", sabotage) if sabotage else HUBEX
+        )
+        self._command = [
+            *within,
+            "env",
+            *map("=".join, own.items()),
+            *program,
+            "watch",
+            "--config",
+            str(hub.config),
+        ]
         self.process: subprocess.Popen[bytes] | None = None
 
     def __enter__(self) -> "Watch":
@@ -72,18 +89,33 @@ class Watch:
 
     def verdicts(self) -> list[ClientStatus]:
         """Return its verdicts; none while it does not answer or hear. It must not have crashed."""
-        assert self.process is None or (self.process.poll() or 0) <= 0, f"the watch has ended\n{self._hub.tail()}"
+        assert self.process is None or (self.process.poll() or 0) <= 0, (
+            f"the watch has ended\n{self._hub.tail()}"
+        )
         try:
             return self.api.summary().verdicts
         except EventsError:
             return []
 
-    def wait_verdict(self, client: str, reason: Reason | None = None, **counts: int) -> ClientStatus:
+    def wait_verdict(
+        self, client: str, reason: Reason | None = None, **counts: int
+    ) -> ClientStatus:
         """Wait for a verdict on a client with this reason and these values of its fields."""
 
         def find() -> ClientStatus | None:
-            fitting = (each for each in self.verdicts() if each.client == client and reason in (None, each.reason))
-            return next((each for each in fitting if all(getattr(each, name) == counts[name] for name in counts)), None)
+            fitting = (
+                each
+                for each in self.verdicts()
+                if each.client == client and reason in (None, each.reason)
+            )
+            return next(
+                (
+                    each
+                    for each in fitting
+                    if all(getattr(each, name) == counts[name] for name in counts)
+                ),
+                None,
+            )
 
         try:
             return wait_until(f"{client} is {reason or 'judged'} with {counts}", find)
@@ -103,7 +135,8 @@ class Watch:
 
 
 def health_of(hub: Hub, kind: str) -> str:
-    """Return what health says of its parts of a kind: "UP", what is wrong with them, or "" if it has none."""
+    """Return what health says of its parts of a kind: "UP", what is wrong with them, or "" if it
+    has none."""
     parts = [part for part in json.loads(hub.get("/health")[1])["parts"] if part["kind"] == kind]
     wrong = "; ".join(f"{part['health']} {part['why']}" for part in parts if part["health"] != "UP")
     return wrong or "UP" * bool(parts)

@@ -28,7 +28,9 @@ def _schema_of(pack: Pack) -> etree.XMLSchema:
     made = files(pack)
     parser = etree.XMLParser(no_network=True)
     parser.resolvers.add(_Files(made))
-    return etree.XMLSchema(etree.fromstring(made["main.xsd"].encode(), parser, base_url="memory:/main.xsd"))
+    return etree.XMLSchema(
+        etree.fromstring(made["main.xsd"].encode(), parser, base_url="memory:/main.xsd")
+    )
 
 
 class _Files(etree.Resolver):

@@ -1,4 +1,5 @@
-"""The judge of the model test: it is independent of the hub, and each of its invariants can fail."""
+"""The judge of the model test: it is independent of the hub, and each of its invariants can
+fail."""
 
 import subprocess
 import sys
@@ -31,15 +32,22 @@ INBOX_OF_B, INBOX_OF_SDIS = Inbox(B, "v3", "message"), Inbox(SDIS, "fire", "mess
 INFO_OF_A = Inbox(A, "v2", "info")
 
 
-def send(ledger: Ledger, client: str = A, to: str = B, use_case: str = "RS-EDA", *facts: str) -> Sent:
+def send(
+    ledger: Ledger, client: str = A, to: str = B, use_case: str = "RS-EDA", *facts: str
+) -> Sent:
     identifier = str(len(ledger.sent))
     ledger.confirmed(Message(client, "v2", to, use_case), identifier, facts)
     return ledger.sent[identifier]
 
 
 def test_the_test_oracle_imports_no_hub_code() -> None:
-    code = "import sys, tests.support.model.words; print(*{name.partition('.')[0] for name in sys.modules})"
-    done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
+    code = (
+        "import sys, tests.support.model.words; "
+        "print(*{name.partition('.')[0] for name in sys.modules})"
+    )
+    done = subprocess.run(
+        [sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True
+    )
     assert {name for name in done.stdout.split() if (ROOT / name).is_dir()} == {"tests"}
 
 
@@ -75,14 +83,28 @@ def test_the_test_oracle_rejects_forbidden_deliveries_and_unjustified_refusals()
 def test_the_test_oracle_fails_when_patient_data_reaches_a_fire_partner_with_a_health_id() -> None:
     ledger = Ledger(FIRST)
     with pytest.raises(Violation, match="patient"):
-        ledger.read(send(ledger, A, NEXSIS), Inbox(NEXSIS, "fire", "message"), 0, "RC-EDA", CANARY, is_marked=False)
+        ledger.read(
+            send(ledger, A, NEXSIS),
+            Inbox(NEXSIS, "fire", "message"),
+            0,
+            "RC-EDA",
+            CANARY,
+            is_marked=False,
+        )
     assert send(Ledger(FIRST.moved(NEXSIS, "v2")), A, NEXSIS).inboxes == {}
 
 
-def test_the_test_oracle_expects_delivery_on_the_senders_vhost_if_the_recipient_reads_there() -> None:
+def test_the_test_oracle_expects_delivery_on_the_senders_vhost_if_the_recipient_reads_there() -> (
+    None
+):
     for receives in (("v2", "v3"), ("v3", "v2")):
         member = FIRST.moved(E, *receives).members[E]
-        assert [member.route(vhost) for vhost in ("v2", "v3", "fire", "gps")] == ["v2", "v3", receives[-1], None]
+        assert [member.route(vhost) for vhost in ("v2", "v3", "fire", "gps")] == [
+            "v2",
+            "v3",
+            receives[-1],
+            None,
+        ]
 
 
 def test_the_test_oracle_expects_a_declined_use_case_to_be_refused_after_conversion_too() -> None:
@@ -109,7 +131,9 @@ def test_the_test_oracle_requires_the_log_line_of_a_report_even_after_a_worker_k
     assert len(ledger.due([LOG])) == 1
 
 
-def test_the_test_oracle_fails_when_a_hub_report_is_only_logged_although_the_inbox_had_room() -> None:
+def test_the_test_oracle_fails_when_a_hub_report_is_only_logged_although_the_inbox_had_room() -> (
+    None
+):
     ledger = Ledger(FIRST)
     ledger.filled(Inbox(B, "v3", "info"))
     refused, case = send(ledger, A, "fr.health.nobody"), send(ledger)
@@ -126,7 +150,9 @@ def test_the_test_oracle_fails_when_a_hub_report_is_only_logged_although_the_inb
     assert (ledger.open(), ledger.unnoticed()) == ([case], [])
 
 
-def test_the_test_oracle_fails_when_a_client_report_is_only_logged_although_the_inbox_had_room() -> None:
+def test_the_test_oracle_fails_when_a_client_report_is_only_logged_although_the_inbox_had_room() -> (
+    None
+):
     ledger = Ledger(FIRST)
     ledger.filled(INFO_OF_A)
     for client, to in ((A, B), (C, A)):
@@ -148,14 +174,18 @@ def test_the_test_oracle_fails_when_the_hub_calls_a_nearly_empty_inbox_full() ->
     ledger.recorded(ledger.sent["799"], INBOX_FULL, 501, "")
 
 
-def test_the_test_oracle_fails_when_a_message_is_refused_for_quota_while_its_recipient_reads() -> None:
+def test_the_test_oracle_fails_when_a_message_is_refused_for_quota_while_its_recipient_reads() -> (
+    None
+):
     ledger = Ledger(FIRST)
     ledger.confirmed(Message(C, "v3", B, "RS-DR"), "large", (), 1024 * KIB)
     with pytest.raises(Violation, match="while its recipient reads"):
         ledger.reported(ledger.sent["large"], Inbox(C, "v3", "info"), 501, "reached your quota")
 
 
-def test_the_test_oracle_fails_when_a_client_is_refused_for_the_quota_that_another_has_used() -> None:
+def test_the_test_oracle_fails_when_a_client_is_refused_for_the_quota_that_another_has_used() -> (
+    None
+):
     ledger = Ledger(FIRST)
     ledger.stopped_reading(B)
     ledger.confirmed(Message(HOSTILE, "v3", B, "RS-DR"), "large", (), 1024 * KIB)
@@ -192,7 +222,14 @@ def test_the_test_oracle_requires_a_refused_error_report_to_be_parked() -> None:
 def test_the_test_oracle_rejects_a_delivery_that_lacks_the_sent_vehicle_status() -> None:
     ledger = Ledger(FIRST)
     with pytest.raises(Violation, match="swallowed"):
-        ledger.read(send(ledger, A, SDIS, "RS-RI", "08:42"), INBOX_OF_SDIS, 0, "RC-RI", "08:41", is_marked=False)
+        ledger.read(
+            send(ledger, A, SDIS, "RS-RI", "08:42"),
+            INBOX_OF_SDIS,
+            0,
+            "RC-RI",
+            "08:41",
+            is_marked=False,
+        )
 
 
 def test_the_test_oracle_fails_when_a_full_inbox_delays_an_unrelated_message() -> None:
@@ -208,7 +245,11 @@ def test_the_test_oracle_fails_when_a_full_inbox_delays_an_unrelated_message() -
 
 def test_the_test_oracle_expects_exactly_one_overdue_notice_for_an_unacknowledged_case() -> None:
     ledger = Ledger(FIRST)
-    case, untimed, declined = send(ledger), send(ledger, use_case="RS-RI"), send(ledger, SDIS, B, "RC-EDA")
+    case, untimed, declined = (
+        send(ledger),
+        send(ledger, use_case="RS-RI"),
+        send(ledger, SDIS, B, "RC-EDA"),
+    )
     assert ledger.unnoticed() == [case]
     for sent, inbox, is_final, invariant in (
         (untimed, INFO_OF_A, False, "deadline"),
@@ -264,7 +305,9 @@ class Scene:
         self.words.check_verdict(B, ["v3"], reason, overdue)
 
     def trace(self, outcome: str, state: str = "") -> None:
-        self.words.check_trace({"distribution_id": self.sent.id, "outcome": outcome, "state": state})
+        self.words.check_trace(
+            {"distribution_id": self.sent.id, "outcome": outcome, "state": state}
+        )
 
 
 Act = Callable[[Scene], None]
@@ -275,10 +318,16 @@ AWAY = f"{B} is not connected, at least since 1970-01-01 00:0"
     ("invariant", "say", "make_true"),
     [
         (NOTICE, lambda scene: scene.notice(f"{AWAY}1:40 UTC"), Scene.hang_up),
-        (NOTICE, lambda scene: scene.notice(f"{B} is connected and does not read its messages"), Scene.pause),
         (
             NOTICE,
-            lambda scene: scene.notice("The message is no longer in the inbox, and only an acknowledgement proves it"),
+            lambda scene: scene.notice(f"{B} is connected and does not read its messages"),
+            Scene.pause,
+        ),
+        (
+            NOTICE,
+            lambda scene: scene.notice(
+                "The message is no longer in the inbox, and only an acknowledgement proves it"
+            ),
             Scene.read,
         ),
         (LOSS, lambda scene: scene.words.check_loss(scene.sent, ""), Scene.restore),
@@ -286,7 +335,11 @@ AWAY = f"{B} is not connected, at least since 1970-01-01 00:0"
         (VERDICT, lambda scene: scene.verdict("not_reading"), Scene.pause),
         (VERDICT, lambda scene: scene.verdict("blocked"), Scene.block),
         (TRACE, lambda scene: scene.trace("acknowledged"), Scene.acknowledge),
-        (TRACE, lambda scene: scene.trace("delivered", "delivered: its inbox is empty"), Scene.acknowledge),
+        (
+            TRACE,
+            lambda scene: scene.trace("delivered", "delivered: its inbox is empty"),
+            Scene.acknowledge,
+        ),
         (TRACE, lambda scene: scene.trace("lost"), Scene.restore),
     ],
 )

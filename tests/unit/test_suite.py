@@ -37,26 +37,38 @@ def test_every_path_in_a_covers_marker_exists() -> None:
         if isinstance(node, ast.Call) and ast.unparse(node.func) == "pytest.mark.covers"
         for path in node.args
     ]
-    assert marks and [(file, path) for file, path in marks if not (TESTS.parent / path).exists()] == []
+    assert (
+        marks and [(file, path) for file, path in marks if not (TESTS.parent / path).exists()] == []
+    )
 
 
 @pytest.mark.parametrize(
     ("changed", "runs"),
-    [("router/amqp/reader.py", True), ("router/amqp2.py", False), ("tests/unit/test_suite.py", True)],
+    [
+        ("router/amqp/reader.py", True),
+        ("router/amqp2.py", False),
+        ("tests/unit/test_suite.py", True),
+    ],
 )
 def test_a_long_test_is_selected_when_its_covered_paths_or_its_own_file_change(
     request: pytest.FixtureRequest, changed: str, runs: bool
 ) -> None:
     assert is_quick(request.node) and not covers_any(request.node, [TESTS.parent / changed])
     request.node.add_marker(pytest.mark.covers("router/amqp"))
-    assert not is_for_landing(request.node) and covers_any(request.node, [TESTS.parent / changed]) is runs
+    assert (
+        not is_for_landing(request.node)
+        and covers_any(request.node, [TESTS.parent / changed]) is runs
+    )
 
 
 @pytest.mark.skipif(not shutil.which("git"), reason="there is no git")
 def test_the_since_option_finds_committed_edited_and_untracked_files(tmp_path: Path) -> None:
     script = """git init; touch same edited; git add .; git commit -m 1; git tag base
         touch committed; git add .; git commit -m 2; echo more >edited; touch new"""
-    git = 'git() { command git -c user.name=a -c user.email=a@example.org -c commit.gpgsign=false "$@"; }; '
+    git = (
+        "git() { command git -c user.name=a -c user.email=a@example.org -c "
+        'commit.gpgsign=false "$@"; }; '
+    )
     subprocess.run(["sh", "-ec", git + script], cwd=tmp_path, check=True, capture_output=True)
     assert {file.name for file in changed_since("base", tmp_path)} == {"committed", "edited", "new"}
     with pytest.raises(pytest.UsageError, match="--since nowhere"):
@@ -64,7 +76,10 @@ def test_the_since_option_finds_committed_edited_and_untracked_files(tmp_path: P
 
 
 def test_subprocesses_of_the_test_suite_have_the_default_sigint_handler() -> None:
-    code = "import signal, sys; sys.exit(signal.getsignal(signal.SIGINT) is not signal.default_int_handler)"
+    code = (
+        "import signal, sys; "
+        "sys.exit(signal.getsignal(signal.SIGINT) is not signal.default_int_handler)"
+    )
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0
 
 

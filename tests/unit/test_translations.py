@@ -1,4 +1,5 @@
-"""The French pages say what their English sources say (docs/how-to/contributors/change-the-documents.md)."""
+"""The French pages say what their English sources say
+(docs/how-to/contributors/change-the-documents.md)."""
 
 import hashlib
 import json
@@ -38,7 +39,8 @@ class Passage(NamedTuple):
 
 
 def sections(page: str) -> dict[str, str]:
-    """Return each section of a page by its anchor. A section ends at the next heading of any level."""
+    """Return each section of a page by its anchor. A section ends at the next heading of any
+    level."""
     text = (DOCS / page).read_text("utf-8")
     without_code = FENCE.sub(lambda found: " " * len(found[0]), text)
     headings = list(re.finditer(r"^#+ (.*)", without_code, re.MULTILINE))
@@ -62,7 +64,8 @@ def digest_of(english: str, french: str) -> str:
 
 
 def facts_in(text: str) -> Counter[str]:
-    """Count what no translation changes: blocks of code without their comments, code spans, and numbers."""
+    """Count what no translation changes: blocks of code without their comments, code spans, and
+    numbers."""
     blocks = [re.sub(r" +# .*", "", block) for block in FENCE.findall(text)]
     prose = re.sub(r"]\([^)]*\)", "]", " ".join(FENCE.sub("", text).split()))
     return Counter([*blocks, *re.findall(r"`[^`]+`|\d+", prose)])
@@ -73,20 +76,27 @@ def count_items(text: str) -> int:
 
 
 PASSAGES = list(passages())
-each_passage = pytest.mark.parametrize("passage", PASSAGES, ids=lambda each: f"{each.page}:{each.anchor}")
+each_passage = pytest.mark.parametrize(
+    "passage", PASSAGES, ids=lambda each: f"{each.page}:{each.anchor}"
+)
 
 
 @each_passage
-def test_a_french_passage_and_its_source_have_not_changed_since_they_were_compared(passage: Passage) -> None:
+def test_a_french_passage_and_its_source_have_not_changed_since_they_were_compared(
+    passage: Passage,
+) -> None:
     digest = digest_of(passage.english, passage.french)
     assert passage.digest == digest, (
-        f"docs/{passage.source}#{passage.anchor} or its French in docs/fr/{passage.page} has changed. "
+        f"docs/{passage.source}#{passage.anchor} or its French in docs/fr/{passage.page} "
+        "has changed. "
         f"Make both say the same, then replace {passage.digest} by {digest} in the French page."
     )
 
 
 @each_passage
-def test_a_french_passage_has_the_numbers_the_code_and_the_items_of_its_source(passage: Passage) -> None:
+def test_a_french_passage_has_the_numbers_the_code_and_the_items_of_its_source(
+    passage: Passage,
+) -> None:
     if passage.relation == "translates":
         assert facts_in(passage.french) == facts_in(passage.english)
         assert count_items(passage.french) == count_items(passage.english)
@@ -96,7 +106,9 @@ def test_a_french_passage_has_the_numbers_the_code_and_the_items_of_its_source(p
 
 @pytest.mark.parametrize("source", WHOLLY_TRANSLATED)
 def test_each_section_of_an_editors_page_has_a_translation(source: str) -> None:
-    translated = {each.anchor for each in PASSAGES if each.source == source and each.relation == "translates"}
+    translated = {
+        each.anchor for each in PASSAGES if each.source == source and each.relation == "translates"
+    }
     assert translated == set(sections(source))
 
 
@@ -109,6 +121,8 @@ def test_the_digest_changes_with_a_word_of_either_language_and_not_with_a_line_b
 
 def test_the_messages_of_the_french_walk_through_are_valid() -> None:
     blocks = FENCE.findall((DOCS / "fr/echange.md").read_text("utf-8"))
-    case, acknowledgement = (block.removeprefix("```json").removesuffix("```").encode() for block in blocks)
+    case, acknowledgement = (
+        block.removeprefix("```json").removesuffix("```").encode() for block in blocks
+    )
     assert pack().check_message(case) == pack().check_message(acknowledgement) == ()
     assert json.loads(case)["distributionID"].encode() in acknowledgement

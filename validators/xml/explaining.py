@@ -1,7 +1,8 @@
 """The slow XML reader: it reads as much of a tree as it can and reports every XML-specific fault.
 
-Other faults are preserved in the JSON for the pack's checks to find: an invalid number stays a string, and an element
-that must not repeat becomes a list. Elements reported as unknown are dropped.
+Other faults are preserved in the JSON for the pack's checks to find: an invalid number stays a
+string, and an element that must not repeat becomes a list. Elements reported as unknown are
+dropped.
 """
 
 from collections import Counter
@@ -16,7 +17,8 @@ from validators.xml.parsing import Parsed
 from validators.xml.tables import EXTENSION, EXTENSION_NAMESPACE, XLINK, XLINK_TYPE, Class, Slot
 
 _HINTS = frozenset(
-    f"{{http://www.w3.org/2001/XMLSchema-instance}}{name}" for name in ("schemaLocation", "noNamespaceSchemaLocation")
+    f"{{http://www.w3.org/2001/XMLSchema-instance}}{name}"
+    for name in ("schemaLocation", "noNamespaceSchemaLocation")
 )
 """Attributes that every schema allows and that say nothing of the message."""
 
@@ -25,13 +27,17 @@ _LINK_TEXTS = frozenset(f"{{{XLINK}}}{name}" for name in ("role", "title", "labe
 
 _NONE = frozenset[str]()
 _NAMED_LEVELS = 8
-"""A path names so many levels of free content. Whole paths would make megabytes of warnings of a small message."""
+"""A path names so many levels of free content. Whole paths would make megabytes of warnings of a
+small message."""
 
 Way = str | tuple["Way", str, int | None]
-"""The location of an element: a path, or (parent's location, field, index). It is formatted only for a fault."""
+"""The location of an element: a path, or (parent's location, field, index). It is formatted only
+for a fault."""
 
 
-def explain(parsed: Parsed, slot: Slot, path: str) -> tuple[Any, tuple[Fault, ...], tuple[Fault, ...]]:
+def explain(
+    parsed: Parsed, slot: Slot, path: str
+) -> tuple[Any, tuple[Fault, ...], tuple[Fault, ...]]:
     """Read a root element that matches `slot`; return its value, faults and warnings."""
     walk = _Walk(parsed.torn)
     value: Any = {}
@@ -59,12 +65,15 @@ class _Walk:
             self.warnings.append(Fault(_path(way), rule, expected, found))
 
     def namespace_of(self, element: etree._Element, slot: Slot, way: Way) -> str | None:
-        """Check the element's namespace. Return None if it is the slot's; otherwise report it and return it."""
+        """Check the element's namespace. Return None if it is the slot's; otherwise report it and
+        return it."""
         found = etree.QName(element).namespace or ""
         if found == slot.namespace:
             return None
         if found not in slot.aliases:
-            self.add(way, "namespace", slot.namespace, "another namespace" if found else "no namespace")
+            self.add(
+                way, "namespace", slot.namespace, "another namespace" if found else "no namespace"
+            )
         else:
             self.warn(way, "namespace_alias", slot.namespace, "alias")
         return found
@@ -94,14 +103,20 @@ class _Walk:
             self.add(way, "torn", "", "text")
         return element.text or ""
 
-    def _attributes(self, element: etree._Element, keys: Sequence[str | bytes], link: str | None, way: Way) -> None:
+    def _attributes(
+        self, element: etree._Element, keys: Sequence[str | bytes], link: str | None, way: Way
+    ) -> None:
         # Never `items()`: lxml looks each value up by its name, which is quadratic.
         allowed = f"xlink:type={link}" if link else ""
         for name in keys:
             if link is not None and name in _LINK_TEXTS:
                 self.warn((way, f"@{name!s}", None), LEFT_OUT, "", "attribute")
                 continue
-            known = name == XLINK_TYPE and link is not None and (element.get(name) or "").strip(BLANKS) == link
+            known = (
+                name == XLINK_TYPE
+                and link is not None
+                and (element.get(name) or "").strip(BLANKS) == link
+            )
             if not known and name not in _HINTS:
                 self.add((way, f"@{name!s}", None), "attribute", allowed, "attribute")
 
@@ -110,10 +125,12 @@ class _Walk:
         if _has_text_between(element, children):
             self.add(way, "text", "", "text")
         out: dict[str, Any] = {}
-        last, last_name = -1, ""
+        last = -1
+        last_name = ""
         tags = [child.tag for child in children]
         names = [_local(tag) for tag in tags]
-        repeated, seen = _repeated(names), Counter[str]()
+        repeated = _repeated(names)
+        seen = Counter[str]()
         for child, tag, local in zip(children, tags, names, strict=True):
             slot = made.by_element.get(local)
             many = local in repeated or (slot is not None and slot.many)
@@ -126,7 +143,8 @@ class _Walk:
                 if place < last:
                     self.add((way, local, index), "order", last_name, "element")
                 else:
-                    last, last_name = place, local
+                    last = place
+                    last_name = local
                 self.warn((way, local, index), LEFT_OUT, "", "element")
                 continue
             if slot is None:
@@ -136,7 +154,8 @@ class _Walk:
             if slot.position < last:
                 self.add(where, "order", last_name, "element")
             else:
-                last, last_name = slot.position, slot.element
+                last = slot.position
+                last_name = slot.element
             child_read_as: str | None = None
             if made.by_tag.get(tag) is not slot:
                 inherited = slot.namespace == made.namespace and _namespace(tag) == read_as
@@ -160,31 +179,46 @@ class _Walk:
             if slot.name in out and slot.namespace == made.namespace and slot.name not in cases:
                 self.add((way, slot.name, None), "unknown", ", ".join(sorted(cases)), "element")
 
-    def _open(self, element: etree._Element, lists: frozenset[str], way: Way, level: int = 0) -> Any:
-        """Read free content, dropping attributes, foreign namespaces and text between elements with a warning."""
+    def _open(
+        self, element: etree._Element, lists: frozenset[str], way: Way, level: int = 0
+    ) -> Any:
+        """Read free content, dropping attributes, foreign namespaces and text between elements with
+        a warning."""
         children = list(element)
         if level and _has_text_between(element, children):
             self.warn(way, LEFT_OUT, "", "text")
         out: dict[str, Any] = {}
         tags = [child.tag for child in children]
         names = [_local(tag) for tag in tags]
-        repeated, own = _repeated(names), element.tag[: -len(_local(element.tag))]
+        repeated = _repeated(names)
+        own = element.tag[: -len(_local(element.tag))]
         for child, tag, name in zip(children, tags, names, strict=True):
             many = name in repeated or name in lists
-            where: Way = (way, name, len(out.get(name, ())) if many else None) if level < _NAMED_LEVELS else way
+            where: Way = (
+                (way, name, len(out.get(name, ())) if many else None)
+                if level < _NAMED_LEVELS
+                else way
+            )
             if tag != own + name:
                 self.warn(where, LEFT_OUT, "", "another namespace")
             if child.keys():
                 self.warn(where, LEFT_OUT, "", "attribute")
             _put(
-                out, name, many, self._open(child, _NONE, where, level + 1) if len(child) else self._text(child, where)
+                out,
+                name,
+                many,
+                self._open(child, _NONE, where, level + 1)
+                if len(child)
+                else self._text(child, where),
             )
         return out
 
 
 def _has_text_between(element: etree._Element, children: list[etree._Element]) -> bool:
     """Return whether there is non-blank text between the child elements."""
-    return any(text and text.strip(BLANKS) for text in (element.text, *[child.tail for child in children]))
+    return any(
+        text and text.strip(BLANKS) for text in (element.text, *[child.tail for child in children])
+    )
 
 
 def _repeated(names: list[str]) -> frozenset[str]:
@@ -206,7 +240,9 @@ def _path(way: Way) -> str:
     steps: list[str] = []
     while not isinstance(way, str):
         way, name, index = way
-        steps.append(("" if not name else field_path("", name)) + ("" if index is None else f"[{index}]"))
+        steps.append(
+            ("" if not name else field_path("", name)) + ("" if index is None else f"[{index}]")
+        )
     return way + "".join(reversed(steps))
 
 

@@ -18,7 +18,8 @@ from validators.xml.writing import MAX_WRITTEN_BYTES, Unwritable, Writer
 
 
 class XmlReading(msgspec.Struct, frozen=True):
-    """The result of reading XML. The message is valid if there are no `faults` and the pack accepts `json`.
+    """The result of reading XML. The message is valid if there are no `faults` and the pack accepts
+    `json`.
 
     `json` is as much as could be converted. `faults` and `warnings` are the XML-specific ones only.
     """
@@ -28,7 +29,8 @@ class XmlReading(msgspec.Struct, frozen=True):
     warnings: tuple[Fault, ...]
 
     def all_faults(self, judged: Sequence[Fault]) -> tuple[Fault, ...]:
-        """Return the XML faults followed by the pack's faults `judged`, without repeating a path and rule."""
+        """Return the XML faults followed by the pack's faults `judged`, without repeating a path
+        and rule."""
         named = {(fault.path, fault.rule) for fault in self.faults}
         return (*self.faults, *(fault for fault in judged if (fault.path, fault.rule) not in named))
 
@@ -36,16 +38,21 @@ class XmlReading(msgspec.Struct, frozen=True):
 class XmlForm:
     """Reads and writes the XML of a pack. Safe to share: nothing changes after it is made."""
 
-    def __init__(self, manifest: Manifest, envelope: Object, header: Object, cases: dict[str, Object]) -> None:
-        """Build the reader and the writer from the root classes of the envelope, the header and each use case."""
+    def __init__(
+        self, manifest: Manifest, envelope: Object, header: Object, cases: dict[str, Object]
+    ) -> None:
+        """Build the reader and the writer from the root classes of the envelope, the header and
+        each use case."""
         tables = Tables(manifest, envelope, header, cases)
         self._root = tables.root
         self._cases = tables.cases
         slots = [tables.root, *tables.cases.values()]
-        self._reader, self._writer = QuickReader(slots), Writer(slots)
+        self._reader = QuickReader(slots)
+        self._writer = Writer(slots)
 
     def read_message(self, body: bytes) -> XmlReading:
-        """Read a whole message. Raises ContentFaults for malformed XML, a DOCTYPE or a wrong root element."""
+        """Read a whole message. Raises ContentFaults for malformed XML, a DOCTYPE or a wrong root
+        element."""
         parsed = parse(body, self._root.namespace)
         self._known(parsed.root, {self._root.element: self._root})
         return self._read(parsed, self._root, "$")
@@ -55,7 +62,9 @@ class XmlForm:
         parsed = parse(body)
         slot = self._known(parsed.root, self._cases)
         reading = self._read(parsed, slot, f"$.{slot.name}")
-        return msgspec.structs.replace(reading, json=b'{"%s":%s}' % (slot.name.encode(), reading.json))
+        return msgspec.structs.replace(
+            reading, json=b'{"%s":%s}' % (slot.name.encode(), reading.json)
+        )
 
     def write_message(self, body: bytes, max_bytes: int = MAX_WRITTEN_BYTES) -> bytes:
         """Convert a valid JSON message of this pack to XML. Raises Unwritable."""
@@ -86,5 +95,6 @@ class XmlForm:
             value, faults, warnings = explain(parsed, slot, path)
         try:
             return XmlReading(orjson.dumps(value), faults, warnings)
-        except orjson.JSONEncodeError:  # orjson writes 254 levels; with lists, 256 XML levels may need twice as many
+        except orjson.JSONEncodeError:
+            # Orjson writes 254 levels; with lists, 256 XML levels may need twice as many.
             return XmlReading(msgspec.json.encode(value), faults, warnings)

@@ -1,9 +1,10 @@
-"""Texts and values: XML Schema's lexical forms of numbers, booleans and date-times, and the characters that XML 1.0
-carries. The types are those of the published schemas: `decimal`, `int`, `boolean`, `dateTime`, `date`, `string`, and
-for the texts of the envelope `token`.
+"""Texts and values: XML Schema's lexical forms of numbers, booleans and date-times, and the
+characters that XML 1.0 carries. The types are those of the published schemas: `decimal`, `int`,
+`boolean`, `dateTime`, `date`, `string`, and for the texts of the envelope `token`.
 
-A text that is no number, boolean or date-time stays a text, so that the pack's own check names it. Blanks around these,
-and around a text of the envelope, are no part of them (`whiteSpace` collapse); every other text is taken as it stands.
+A text that is no number, boolean or date-time stays a text, so that the pack's own check names it.
+Blanks around these, and around a text of the envelope, are no part of them (`whiteSpace` collapse);
+every other text is taken as it stands.
 """
 
 import re
@@ -28,7 +29,9 @@ _NAME_START: Final = (
     "A-Z_a-z\u00c0-\u00d6\u00d8-\u00f6\u00f8-\u02ff\u0370-\u037d\u037f-\u1fff\u200c\u200d\u2070-\u218f"
     "\u2c00-\u2fef\u3001-\ud7ff\uf900-\ufdcf\ufdf0-\ufffd\U00010000-\U000effff"
 )
-is_name: Final = re.compile(f"[{_NAME_START}][{_NAME_START}0-9.\u00b7\u0300-\u036f\u203f\u2040-]*").fullmatch
+is_name: Final = re.compile(
+    f"[{_NAME_START}][{_NAME_START}0-9.\u00b7\u0300-\u036f\u203f\u2040-]*"
+).fullmatch
 """Whether a field's name can be an element's (XML 1.0 fifth edition, without the colon)."""
 
 
@@ -45,7 +48,8 @@ def is_int(value: int) -> bool:
 
 
 def number(text: str) -> int | float | str:
-    """Parse an `xs:decimal` (no exponent); return the text itself if it is invalid or too large for a double."""
+    """Parse an `xs:decimal` (no exponent); return the text itself if it is invalid or too large for
+    a double."""
     stripped = text.strip(BLANKS)
     if _INTEGER(stripped):
         value = int(stripped)
@@ -58,7 +62,8 @@ def number(text: str) -> int | float | str:
 
 
 def decimal(value: float) -> str:
-    """Format a number as `xs:decimal`. A float keeps its point, so that it is read back as a float."""
+    """Format a number as `xs:decimal`. A float keeps its point, so that it is read back as a
+    float."""
     text = repr(value)
     if "e" not in text:
         return text
@@ -67,7 +72,8 @@ def decimal(value: float) -> str:
 
 
 def date_time(text: str) -> str:
-    """Normalize an `xs:dateTime` to the national models' format; return the text itself if it is invalid."""
+    """Normalize an `xs:dateTime` to the national models' format; return the text itself if it is
+    invalid."""
     if len(text) == _MODEL_DATE_TIME_LENGTH and text[19] in "+-":
         return text
     stripped = text.strip(BLANKS)
@@ -90,7 +96,8 @@ def token(text: str) -> str:
 
 
 def language(text: str) -> str | None:
-    """Return the text as an `xs:language`, or None. `fr_FR`, which many libraries write, becomes `fr-FR`."""
+    """Return the text as an `xs:language`, or None. `fr_FR`, which many libraries write, becomes
+    `fr-FR`."""
     if _LANGUAGE(text):
         return text
     plain = text.replace("_", "-")
@@ -106,4 +113,6 @@ def escape(text: str) -> str | None:
     """Escape text for an element; return None if it has a character that XML 1.0 forbids."""
     if _FORBIDDEN(text) is not None:
         return None
-    return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;").replace("\r", "&#13;")
+    return (
+        text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;").replace("\r", "&#13;")
+    )

@@ -1,7 +1,7 @@
 """Parses XML safely: no DTD, no entities, no network, at most 256 levels (the parser's own limit).
 
-Comments and processing instructions are dropped, but text that continues after one is reported, because many readers
-stop there. A DOCTYPE is refused before the parser sees it.
+Comments and processing instructions are dropped, but text that continues after one is reported,
+because many readers stop there. A DOCTYPE is refused before the parser sees it.
 """
 
 import re
@@ -22,25 +22,30 @@ from validators.reading import (
 _PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(?:\s+|<\?.*?\?>|<!--.*?-->)*", re.DOTALL)
 _ENCODING: Final = re.compile(rb"(?:\xef\xbb\xbf)?<\?xml\s[^>]*?encoding\s*=\s*[\"']([^\"']*)[\"']")
 _READ_AS_UTF8: Final = (b"utf-8", b"utf8", b"us-ascii", b"utf-16")
-"""The declarations accepted on a UTF-8 body: Python writes `utf8`, and .NET writes `utf-16` even when it sends
-UTF-8."""
+"""The declarations accepted on a UTF-8 body: Python writes `utf8`, and .NET writes `utf-16` even
+when it sends UTF-8.
+"""
 BLANKS_FIRST: Final = "blanks"
 _LATE_DECLARATION: Final = re.compile(rb"(?:\xef\xbb\xbf)?\s+<\?xml\s").match
 _SURROGATE_REFERENCE: Final = re.compile(
-    rb"&#(?:x0{0,4}[dD][89a-fA-F][0-9a-fA-F]{2}|5529[6-9]|55[3-9]\d\d|56\d{3}|57[0-2]\d\d|573[0-3]\d|5734[0-3]);"
+    rb"&#(?:x0{0,4}[dD][89a-fA-F][0-9a-fA-F]{2}|5529[6-9]|55[3-9]\d\d|56\d{3}|57[0-2]\d\d|"
+    rb"573[0-3]\d|5734[0-3]);"
 ).search
 """A character reference from U+D800 to U+DFFF. XML forbids these, even in pairs."""
 MAX_NAMESPACE_BYTES: Final = 512
-"""lxml prefixes every element's name with its namespace, so a long one is costly. The models' longest has 45 bytes."""
+"""lxml prefixes every element's name with its namespace, so a long one is costly. The models'
+longest has 45 bytes."""
 _SPARE_BYTES: Final = 32 * 1024  # a shorter body costs about 20 ms at most, whatever its namespaces
 _LONG_NAMESPACE: Final = re.compile(
     # Runs in linear time: the repeated parts cannot start another match, and a quote ends one.
-    rb"xmlns(?::[^\s=<:]*)?\s*=\s*(?:\"[^\"<]{%d}|'[^'<]{%d})" % (MAX_NAMESPACE_BYTES + 1, MAX_NAMESPACE_BYTES + 1)
+    rb"xmlns(?::[^\s=<:]*)?\s*=\s*(?:\"[^\"<]{%d}|'[^'<]{%d})"
+    % (MAX_NAMESPACE_BYTES + 1, MAX_NAMESPACE_BYTES + 1)
 ).search
 
 
 class Parsed(NamedTuple):
-    """A parsed tree. `torn` are the elements whose text is interrupted, which some readers would truncate."""
+    """A parsed tree. `torn` are the elements whose text is interrupted, which some readers would
+    truncate."""
 
     root: etree._Element
     torn: frozenset[etree._Element] = frozenset()
@@ -70,8 +75,9 @@ _TORN: Final = etree.XPath(
     "preceding-sibling::comment() or preceding-sibling::processing-instruction()"
     " or (namespace-uri(..) = $envelope and preceding-sibling::text())]]"
 )
-"""Finds text that continues after a comment or processing instruction, and in the envelope also after CDATA. CDATA may
-split text elsewhere, since text that contains `]]>` needs two sections."""
+"""Finds text that continues after a comment or processing instruction, and in the envelope also
+after CDATA. CDATA may split text elsewhere, since text that contains `]]>` needs two sections.
+"""
 
 
 def parse(body: bytes, envelope: str = "") -> Parsed:
@@ -91,9 +97,11 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
     has_comment_cdata_or_doctype = b"!" in body and b"<!" in body
     if has_comment_cdata_or_doctype and _has_doctype(body):
         raise _refused("doctype", "XML without DOCTYPE", "bytes")
-    if b"\r" in body:  # line ends as XML 1.0 reads them (2.11); left to the parser, it would drop blanks before them
+    # Line ends as XML 1.0 reads them (2.11); left to the parser, it would drop blanks before them.
+    if b"\r" in body:
         body = body.replace(b"\r\n", b"\n").replace(b"\r", b"\n")
-    # Beside comments and CDATA the parser would take a text's own blanks for blanks between elements.
+    # Beside comments and CDATA the parser would take a text's own blanks for blanks between
+    # elements.
     split = has_comment_cdata_or_doctype or _has_processing_instruction(body)
     try:
         return _split(body, envelope) if split else Parsed(_tree(body, _PLAIN))
@@ -102,7 +110,10 @@ def parse(body: bytes, envelope: str = "") -> Parsed:
         if _LATE_DECLARATION(body) is not None:
             raise _refused("xml", "XML 1.0", BLANKS_FIRST) from None
         line, column = getattr(error, "position", (0, 0))
-        if getattr(error, "code", 0) == etree.ErrorTypes.ERR_INVALID_CHAR and _SURROGATE_REFERENCE(body) is not None:
+        if (
+            getattr(error, "code", 0) == etree.ErrorTypes.ERR_INVALID_CHAR
+            and _SURROGATE_REFERENCE(body) is not None
+        ):
             raise half_a_character(f"{line}:{column}") from None
         raise _refused("xml", "XML 1.0", f"{line}:{column}" if line else "bytes") from None
 
@@ -122,18 +133,22 @@ def _has_processing_instruction(body: bytes) -> bool:
 
 
 def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:
-    """Parse the body and refuse any namespace error. lxml alone overlooks one if a warning follows it."""
+    """Parse the body and refuse any namespace error. lxml alone overlooks one if a warning follows
+    it."""
     root = etree.fromstring(body, parser)
     if parser.error_log:
-        etree.fromstring(body, own := _parser(remove_blank_text=False))  # the log may have been another thread's
+        # The log may have been another thread's.
+        etree.fromstring(body, own := _parser(remove_blank_text=False))
         for error in own.error_log.filter_from_errors():
             raise _refused("xml", "XML 1.0", f"{error.line}:{error.column}")
     return root
 
 
 def _split(body: bytes, envelope: str) -> Parsed:
-    """Parse twice, with and without comments and CDATA, to find torn texts. Return the tree without them."""
-    root, whole = _tree(body, _EXACT), etree.fromstring(body, _WHOLE)
+    """Parse twice, with and without comments and CDATA, to find torn texts. Return the tree without
+    them."""
+    root = _tree(body, _EXACT)
+    whole = etree.fromstring(body, _WHOLE)
     torn = set(cast("list[etree._Element]", _TORN(whole, envelope=envelope)))
     if not torn:
         return Parsed(root)

@@ -1,7 +1,8 @@
-"""The fast XML reader: it turns a tree that matches the tables exactly into plain values, in one walk.
+"""The fast XML reader: it turns a tree that matches the tables exactly into plain values, in one
+walk.
 
-Anything unexpected raises `Irregular`, and the slow reader (`explaining`) starts over. Tests check that the slow reader
-gives the same value, without faults, for whatever this one accepts.
+Anything unexpected raises `Irregular`, and the slow reader (`explaining`) starts over. Tests check
+that the slow reader gives the same value, without faults, for whatever this one accepts.
 """
 
 from collections.abc import Callable, Iterable
@@ -15,7 +16,8 @@ from validators.xml.tables import XLINK_TYPE, Class, Convert, Slot
 
 Finish = Callable[[dict[str, Any]], Any]
 Entry = tuple[str, int, bool, Convert | None, Any, str | None, Finish | None]
-"""Field, position, whether it repeats, text converter, nested `Quick`, `xlink:type`, final transformation."""
+"""Field, position, whether it repeats, text converter, nested `Quick`, `xlink:type`, final
+transformation."""
 Quick = dict[str, Entry]
 """The entries of a class, by tag."""
 
@@ -89,7 +91,11 @@ def _read(element: etree._Element, table: Quick) -> dict[str, Any]:
 
 def _attributes_differ(element: etree._Element, link: str | None) -> bool:
     # Never `items()`: lxml looks each value up by its name, which is quadratic.
-    return element.keys() != [XLINK_TYPE] or element.get(XLINK_TYPE) != link if link else bool(element.keys())
+    return (
+        element.keys() != [XLINK_TYPE] or element.get(XLINK_TYPE) != link
+        if link
+        else bool(element.keys())
+    )
 
 
 def _finish(made: Class) -> Finish | None:

@@ -1,7 +1,8 @@
-"""A pack's elements, derived once from its nodes: which elements an element takes, in which order, and what each is.
+"""A pack's elements, derived once from its nodes: which elements an element takes, in which order,
+and what each is.
 
-Arrays are repeated elements. The envelope differs from its JSON in names and in one level: `content` holds a
-`contentObject` for each item of the JSON list (docs/protocol.md#formats).
+Arrays are repeated elements. The envelope differs from its JSON in names and in one level:
+`content` holds a `contentObject` for each item of the JSON list (docs/protocol.md#formats).
 """
 
 from collections.abc import Callable, Mapping
@@ -16,23 +17,50 @@ from validators.xml import lexical
 XLINK: Final = "http://www.w3.org/1999/xlink"
 XLINK_TYPE: Final = f"{{{XLINK}}}type"
 XML_NAMES: Final = {"jsonContent": "contentXML", "embeddedJsonContent": "embeddedXMLContent"}
-CONTENT, CONTENT_OBJECT, DESCRIPTOR, MESSAGE = "content", "contentObject", "descriptor", "message"
+CONTENT = "content"
+CONTENT_OBJECT = "contentObject"
+DESCRIPTOR = "descriptor"
+MESSAGE = "message"
 EXTENSION_NAMESPACE: Final = "urn:oasis:names:tc:emergency:edxl:extension:1.0"
 EXTENSION: Final = "extension"
 ENVELOPE_PARTS: Final[Mapping[str, tuple[str, ...]]] = {
     "edxlDistribution": (
-        *("distributionID", "senderID", "dateTimeSent", "dateTimeExpires", "distributionStatus", "distributionKind"),
+        *(
+            "distributionID",
+            "senderID",
+            "dateTimeSent",
+            "dateTimeExpires",
+            "distributionStatus",
+            "distributionKind",
+        ),
         *(EXTENSION, DESCRIPTOR, CONTENT, "other"),
     ),
     DESCRIPTOR: (
-        *("combinedConfidentiality", "language", "senderRole", "recipientRole", "keyword", "explicitAddress"),
-        *("targetAreas", "urgency", "severity", "certainty", "incidentID", "incidentDescription", "link", EXTENSION),
+        *(
+            "combinedConfidentiality",
+            "language",
+            "senderRole",
+            "recipientRole",
+            "keyword",
+            "explicitAddress",
+        ),
+        *(
+            "targetAreas",
+            "urgency",
+            "severity",
+            "certainty",
+            "incidentID",
+            "incidentDescription",
+            "link",
+            EXTENSION,
+        ),
     ),
     CONTENT: (CONTENT_OBJECT, "link"),
     CONTENT_OBJECT: ("contentDescriptor", "contentXML", "other"),
     "contentXML": ("keyXMLContent", "embeddedXMLContent"),
 }
-"""What EDXL-DE 2.0 takes in its elements, in their order. JSON has no place for most of it: it is not mapped."""
+"""What EDXL-DE 2.0 takes in its elements, in their order. JSON has no place for most of it: it is
+not mapped."""
 ERROR_NAMESPACES: Final = ("urn:emergency:",)
 """The namespace prefixes under which the national libraries 3.x write an error report."""
 SOURCE_MESSAGE: Final = "sourceMessage"
@@ -45,8 +73,8 @@ Convert = Callable[[str], Any]
 class Class:
     """The children that an XML element allows. `order` lists their slots in the required order.
 
-    An `open` class allows any child, and treats those in `lists` as lists even if there is only one. `unheaded` are the
-    use cases without a header, which must be the only child.
+    An `open` class allows any child, and treats those in `lists` as lists even if there is only
+    one. `unheaded` are the use cases without a header, which must be the only child.
     """
 
     namespace: str
@@ -57,7 +85,8 @@ class Class:
     lists: frozenset[str] = frozenset()
     unheaded: frozenset[str] = frozenset()
     parts: tuple[str, ...] = ()
-    """For an envelope element, all children that EDXL-DE allows, in order. Those without a slot are skipped."""
+    """For an envelope element, all children that EDXL-DE allows, in order. Those without a slot are
+    skipped."""
     wrapped: str | None = None
     """The field whose list is this element's whole value."""
 
@@ -100,12 +129,17 @@ class Slot:
 
 
 class Tables:
-    """The elements of a pack. `root`: the message's; `cases`: each use case's, by its root's name."""
+    """The elements of a pack. `root`: the message's; `cases`: each use case's, by its root's
+    name."""
 
-    def __init__(self, manifest: Manifest, envelope: Object, header: Object, cases: dict[str, Object]) -> None:
+    def __init__(
+        self, manifest: Manifest, envelope: Object, header: Object, cases: dict[str, Object]
+    ) -> None:
         self._made: dict[tuple[int, str, bool], Class] = {}
         self._manifest = manifest
-        self._lists = frozenset(name for name, node in envelope.fields.items() if isinstance(node, Array))
+        self._lists = frozenset(
+            name for name, node in envelope.fields.items() if isinstance(node, Array)
+        )
         self.cases = {
             case.root: self._slot(case.root, cases[case.root], case.namespace, len(header.fields))
             for case in manifest.use_cases
@@ -140,7 +174,8 @@ class Tables:
         if in_envelope and name == DESCRIPTOR:
             slot.link = "resource"
         elif in_envelope and name == MESSAGE:
-            slot.namespace, slot.inner = self._manifest.base_namespace, self._message
+            slot.namespace = self._manifest.base_namespace
+            slot.inner = self._message
             slot.aliases = self._manifest.namespace_aliases
         return slot
 
@@ -150,13 +185,16 @@ class Tables:
         item.name = CONTENT
         item.link = "resource"
         inner.add(item)
-        return Slot(CONTENT, CONTENT, namespace, position, False, None, inner, node, link="resource")
+        return Slot(
+            CONTENT, CONTENT, namespace, position, False, None, inner, node, link="resource"
+        )
 
     def _class(self, node: Object, namespace: str, name: str) -> Class:
         source = name == SOURCE_MESSAGE
         key = (id(node), namespace, source)
         if key not in self._made:
-            made = self._made[key] = Class(namespace)  # before its fields: a class may contain itself
+            # Before its fields: a class may contain itself.
+            made = self._made[key] = Class(namespace)
             if not node.fields and not node.closed:
                 made.open = True
                 made.lists = self._lists if source else frozenset()

@@ -1,8 +1,10 @@
-"""Writes a valid message as XML, with the order, namespaces and attributes of the tables. It drops nothing.
+"""Writes a valid message as XML, with the order, namespaces and attributes of the tables. It drops
+nothing.
 
-What XML cannot carry, or would give back as something else, is Unwritable: characters outside XML 1.0, names that are
-no XML names, empty lists, the free fields of open classes. Free content (`customContent`, `sourceMessage`) is carried
-whole, but has no types in XML: its numbers come back as texts, and a list of one as its item.
+What XML cannot carry, or would give back as something else, is Unwritable: characters outside XML
+1.0, names that are no XML names, empty lists, the free fields of open classes. Free content
+(`customContent`, `sourceMessage`) is carried whole, but has no types in XML: its numbers come back
+as texts, and a list of one as its item.
 """
 
 from collections.abc import Callable, Iterable
@@ -12,7 +14,15 @@ from xml.sax.saxutils import quoteattr
 from validators.dates import to_the_second
 from validators.faults import Fault, field_path, kind_of
 from validators.model import Boolean, Number, Text
-from validators.xml.lexical import MAX_TOKEN_LENGTH, decimal, escape, is_int, is_name, language, token
+from validators.xml.lexical import (
+    MAX_TOKEN_LENGTH,
+    decimal,
+    escape,
+    is_int,
+    is_name,
+    language,
+    token,
+)
 from validators.xml.tables import XLINK, Class, Slot
 
 DECLARATION: Final = '<?xml version="1.0" encoding="UTF-8"?>\n'
@@ -28,7 +38,8 @@ Entry = tuple[str, str, str, bool, Leaf | None, Content]
 
 
 class Unwritable(Exception):
-    """A message that XML cannot carry. `faults`: the place and why, never empty; no value is in it."""
+    """A message that XML cannot carry. `faults`: the place and why, never empty; no value is in
+    it."""
 
     def __init__(self, rule: str, expected: str, found: str) -> None:
         super().__init__(rule)
@@ -68,7 +79,8 @@ class Writer:
         out = [DECLARATION, start]
         content(value, out)
         out.append(end)
-        # Measure first: the items of a list share their tags, so a few pieces may join into gigabytes.
+        # Measure first: the items of a list share their tags, so a few pieces may join into
+        # gigabytes.
         if sum(map(len, out)) > max_bytes or len(written := "".join(out).encode()) > max_bytes:
             raise TooLong(max_bytes)
         return written
@@ -128,7 +140,8 @@ def _object(entries: list[Entry]) -> Content:
 
 
 def _alone(unheaded: frozenset[str], content: Content) -> Content:
-    """Wrap a message's writer so that it refuses other fields beside a use case without a header."""
+    """Wrap a message's writer so that it refuses other fields beside a use case without a
+    header."""
 
     def checked(value: Any, out: list[str]) -> None:
         if type(value) is dict and len(value) > 1 and not unheaded.isdisjoint(value):
@@ -149,7 +162,9 @@ def _wrapped(entries: list[Entry]) -> Content:
     return content
 
 
-def _list(items: Any, start: str, end: str, leaf: Leaf | None, inner: Content, out: list[str]) -> None:
+def _list(
+    items: Any, start: str, end: str, leaf: Leaf | None, inner: Content, out: list[str]
+) -> None:
     if type(items) is not list:
         raise Unwritable("type", "array", kind_of(items))
     if not items:
@@ -277,7 +292,12 @@ def _open(value: Any, out: list[str], level: int) -> None:
             raise
 
 
-_FREE_LEAVES: Final[dict[type, Leaf]] = {int: _number, float: _number, bool: _boolean, type(None): lambda value: ""}
+_FREE_LEAVES: Final[dict[type, Leaf]] = {
+    int: _number,
+    float: _number,
+    bool: _boolean,
+    type(None): lambda value: "",
+}
 
 
 def _open_field(start: str, end: str, value: Any, out: list[str], level: int) -> None:

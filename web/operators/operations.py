@@ -1,4 +1,5 @@
-"""The API of the pages about the whole hub: overview and search. Neither shows a message's content."""
+"""The API of the pages about the whole hub: overview and search. Neither shows a message's
+content."""
 
 import asyncio
 import time
@@ -30,14 +31,19 @@ async def overview(request: Request) -> Response:
 
 
 async def operations(request: Request) -> Response:
-    """Search the messages of all clients as `hubex trace` does, for operators only. `notes` say what is missing.
+    """Search the messages of all clients as `hubex trace` does, for operators only. `notes` say
+    what is missing.
 
-    `id` is a message's id, or else a client on either side. `from`, `to`, `model` and `state` filter the `since`
-    seconds before `until` (epoch seconds), of which the newest `most` events are read.
+    `id` is a message's id, or else a client on either side. `from`, `to`, `model` and `state`
+    filter the `since` seconds before `until` (epoch seconds), of which the newest `most` events are
+    read.
     """
     _require_operator(request)
-    asked, parties, notes = request.query_params, hub_of(request).parties, list[str]()
-    words, state = asked.get("id", "").strip(), asked.get("state", "")
+    asked = request.query_params
+    parties = hub_of(request).parties
+    notes = list[str]()
+    words = asked.get("id", "").strip()
+    state = asked.get("state", "")
     until_seconds = max(0.0, time.time() - number_of(request, "until", float("inf")))
     query = Query(
         sender=asked.get("from", ""),
@@ -49,27 +55,40 @@ async def operations(request: Request) -> Response:
         most=int(max(1, min(MOST_EVENTS, number_of(request, "most", MOST_EVENTS)))),
     )
     is_listed = bool(listed_ids(words, parties.content.listings))
-    is_client = " " in words or is_listed or any(is_named(words, client.id) for client in parties.content.clients)
+    is_client = (
+        " " in words
+        or is_listed
+        or any(is_named(words, client.id) for client in parties.content.clients)
+    )
     if words and not is_client:
         found = await asyncio.to_thread(_find_id, parties.config, words, notes)
     else:
         found = await asyncio.to_thread(_find_filtered, parties.config, query, state, notes)
-    return answer({"notes": notes, "messages": [_with_command(message) for message in reversed(found)]})
+    return answer(
+        {"notes": notes, "messages": [_with_command(message) for message in reversed(found)]}
+    )
 
 
 def _find_id(config: Config, identifier: str, notes: list[str]) -> list[Traced]:
     try:
         return by_id(config, identifier, notes.append)
     except EventsError as error:
-        raise ApiError(502, "Aucun journal ne peut être lu.", f"No log can be read: {error}") from None
+        raise ApiError(
+            502, "Aucun journal ne peut être lu.", f"No log can be read: {error}"
+        ) from None
 
 
 def _find_filtered(config: Config, query: Query, state: str, notes: list[str]) -> list[Traced]:
     try:
         found, cut = by_filters(config, query, state)
     except EventsError as error:
-        french = "La veille ne répond pas. Cette machine seulement : cherchez un identifiant, dans son journal."
-        raise ApiError(502, french, f"This machine only: search an id, in its log. ({error})") from None
+        french = (
+            "La veille ne répond pas. Cette machine seulement : cherchez un identifiant, "
+            "dans son journal."
+        )
+        raise ApiError(
+            502, french, f"This machine only: search an id, in its log. ({error})"
+        ) from None
     notes += filter(None, [cut])
     return found
 

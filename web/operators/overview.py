@@ -1,6 +1,8 @@
-"""The figures of the operators' first page, from a router's health, the watch, and the broker's queues.
+"""The figures of the operators' first page, from a router's health, the watch, and the broker's
+queues.
 
-They are cached for 2 s, however many pages are open. A broker that answers slowly is asked less often.
+They are cached for 2 s, however many pages are open. A broker that answers slowly is asked less
+often.
 """
 
 import threading
@@ -35,11 +37,14 @@ from web.shared.causes import (
 KEPT_SECONDS: Final = 2.0
 WATCH_TIMEOUT_SECONDS: Final = 3.0
 REST_FACTOR: Final = 10
-"""The broker is asked again after so many times as long as its last answer took: an open page must not load it."""
+"""The broker is asked again after so many times as long as its last answer took: an open page must
+not load it."""
 PROOF_SECONDS: Final = 60.0
-"""While this machine's router is down, a forwarded message proves for so long that another router works."""
+"""While this machine's router is down, a forwarded message proves for so long that another router
+works."""
 UNOBSERVED_SECONDS: Final = 10.0
-"""After a longer pause between two collections, this machine's router may have worked and gone down again."""
+"""After a longer pause between two collections, this machine's router may have worked and gone down
+again."""
 MOST_QUEUES: Final = 12
 """The longest ones: what a page can show."""
 
@@ -63,7 +68,8 @@ class WaitingQueue(Struct, frozen=True):
 
 
 class Figures(Struct, frozen=True):
-    """The answer of /api/overview. Times are epoch seconds. What is None is not known, and `causes` say why."""
+    """The answer of /api/overview. Times are epoch seconds. What is None is not known, and `causes`
+    say why."""
 
     at: float
     passing: Passing
@@ -84,7 +90,8 @@ class Overview:
     """Collects the figures. Thread-safe. `monitor` is None if no monitoring user is configured."""
 
     def __init__(self, config: Config, monitor: Monitor | None) -> None:
-        self._http, self._watch = config.http, WatchClient(config.watch, WATCH_TIMEOUT_SECONDS)
+        self._http = config.http
+        self._watch = WatchClient(config.watch, WATCH_TIMEOUT_SECONDS)
         self._monitor = monitor
         self._lock = threading.Lock()
         self._kept: Figures | None = None
@@ -106,19 +113,33 @@ class Overview:
             self._router_down_at = None
         if began >= self._broker_due_at:
             self._broker = self._ask_broker(content)
-            self._broker_due_at = began + (0 if self._broker.error else REST_FACTOR * (time.monotonic() - began))
+            self._broker_due_at = began + (
+                0 if self._broker.error else REST_FACTOR * (time.monotonic() - began)
+            )
         try:
             summary = self._watch.summary()
             watch_error = "" if summary.hears else NOT_HEARING
         except EventsError as error:
-            summary, watch_error = None, str(error)
+            summary = None
+            watch_error = str(error)
         broker = self._broker
         verdicts = summary.verdicts if summary and summary.hears else None
-        down = {(v, each.client) for each in verdicts or () if each.reason is Reason.LINK_DOWN for v in each.vhosts}
-        called_links = {link.name for link in content.links if link.sends and (link.vhost, link.client) in down}
+        down = {
+            (v, each.client)
+            for each in verdicts or ()
+            if each.reason is Reason.LINK_DOWN
+            for v in each.vhosts
+        }
+        called_links = {
+            link.name for link in content.links if link.sends and (link.vhost, link.client) in down
+        }
         report = fetch_health(self._http)
-        others_forward = self._others_forward(report, summary.last_forwarded_at if summary else None)
-        passing, causes = find_causes(report, broker, watch_error, called_links, others_forward=others_forward)
+        others_forward = self._others_forward(
+            report, summary.last_forwarded_at if summary else None
+        )
+        passing, causes = find_causes(
+            report, broker, watch_error, called_links, others_forward=others_forward
+        )
         is_broker_down = any(cause.kind == BROKER for cause in causes)
         is_known = not (broker.error or is_broker_down)
         if is_broker_down:
@@ -131,20 +152,28 @@ class Overview:
             time.time(),
             passing,
             causes,
-            None if verdicts is None else [each for each in verdicts if each.reason is not Reason.SERVED],
+            None
+            if verdicts is None
+            else [each for each in verdicts if each.reason is not Reason.SERVED],
             find_sender_calls(content, broker, days, time.time()),
             sum(day.unreported for day in days.values()) if summary else None,
             None if verdicts is None else sum(each.overdue for each in verdicts),
-            sum(queue.messages for queue in broker.queues if queue.name == PARKED) if is_known else None,
+            sum(queue.messages for queue in broker.queues if queue.name == PARKED)
+            if is_known
+            else None,
             summary.last_forwarded_at if summary else None,
             summary.minutes if summary else None,
-            [ClientRow(each.id, each.phone, of_client[each.id], days.get(each.id)) for each in content.clients],
+            [
+                ClientRow(each.id, each.phone, of_client[each.id], days.get(each.id))
+                for each in content.clients
+            ],
             summary.latency if summary else None,
             waiting(broker.queues) if is_known else None,
         )
 
     def _others_forward(self, report: HealthReport, last_forwarded_at: float | None) -> bool:
-        """Note since when this machine's router is down. Return whether a message was forwarded since, and lately."""
+        """Note since when this machine's router is down. Return whether a message was forwarded
+        since, and lately."""
         if not is_router_down(report):
             self._router_down_at = None
             return False
@@ -156,7 +185,9 @@ class Overview:
         if self._monitor is None:
             return BrokerView(error="monitor.password_file is not set")
         try:
-            queues = [queue for vhost in content.vhosts for queue in self._monitor.all_queues(vhost.name)]
+            queues = [
+                queue for vhost in content.vhosts for queue in self._monitor.all_queues(vhost.name)
+            ]
         except ManagementError as error:
             return BrokerView(error=str(error), is_unreachable=isinstance(error, Unreachable))
         return BrokerView(queues=tuple(queues))
@@ -168,6 +199,7 @@ def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:
         WaitingQueue(queue.name, queue.vhost, queue.messages, queue.consumers)
         for queue in queues
         # Probes expire after a second, and streams and copies wait for nobody.
-        if queue.messages and queue.name not in (PROBE, DIRECTORY, DIRECTORY_COPY, CASES, CASES_COPY, SANDBOX)
+        if queue.messages
+        and queue.name not in (PROBE, DIRECTORY, DIRECTORY_COPY, CASES, CASES_COPY, SANDBOX)
     ]
     return tuple(sorted(found, key=lambda queue: (-queue.messages, queue.name))[:MOST_QUEUES])

@@ -1,1 +1,2 @@
-"""The public annuaire and /health, in the national form (docs/reference/national.md#annuaire-and-health)."""
+"""The public annuaire and /health, in the national form
+(docs/reference/national.md#annuaire-and-health)."""

@@ -1,6 +1,7 @@
 """The entries of the annuaire, with the national hub's fields, and its OpenAPI document. Pure.
 
-An entry has an id, a name, a type and seven flags, and nothing else of the directory. No test client has one.
+An entry has an id, a name, a type and seven flags, and nothing else of the directory. No test
+client has one.
 """
 
 from collections.abc import Iterable
@@ -16,7 +17,10 @@ from router.core.directory.vhosts import FIRE
 CLIENTS_PATH: Final = "/annuaire/api/clients"
 PERIMETERS: Final[tuple[ListedPerimeter, ...]] = get_args(ListedPerimeter)
 INVALID_PERIMETER: Final = {"error": "Invalid perimeter", "valid_perimeters": PERIMETERS}
-_LISTED_AS: Final[dict[str, ListedPerimeter]] = {FIRE: "15-nexsis", **{name: name for name in PERIMETERS}}
+_LISTED_AS: Final[dict[str, ListedPerimeter]] = {
+    FIRE: "15-nexsis",
+    **{name: name for name in PERIMETERS},
+}
 """By the name of a vhost's perimeter, in small letters."""
 
 
@@ -30,7 +34,8 @@ class Entry(Struct, frozen=True):
 
 
 def entries_of(content: Content, hub_id: str) -> list[Entry]:
-    """Return the directory's listings, or else its clients. Leave out test clients, and the parties behind one."""
+    """Return the directory's listings, or else its clients. Leave out test clients, and the parties
+    behind one."""
     routes = content.routes(hub_id)
     return [
         Entry(each.id, each.name, each.type, {name: name in each.perimeters for name in PERIMETERS})
@@ -40,17 +45,25 @@ def entries_of(content: Content, hub_id: str) -> list[Entry]:
 
 
 def _listings_of_clients(content: Content) -> Iterable[Listing]:
-    """Yield each client with the perimeters in which it receives. A crossing does not count: it would offer every SDIS
-    to software that asks for the SAMUs.
+    """Yield each client with the perimeters in which it receives. A crossing does not count: it
+    would offer every SDIS to software that asks for the SAMUs.
 
-    A partner hub is no addressee. A blocked client is one still, and the public is not told of the block."""
+    A partner hub is no addressee. A blocked client is one still, and the public is not told of the
+    block.
+    """
     for client in content.clients:
         if not client.speaks_for:
-            own = (vhost.perimeter.lower() for vhost in content.vhosts if client.receives_on(vhost.name))
-            yield Listing(client.id, perimeters=tuple(_LISTED_AS[name] for name in own if name in _LISTED_AS))
+            own = (
+                vhost.perimeter.lower()
+                for vhost in content.vhosts
+                if client.receives_on(vhost.name)
+            )
+            yield Listing(
+                client.id, perimeters=tuple(_LISTED_AS[name] for name in own if name in _LISTED_AS)
+            )
 
 
-# ---- the OpenAPI document --------------------------------------------------------------------------
+# ---- the OpenAPI document ------------------------------------------------------------------------
 
 
 def _named(schema: str) -> dict[str, str]:
@@ -67,24 +80,42 @@ def _response(description: str, schema: str) -> dict[str, Any]:
 
 _TEXT: Final = {"type": "string"}
 _FOUND: Final = {"200": _response("Les destinataires. / The addressees.", "ClientsResponse")}
-_NOT_READ: Final = {"503": {"description": "L'annuaire n'a pas encore pu être lu. / The directory was not read yet."}}
-_INVALID: Final = {"400": _response("Ce périmètre n'existe pas. / There is no such perimeter.", "ErrorResponse")}
+_NOT_READ: Final = {
+    "503": {
+        "description": "L'annuaire n'a pas encore pu être lu. / The directory was not read yet."
+    }
+}
+_INVALID: Final = {
+    "400": _response("Ce périmètre n'existe pas. / There is no such perimeter.", "ErrorResponse")
+}
 
 OPENAPI: Final[dict[str, Any]] = {
     "openapi": "3.1.0",
     "info": {
         "title": "Annuaire",
         "version": "1",
-        "description": "À qui l'on peut écrire par ce hub. / Who can be written to through this hub.",
+        "description": (
+            "À qui l'on peut écrire par ce hub. / Who can be written to through this hub."
+        ),
     },
     "paths": {
         CLIENTS_PATH: {
-            "get": {"summary": "Tous les destinataires. / All addressees.", "responses": _FOUND | _NOT_READ}
+            "get": {
+                "summary": "Tous les destinataires. / All addressees.",
+                "responses": _FOUND | _NOT_READ,
+            }
         },
         f"{CLIENTS_PATH}/{{perimeter}}": {
             "get": {
                 "summary": "Ceux d'un périmètre. / Those of one perimeter.",
-                "parameters": [{"name": "perimeter", "in": "path", "required": True, "schema": _named("Perimeter")}],
+                "parameters": [
+                    {
+                        "name": "perimeter",
+                        "in": "path",
+                        "required": True,
+                        "schema": _named("Perimeter"),
+                    }
+                ],
                 "responses": _FOUND | _INVALID | _NOT_READ,
             }
         },
@@ -93,10 +124,15 @@ OPENAPI: Final[dict[str, Any]] = {
         "schemas": {
             "Perimeter": {"type": "string", "enum": PERIMETERS},
             "Perimeters": _object({name: {"type": "boolean"} for name in PERIMETERS}),
-            "Client": _object(dict.fromkeys(Entry.__struct_fields__, _TEXT) | {"perimeters": _named("Perimeters")}),
+            "Client": _object(
+                dict.fromkeys(Entry.__struct_fields__, _TEXT) | {"perimeters": _named("Perimeters")}
+            ),
             "ClientsResponse": {"type": "array", "items": _named("Client")},
             "ErrorResponse": _object(
-                {"error": _TEXT, "valid_perimeters": {"type": "array", "items": _named("Perimeter")}}
+                {
+                    "error": _TEXT,
+                    "valid_perimeters": {"type": "array", "items": _named("Perimeter")},
+                }
             ),
         }
     },

@@ -1,7 +1,8 @@
 """The hub's health in the national form, from a router's report and the broker's figures. Pure.
 
-Every leaf is one word, so no reason, address or figure is published. What is not known is never UP. The keys are the
-national hub's: a "dispatcher" is a vhost, the routers are the "converter", and the broker is the "persistence".
+Every leaf is one word, so no reason, address or figure is published. What is not known is never UP.
+The keys are the national hub's: a "dispatcher" is a vhost, the routers are the "converter", and the
+broker is the "persistence".
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -21,7 +22,14 @@ FIRE_FORCES: Final = frozenset({"fr.fire.", "fr.cisu."})
 WATCHED_KINDS: Final = (names.MESSAGE, names.ACK)
 """The inboxes that the fire service's hub must read."""
 OF_THE_BROKER: Final = frozenset(
-    {MANAGEMENT, PartKind.NODE, PartKind.MEMBERS, PartKind.BALANCER, PartKind.REVOCATION_LIST, PartKind.POLICIES}
+    {
+        MANAGEMENT,
+        PartKind.NODE,
+        PartKind.MEMBERS,
+        PartKind.BALANCER,
+        PartKind.REVOCATION_LIST,
+        PartKind.POLICIES,
+    }
 )
 OF_THE_ROUTERS: Final = frozenset({PartKind.HUB, PartKind.REPLICA, PartKind.DIRECTORY})
 """Causes of other kinds, such as a late log, concern the operators alone."""
@@ -35,8 +43,9 @@ class Status(StrEnum):
 
 
 class HealthSnapshot(Struct, frozen=True):
-    """What was seen at one time. `broker.queues` need only their consumers. `shovels` has vhost and name of those that
-    move messages."""
+    """What was seen at one time. `broker.queues` need only their consumers. `shovels` has vhost and
+    name of those that move messages.
+    """
 
     content: Content
     report: HealthReport
@@ -55,23 +64,37 @@ def fire_partners(content: Content) -> list[Client]:
 
 
 def queues_to_be_read(content: Content, vhost: str, read: Collection[str]) -> list[str]:
-    """Return the dispatch queues that must have a consumer for a vhost to be UP. `read` are the queues that have one.
+    """Return the dispatch queues that must have a consumer for a vhost to be UP. `read` are the
+    queues that have one.
 
-    Until the first `hubex topology apply` after an upgrade from 2.0, a vhost has only shared queues. In a vhost without
-    real clients, the queue for unknown keys shows whether a worker is there."""
+    Until the first `hubex topology apply` after an upgrade from 2.0, a vhost has only shared
+    queues. In a vhost without real clients, the queue for unknown keys shows whether a worker is
+    there.
+    """
     shared = [queue for queue in read if names.is_shared_dispatch_queue(queue)]
-    own = [client.dispatch_queue for client in content.clients if client.is_on(vhost) and not client.test]
+    own = [
+        client.dispatch_queue
+        for client in content.clients
+        if client.is_on(vhost) and not client.test
+    ]
     return shared or own or [names.UNKNOWN_QUEUE]
 
 
 def national_health(reading: HealthSnapshot) -> dict[str, Any]:
     """Return the answer of /health."""
-    judge, vhosts = _Judge(reading), reading.content.vhosts
+    judge = _Judge(reading)
+    vhosts = reading.content.vhosts
     dispatchers = {vhost.name: judge.vhost(vhost.name) for vhost in vhosts}
-    health, fire = (_joined(dispatchers[v.name] for v in vhosts if v.perimeter == name) for name in (HEALTH, FIRE))
+    health, fire = (
+        _joined(dispatchers[v.name] for v in vhosts if v.perimeter == name)
+        for name in (HEALTH, FIRE)
+    )
     # Cases for the fire service are also sent on 15-15.
-    routing = Status.DEGRADED if fire is Status.UP and health in (Status.DOWN, Status.DEGRADED) else fire
-    broker, routers = judge.broker, judge.routers(dispatchers.values())
+    routing = (
+        Status.DEGRADED if fire is Status.UP and health in (Status.DOWN, Status.DEGRADED) else fire
+    )
+    broker = judge.broker
+    routers = judge.routers(dispatchers.values())
     connections, of_connections = judge.fire_connections()
     return {
         "status": _overall(broker, routers, (health, routing)),
@@ -90,7 +113,9 @@ def national_health(reading: HealthSnapshot) -> dict[str, Any]:
             FIRE: {"routing": {"status": routing}}
             | ({"fire_connections": _leaves(connections)} if connections else {}),
         },
-        "technical": _leaves({"rabbitmq": broker, "dispatcher": routers, "converter": routers, "persistence": broker}),
+        "technical": _leaves(
+            {"rabbitmq": broker, "dispatcher": routers, "converter": routers, "persistence": broker}
+        ),
     }
 
 
@@ -124,19 +149,29 @@ class _Judge:
     def __init__(self, reading: HealthSnapshot) -> None:
         self._reading = reading
         self._passing, self._causes = find_causes(reading.report, reading.broker, "")
-        self._read = {(queue.vhost, queue.name) for queue in reading.broker.queues if queue.consumers}
+        self._read = {
+            (queue.vhost, queue.name) for queue in reading.broker.queues if queue.consumers
+        }
         self.broker = _broker_status(self._passing, self._causes, reading.broker)
 
     def vhost(self, name: str) -> Status:
         """Return whether messages pass in a vhost."""
-        content, report = self._reading.content, self._reading.report
+        content = self._reading.content
+        report = self._reading.report
         if self.broker is Status.DOWN or self._reading.broker.error:
             return Status.DOWN if self._passing is Passing.NONE else Status.UNKNOWN
         consumed = {queue for vhost, queue in self._read if vhost == name}
-        read = _joined(self._seen(queue in consumed) for queue in queues_to_be_read(content, name, consumed))
-        is_held_up = any(cause.kind == PartKind.QUEUES and name in cause.names for cause in self._causes)
-        # A router that hangs is still a consumer, and only a router's report tells of a queue that stands still.
-        is_unsure = any(part.kind is PartKind.HUB and part.health is Health.DOWN for part in report.parts)
+        read = _joined(
+            self._seen(queue in consumed) for queue in queues_to_be_read(content, name, consumed)
+        )
+        is_held_up = any(
+            cause.kind == PartKind.QUEUES and name in cause.names for cause in self._causes
+        )
+        # A router that hangs is still a consumer, and only a router's report tells of a queue that
+        # stands still.
+        is_unsure = any(
+            part.kind is PartKind.HUB and part.health is Health.DOWN for part in report.parts
+        )
         return Status.DEGRADED if read is Status.UP and (is_held_up or is_unsure) else read
 
     def routers(self, vhosts: Iterable[Status]) -> Status:
@@ -148,20 +183,32 @@ class _Judge:
         return Status.DEGRADED if found is Status.UP and has_fault else found
 
     def fire_connections(self) -> tuple[dict[str, Status], dict[str, Status]]:
-        """Return the two ways to the fire service, and their components. Both are empty if it has no hub here."""
+        """Return the two ways to the fire service, and their components. Both are empty if it has
+        no hub here."""
         partners = fire_partners(self._reading.content)
         if not partners:
             return {}, {}
         components: dict[str, Status] = {}
         inward = _joined([self._from(partner, components) for partner in partners])
-        return {"fire_to_health": inward, "health_to_fire": self._to(partners, components)}, components
+        return {
+            "fire_to_health": inward,
+            "health_to_fire": self._to(partners, components),
+        }, components
 
     def _to(self, partners: list[Client], components: dict[str, Status]) -> Status:
         """Return whether the partners' inboxes are read, and add each to `components`."""
         found: list[Status] = []
         for vhost in (each.name for each in self._reading.content.vhosts):
-            inboxes = [each.inbox(kind) for each in partners if each.receives_on(vhost) for kind in WATCHED_KINDS]
-            read = {f"{vhost}-{inbox}-consumers": self._seen((vhost, inbox) in self._read) for inbox in inboxes}
+            inboxes = [
+                each.inbox(kind)
+                for each in partners
+                if each.receives_on(vhost)
+                for kind in WATCHED_KINDS
+            ]
+            read = {
+                f"{vhost}-{inbox}-consumers": self._seen((vhost, inbox) in self._read)
+                for inbox in inboxes
+            }
             if read:
                 components |= read | {f"{vhost}-consumers": _joined(read.values())}
                 found += read.values()
@@ -170,19 +217,33 @@ class _Judge:
     def _from(self, partner: Client, components: dict[str, Status]) -> Status:
         """Return whether the shovels that fetch from a partner run, and add them to `components`.
 
-        A partner from which no link fetches publishes by itself, which it can do while it is connected."""
-        content, found = self._reading.content, []
+        A partner from which no link fetches publishes by itself, which it can do while it is
+        connected.
+        """
+        content = self._reading.content
+        found = []
         for each in content.shovels:
             if each.link.client == partner.id and each.fetching:
                 vhost = each.link.vhost
-                moving = [self._seen((vhost, name) in self._reading.shovels) for name in each.fetching]
-                components |= dict(zip((f"{vhost}-{queue}" for queue in each.link.far_queues), moving, strict=False))
+                moving = [
+                    self._seen((vhost, name) in self._reading.shovels) for name in each.fetching
+                ]
+                components |= dict(
+                    zip(
+                        (f"{vhost}-{queue}" for queue in each.link.far_queues), moving, strict=False
+                    )
+                )
                 of_vhost = f"{vhost}-shovels"  # another partner may have a link there too
                 components[of_vhost] = _joined([*moving, components.get(of_vhost, moving[0])])
                 found += moving
         if found:
             return _joined(found)
-        places = {(vhost.name, user) for vhost in content.vhosts if partner.is_on(vhost.name) for user in partner.users}
+        places = {
+            (vhost.name, user)
+            for vhost in content.vhosts
+            if partner.is_on(vhost.name)
+            for user in partner.users
+        }
         return self._seen(not places.isdisjoint(self._reading.broker.connected))
 
     def _seen(self, is_there: bool) -> Status:

@@ -1,6 +1,8 @@
-"""The routes of the annuaire and of /health. They need no login, and any site's scripts may read them.
+"""The routes of the annuaire and of /health. They need no login, and any site's scripts may read
+them.
 
-All callers share one reading, in threads of its own, so strangers can neither load the broker nor hold up the pages.
+All callers share one reading, in threads of its own, so strangers can neither load the broker nor
+hold up the pages.
 """
 
 import asyncio
@@ -23,8 +25,21 @@ from router.broker.management import ManagementError, Unreachable
 from router.broker.monitor import Monitor, QueueDepth, monitor_of
 from router.core.directory.version import Content
 from router.status.links import MOVING
-from web.public.annuaire import CLIENTS_PATH, INVALID_PERIMETER, OPENAPI, PERIMETERS, Entry, entries_of
-from web.public.health import HealthSnapshot, Status, fire_partners, national_health, queues_to_be_read
+from web.public.annuaire import (
+    CLIENTS_PATH,
+    INVALID_PERIMETER,
+    OPENAPI,
+    PERIMETERS,
+    Entry,
+    entries_of,
+)
+from web.public.health import (
+    HealthSnapshot,
+    Status,
+    fire_partners,
+    national_health,
+    queues_to_be_read,
+)
 from web.shared.causes import BrokerView
 from web.shared.parties import Parties
 from web.shared.requests import ApiError, answer, plain_page
@@ -33,7 +48,8 @@ SPECS_PATH: Final = "/annuaire/api/specs"
 SERVICE: Final = "SAMU Hub Annuaire"
 KEPT_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 4.0
-"""For the router and for each question to the broker: a monitor must hear DOWN before it gives up itself."""
+"""For the router and for each question to the broker: a monitor must hear DOWN before it gives up
+itself."""
 
 _T = TypeVar("_T")
 
@@ -43,17 +59,23 @@ def is_public(path: str) -> bool:
 
 
 class CachedResult(Generic[_T]):
-    """Gives all callers one reading, until it is `KEPT_SECONDS` old. A caller's cancel does not end it."""
+    """Gives all callers one reading, until it is `KEPT_SECONDS` old. A caller's cancel does not end
+    it."""
 
     def __init__(
-        self, read: Callable[[], Coroutine[Any, Any, _T]], clock: Callable[[], float] = time.monotonic
+        self,
+        read: Callable[[], Coroutine[Any, Any, _T]],
+        clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._read, self._clock = read, clock
+        self._read = read
+        self._clock = clock
         self._task: asyncio.Task[_T] | None = None
         self._ended_at = float("-inf")
 
     async def get(self) -> _T:
-        if self._task is None or (self._task.done() and self._clock() - self._ended_at >= KEPT_SECONDS):
+        if self._task is None or (
+            self._task.done() and self._clock() - self._ended_at >= KEPT_SECONDS
+        ):
             self._task = asyncio.create_task(self._take())
         return await asyncio.shield(self._task)
 
@@ -69,9 +91,13 @@ class Public:
 
     def __init__(self, parties: Parties) -> None:
         """Raise ConfigError if the monitoring user's secret cannot be read."""
-        self._parties, self._monitor = parties, monitor_of(parties.config, TIMEOUT_SECONDS)
+        self._parties = parties
+        self._monitor = monitor_of(parties.config, TIMEOUT_SECONDS)
         self._threads = ThreadPoolExecutor(2, "hubex-public")
-        self._entries, self._health = CachedResult(self._read_entries), CachedResult(self._read_health)
+        self._entries, self._health = (
+            CachedResult(self._read_entries),
+            CachedResult(self._read_health),
+        )
 
     def routes(self) -> list[Route]:
         pages: dict[str, Callable[[Request], Awaitable[Response]]] = {
@@ -85,7 +111,10 @@ class Public:
         }
         # No cookie is read here, so a list of allowed origins would protect nothing.
         anybody = [Middleware(CORSMiddleware, allow_origins=["*"], allow_headers=["*"])]
-        return [Route(path, page, methods=["GET", "OPTIONS"], middleware=anybody) for path, page in pages.items()]
+        return [
+            Route(path, page, methods=["GET", "OPTIONS"], middleware=anybody)
+            for path, page in pages.items()
+        ]
 
     async def _hub_health(self, _: Request) -> Response:
         return answer(await self._health.get())
@@ -100,8 +129,12 @@ class Public:
         if perimeter not in (None, *PERIMETERS):
             return answer(INVALID_PERIMETER, 400)
         if (entries := await self._entries.get()) is None:
-            raise ApiError(503, "L'annuaire n'a pas encore pu être lu.", "The directory could not be read yet.")
-        return answer([entry for entry in entries if perimeter is None or entry.perimeters[perimeter]])
+            raise ApiError(
+                503, "L'annuaire n'a pas encore pu être lu.", "The directory could not be read yet."
+            )
+        return answer(
+            [entry for entry in entries if perimeter is None or entry.perimeters[perimeter]]
+        )
 
     async def _read_entries(self) -> list[Entry] | None:
         content = await self._parties.content_in_force()
@@ -115,11 +148,15 @@ class Public:
         return national_health(HealthSnapshot(content, await report, broker, shovels))
 
 
-def ask_broker(monitor: Monitor | None, content: Content) -> tuple[BrokerView, frozenset[tuple[str, str]]]:
-    """Return the broker's part of a `HealthSnapshot`. Blocks. It asks for consumers, which costs far less than all queues."""
+def ask_broker(
+    monitor: Monitor | None, content: Content
+) -> tuple[BrokerView, frozenset[tuple[str, str]]]:
+    """Return the broker's part of a `HealthSnapshot`. Blocks. It asks for consumers, which costs
+    far less than all queues."""
     if monitor is None:
         return BrokerView(error="monitor.password_file is not set"), frozenset()
-    partners, queues = {client.id for client in fire_partners(content)}, list[QueueDepth]()
+    partners = {client.id for client in fire_partners(content)}
+    queues = list[QueueDepth]()
     links = [link for link in content.links if link.client in partners and link.fetches]
     # Without a vhost no other question would show whether the broker answers.
     needs_connections = not content.vhosts or partners - {link.client for link in links}
@@ -128,11 +165,20 @@ def ask_broker(monitor: Monitor | None, content: Content) -> tuple[BrokerView, f
             counts = Counter(consumer.queue.name for consumer in monitor.consumers(vhost))
             counts.update(dict.fromkeys(queues_to_be_read(content, vhost, counts), 0))
             queues += (QueueDepth(name, vhost, consumers=count) for name, count in counts.items())
-        connected = frozenset((each.vhost, each.user) for each in (monitor.connections() if needs_connections else ()))
+        connected = frozenset(
+            (each.vhost, each.user) for each in (monitor.connections() if needs_connections else ())
+        )
         linked = {link.vhost for link in links}
-        moving = {(vhost, each.name) for vhost in linked for each in monitor.shovels(vhost) if each.state in MOVING}
+        moving = {
+            (vhost, each.name)
+            for vhost in linked
+            for each in monitor.shovels(vhost)
+            if each.state in MOVING
+        }
     except ManagementError as error:
-        return BrokerView(error=str(error), is_unreachable=isinstance(error, Unreachable)), frozenset()
+        return BrokerView(
+            error=str(error), is_unreachable=isinstance(error, Unreachable)
+        ), frozenset()
     return BrokerView(connected, tuple(queues)), frozenset(moving)
 
 
@@ -145,8 +191,12 @@ async def _to_specs_page(_: Request) -> Response:
 
 
 async def _specs_page(_: Request) -> Response:
-    """Show the OpenAPI document where the national hub has Swagger, whose scripts this hub does not ship."""
-    paths = (f"<h2>GET {path}</h2><p>{escape(each['get']['summary'])}</p>" for path, each in OPENAPI["paths"].items())
+    """Show the OpenAPI document where the national hub has Swagger, whose scripts this hub does not
+    ship."""
+    paths = (
+        f"<h2>GET {path}</h2><p>{escape(each['get']['summary'])}</p>"
+        for path, each in OPENAPI["paths"].items()
+    )
     links = ", ".join(f'<a href="{CLIENTS_PATH}/{name}">{name}</a>' for name in PERIMETERS)
     schemas = orjson.dumps(OPENAPI["components"]["schemas"], option=orjson.OPT_INDENT_2).decode()
     content = f"""<h1>Annuaire</h1><p>{escape(OPENAPI["info"]["description"])}</p>{"".join(paths)}<p>{links}</p>

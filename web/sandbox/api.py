@@ -55,7 +55,8 @@ from web.shared.requests import (
 
 PING_SECONDS: Final = 15.0
 TOGETHER_SECONDS: Final = 0.25
-"""Changes within this time are sent together, so that a page is redrawn only once for them, even in a flood."""
+"""Changes within this time are sent together, so that a page is redrawn only once for them, even in
+a flood."""
 SEND_SECONDS: Final = 30.0
 MOST_NAMES: Final = 2000
 
@@ -65,7 +66,8 @@ MOST_NAMES: Final = 2000
 
 async def me(request: Request) -> Response:
     """Return the guest and the clients that they may act as, or null without an invitation."""
-    parties, guest = hub_of(request).parties, find_guest(request)
+    parties = hub_of(request).parties
+    guest = find_guest(request)
     if guest is None:
         return answer(None)
     clients = [
@@ -81,7 +83,14 @@ async def me(request: Request) -> Response:
         for party in await parties.of(client_id)
     ]
     own_names = parties.names(guest.clients)
-    return answer({"name": guest.name, "is_operator": guest.is_operator, "clients": clients, "names": own_names})
+    return answer(
+        {
+            "name": guest.name,
+            "is_operator": guest.is_operator,
+            "clients": clients,
+            "names": own_names,
+        }
+    )
 
 
 async def names(request: Request) -> Response:
@@ -93,11 +102,14 @@ async def names(request: Request) -> Response:
 
 async def choose_player(request: Request) -> Response:
     """Set who plays the client: the body is `page` or `software`."""
-    party, hub = await playable_of(request), hub_of(request)
+    party = await playable_of(request)
+    hub = hub_of(request)
     try:
         player = Player((await request.body()).decode())
     except ValueError:
-        raise ApiError(400, "Écrivez `page` ou `software`.", "Write `page` or `software`.") from None
+        raise ApiError(
+            400, "Écrivez `page` ou `software`.", "Write `page` or `software`."
+        ) from None
     await hub.mailboxes.set_player(party, player)
     return answer({"player": player})
 
@@ -106,9 +118,12 @@ async def choose_player(request: Request) -> Response:
 
 
 async def messages(request: Request) -> Response:
-    """List a client's messages. `last` is the change number from which the stream should continue."""
-    party, history = await party_of(request), hub_of(request).history
-    words, before = request.query_params.get("words", ""), number_of(request, "before", float("inf"))
+    """List a client's messages. `last` is the change number from which the stream should
+    continue."""
+    party = await party_of(request)
+    history = hub_of(request).history
+    words = request.query_params.get("words", "")
+    before = number_of(request, "before", float("inf"))
     async with turn(guest_of(request)):
         last = history.last_change
         found = history.messages(party.vhost, party.client.id, words, before)
@@ -117,7 +132,8 @@ async def messages(request: Request) -> Response:
 
 async def message(request: Request) -> Response:
     """Return one message with its stages, its answers and its content."""
-    party, hub = await party_of(request), hub_of(request)
+    party = await party_of(request)
+    hub = hub_of(request)
     found = _found(hub, party, request.path_params["id"])
     status = hub.history.status(found, party.client.id)
     answers = hub.history.answers(found, party.client.id)
@@ -126,7 +142,9 @@ async def message(request: Request) -> Response:
             "message": found,
             "stages": [] if status is None else describe(status).stages,
             # The cause is for the sender: it may name rules of the sharing policy.
-            "cause": _cause(hub, party, status, answers) if status and found.publisher == party.client.id else "",
+            "cause": _cause(hub, party, status, answers)
+            if status and found.publisher == party.client.id
+            else "",
             "notice": _notice(hub, party, status, answers),
             "answers": answers,
             "content": await _content_for(request, party, found) if party.playable else None,
@@ -136,14 +154,16 @@ async def message(request: Request) -> Response:
 
 
 def _cause(hub: Hub, party: Party, status: Status, answers: list[MessageRow]) -> str:
-    """Return why a message was refused: from its error report if the page has read that, else from the hub's event.
+    """Return why a message was refused: from its error report if the page has read that, else from
+    the hub's event.
 
     The event masks all that the sender wrote, and has nothing of a recipient's own report.
     """
     author = hub.parties.config.hub.id if status.answer is None else status.answer.client
     is_refused = status.state not in (State.SENT, State.DELIVERED, State.ACKNOWLEDGED)
     for report in reversed(answers if is_refused else ()):
-        # An id may be sent again: an earlier report is about other content. A second allows for two clocks.
+        # An id may be sent again: an earlier report is about other content. A second allows for two
+        # clocks.
         if report.publisher == author and report.at > status.last.at.timestamp() - 1:
             body = hub.history.body(report, party.client.id)
             if body and (cause := cause_in(body, hub.parties.packs[party.vhost])):
@@ -152,13 +172,18 @@ def _cause(hub: Hub, party: Party, status: Status, answers: list[MessageRow]) ->
 
 
 def _notice(hub: Hub, party: Party, status: Status | None, answers: list[MessageRow]) -> str:
-    """Return the words of the overdue notice that the page has read, while its message is unacknowledged."""
+    """Return the words of the overdue notice that the page has read, while its message is
+    unacknowledged."""
     if status is None or status.state is not State.DELIVERED or status.delivered_at is None:
         return ""
     for report in answers:
-        is_notice = report.publisher == hub.parties.config.hub.id and report.title.startswith("500 ")
+        is_notice = report.publisher == hub.parties.config.hub.id and report.title.startswith(
+            "500 "
+        )
         if is_notice and report.at > status.delivered_at.timestamp():
-            return cause_in(hub.history.body(report, party.client.id) or b"", hub.parties.packs[party.vhost])
+            return cause_in(
+                hub.history.body(report, party.client.id) or b"", hub.parties.packs[party.vhost]
+            )
     return ""
 
 
@@ -170,7 +195,8 @@ def _found(hub: Hub, party: Party, identifier: str) -> MessageRow:
 
 
 async def _content_for(request: Request, party: Party, found: MessageRow) -> dict[str, Any] | None:
-    """Return a message's content as the client sent or read it, else as a robot did; None if it is unknown."""
+    """Return a message's content as the client sent or read it, else as a robot did; None if it is
+    unknown."""
     copy = hub_of(request).history.copy(found, party.client.id)
     return next(iter(await _contents(request, [copy] if copy else [])), None)
 
@@ -178,9 +204,12 @@ async def _content_for(request: Request, party: Party, found: MessageRow) -> dic
 async def _conversion(
     request: Request, party: Party, found: MessageRow, status: Status | None
 ) -> dict[str, Any] | None:
-    """Return the contents that were `sent` and that `arrived`, with the fields that were `lost` and `filled`.
+    """Return the contents that were `sent` and that `arrived`, with the fields that were `lost` and
+    `filled`.
 
-    Return None unless the hub converted the message to other models. A list is empty if the page lacks that side."""
+    Return None unless the hub converted the message to other models. A list is empty if the page
+    lacks that side.
+    """
     events = reversed(status.events) if status else ()
     event = next((each for each in events if each.action == Action.FORWARDED), None)
     if event is None or (event.converted in ("", "json", "xml") and not event.lost):
@@ -189,7 +218,8 @@ async def _conversion(
     other: list[Copy] = []
     is_sender = found.publisher == party.client.id
     if party.playable:
-        history, other_id = hub_of(request).history, found.recipient if is_sender else found.publisher
+        history = hub_of(request).history
+        other_id = found.recipient if is_sender else found.publisher
         own = history.copies_at(found, party.client.id)
         other = history.copies_at(found, party.client.id, by_robot=True)
         # What the other client's page wrote or read is for that client's guests only.
@@ -205,13 +235,21 @@ async def _conversion(
 
 
 async def _contents(request: Request, copies: list[Copy]) -> list[dict[str, Any]]:
-    """Return the content of each copy whose vhost is still there. `robot_pack` marks a robot's copy."""
-    parties, contents = hub_of(request).parties, []
+    """Return the content of each copy whose vhost is still there. `robot_pack` marks a robot's
+    copy."""
+    parties = hub_of(request).parties
+    contents = []
     for copy in copies:
         vhost = parties.content.vhost(copy.vhost)
         if vhost is not None:
-            content = await off_loop(request, partial(_content, copy.body, parties.packs[copy.vhost]))
-            contents.append(content | {"pack": vhost.pack} | ({"robot_pack": vhost.pack} if copy.is_robots else {}))
+            content = await off_loop(
+                request, partial(_content, copy.body, parties.packs[copy.vhost])
+            )
+            contents.append(
+                content
+                | {"pack": vhost.pack}
+                | ({"robot_pack": vhost.pack} if copy.is_robots else {})
+            )
     return contents
 
 
@@ -226,14 +264,19 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
         except Unwritable:
             pass  # the page says that there is none
     verdicts = {lang: verdict(judged, lang) for lang in ("fr", "en")}
-    return {"format": judged.format, "model": summary(body).use_case, "texts": texts, "verdict": verdicts}
+    return {
+        "format": judged.format,
+        "model": summary(body).use_case,
+        "texts": texts,
+        "verdict": verdicts,
+    }
 
 
 async def stream(request: Request) -> Response:
     """Stream a client's changes as server-sent events.
 
-    `messages` events have their change number as id. `state` events say who plays the client, whether the page reads
-    its inboxes, and whether the hub's events are arriving.
+    `messages` events have their change number as id. `state` events say who plays the client,
+    whether the page reads its inboxes, and whether the hub's events are arriving.
     """
     party = await party_of(request)
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
@@ -246,16 +289,21 @@ async def _changes(hub: Hub, party: Party, number: int) -> AsyncGenerator[bytes,
     with hub.mailboxes.looked_at(party):
         while True:
             more = hub.history.more
-            player, reading = hub.mailboxes.player(party), hub.mailboxes.reading(party)
+            player = hub.mailboxes.player(party)
+            reading = hub.mailboxes.reading(party)
             state = {"player": player, "reading": reading, "hub": hub.following.why}
             if state != told:
                 told = state
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
             async with turn((_changes, party.client.id)):
                 changed = hub.history.changed_since(number, party.vhost, party.client.id)
-            number = changed[-1].changed if changed else hub.history.last_change  # others' changes are passed once
+            # others' changes are passed once.
+            number = changed[-1].changed if changed else hub.history.last_change
             if changed:
-                yield b"event: messages\nid: %d\ndata: %b\n\n" % (number, msgspec.json.encode(changed))
+                yield b"event: messages\nid: %d\ndata: %b\n\n" % (
+                    number,
+                    msgspec.json.encode(changed),
+                )
                 await asyncio.sleep(TOGETHER_SECONDS)
                 continue
             try:
@@ -266,36 +314,48 @@ async def _changes(hub: Hub, party: Party, number: int) -> AsyncGenerator[bytes,
 
 async def publish(request: Request) -> Response:
     """Publish a body as the client, valid or not, and answer once the broker has confirmed it."""
-    party, body = await playable_of(request), await request.body()
+    party = await playable_of(request)
+    body = await request.body()
     return await _sent(request, party, body, request.query_params.get("kind", ""))
 
 
 async def acknowledge(request: Request) -> Response:
     """Send the functional acknowledgement of a received message, with the models' `step`."""
-    party, hub = await playable_of(request), hub_of(request)
+    party = await playable_of(request)
+    hub = hub_of(request)
     found = _found(hub, party, request.path_params["id"])
     body = hub.history.body(found, party.client.id)
     if body is None or found.recipient != party.client.id:
-        raise ApiError(409, "Ce message n'a pas été reçu ici.", "This message was not received here.")
+        raise ApiError(
+            409, "Ce message n'a pas été reçu ici.", "This message was not received here."
+        )
     step = request.query_params.get("step", RECEIVED)
-    read, pack = await off_loop(request, lambda: summary(body)), hub.parties.packs[party.vhost]
+    read = await off_loop(request, lambda: summary(body))
+    pack = hub.parties.packs[party.vhost]
     if step == RECEIVED:
         answered = answer_to(read, party.client.id, pack)
     else:
-        _, answered = acknowledgement(read, party.client.id, str(uuid4()), datetime.now().astimezone(), step)
+        _, answered = acknowledgement(
+            read, party.client.id, str(uuid4()), datetime.now().astimezone(), step
+        )
     return await _sent(request, party, answered, "")
 
 
 async def _sent(request: Request, party: Party, written: bytes, kind: str) -> Response:
-    hub, guest = hub_of(request), guest_of(request)
+    hub = hub_of(request)
+    guest = guest_of(request)
     pack = hub.parties.packs[party.vhost]
     body = await off_loop(request, lambda: as_published(party.client, pack, written))
-    row = await off_loop(request, lambda: published_message(body, pack, party.vhost, party.client.id))
+    row = await off_loop(
+        request, lambda: published_message(body, pack, party.vhost, party.client.id)
+    )
     state = State.UNKNOWN if hub.following.why else State.SENT
     row = msgspec.structs.replace(row, state=state)
     try:
         kind = kind_of(summary(body), kind)
-        Audit.of(hub.parties.config, guest.person).note("ihm send", guest=guest.name, client=party.client.id, id=row.id)
+        Audit.of(hub.parties.config, guest.person).note(
+            "ihm send", guest=guest.name, client=party.client.id, id=row.id
+        )
         hub.history.keep_body(row, party.client.id, body)
         async with asyncio.timeout(SEND_SECONDS):
             await send(
@@ -321,41 +381,56 @@ async def _sent(request: Request, party: Party, written: bytes, kind: str) -> Re
 
 
 async def peers(request: Request) -> Response:
-    """Return to whom a client can write: the robots, the clients of its vhost, then others that it has a route to.
+    """Return to whom a client can write: the robots, the clients of its vhost, then others that it
+    has a route to.
 
     The first is the pages' default. Those on the other side of the sandbox are left out.
     """
     party = await party_of(request)
     directory = await hub_of(request).parties.directory(party.vhost)
     everybody = (
-        client_id for each in (await hub_of(request).parties.directories()).values() for client_id in each.by_id
+        client_id
+        for each in (await hub_of(request).parties.directories()).values()
+        for client_id in each.by_id
     )
     routes = filter(None, map(directory.route, dict.fromkeys((*directory.by_id, *everybody))))
     allowed = (route.reader.id for route in routes if party.client.may_exchange_with(route.reader))
     config = hub_of(request).parties.config
     first = robot_for(config, directory, party.client)
     others = (client_id for client_id in allowed if client_id != party.client.id)
-    return answer(sorted(others, key=lambda client_id: (client_id != first, client_id not in config.ihm.robots)))
+    return answer(
+        sorted(
+            others, key=lambda client_id: (client_id != first, client_id not in config.ihm.robots)
+        )
+    )
 
 
 async def draft(request: Request) -> Response:
     """Return a JSON draft with new ids and dates.
 
-    It is a `story` (optionally continuing a `case`), an empty use case (`root`), or a copy of a message (`again`).
+    It is a `story` (optionally continuing a `case`), an empty use case (`root`), or a copy of a
+    message (`again`).
     """
-    party, hub = await playable_of(request), hub_of(request)
-    asked, pack = request.query_params, hub.parties.packs[party.vhost]
+    party = await playable_of(request)
+    hub = hub_of(request)
+    asked = request.query_params
+    pack = hub.parties.packs[party.vhost]
     recipient = asked.get("to", "")
     if identifier := asked.get("again", ""):
         body = old = hub.history.body(_found(hub, party, identifier), party.client.id)
         with suppress(ClientError):  # without an envelope it stays as it was sent
             body = await off_loop(
-                request, lambda: old and fresh_body(written_in("json", pack, old), party.client.id, recipient)
+                request,
+                lambda: (
+                    old and fresh_body(written_in("json", pack, old), party.client.id, recipient)
+                ),
             )
     elif root := asked.get("root", ""):
         body = stories.empty(root, pack, party.client.id, recipient)
     else:
-        body = stories.message(asked.get("story", ""), pack, party.client.id, recipient, asked.get("case", ""))
+        body = stories.message(
+            asked.get("story", ""), pack, party.client.id, recipient, asked.get("case", "")
+        )
     if body is None:
         raise ApiError(404, "Ce message n'est plus là.", "This message is no longer there.")
     return Response(body, media_type="text/plain; charset=utf-8")
@@ -366,15 +441,29 @@ async def all_stories(request: Request) -> Response:
 
 
 async def sheet(request: Request) -> Response:
-    """Return what an editor needs to connect this client, and which of the first steps already work."""
-    party, hub = await party_of(request), hub_of(request)
-    receiving_vhosts = [vhost.name for vhost in hub.parties.vhosts if party.client.receives_on(vhost.name)]
-    async with turn(party.client.id):  # not the guest's, whose other pages must not wait for a slow broker
-        by, readers = await asyncio.to_thread(connected_and_reading, hub.parties.config, party, receiving_vhosts)
+    """Return what an editor needs to connect this client, and which of the first steps already
+    work."""
+    party = await party_of(request)
+    hub = hub_of(request)
+    receiving_vhosts = [
+        vhost.name for vhost in hub.parties.vhosts if party.client.receives_on(vhost.name)
+    ]
+    # Not the guest's, whose other pages must not wait for a slow broker.
+    async with turn(party.client.id):
+        by, readers = await asyncio.to_thread(
+            connected_and_reading, hub.parties.config, party, receiving_vhosts
+        )
         steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
     robot = robot_for(hub.parties.config, await hub.parties.directory(party.vhost), party.client)
     values = facts(hub.parties.config, party, robot, receiving_vhosts)
-    return answer({"facts": values, "steps": steps, "commands": COMMANDS, "player": hub.mailboxes.player(party)})
+    return answer(
+        {
+            "facts": values,
+            "steps": steps,
+            "commands": COMMANDS,
+            "player": hub.mailboxes.player(party),
+        }
+    )
 
 
 async def alive(_: Request) -> Response:

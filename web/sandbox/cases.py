@@ -1,4 +1,5 @@
-"""The API of one case: its messages as a client sees them, and what `fold_case` makes of their contents."""
+"""The API of one case: its messages as a client sees them, and what `fold_case` makes of their
+contents."""
 
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -36,11 +37,15 @@ _CODED_FIELDS: Final = (
 async def case(request: Request) -> Response:
     """Return a case's `messages`, oldest first, its `state`, and the `labels` of the state's codes.
 
-    `unread` counts the messages that the state lacks, because the page does not have their contents. `is_cut` says
-    that older messages are left out."""
-    party, hub = await party_of(request), hub_of(request)
+    `unread` counts the messages that the state lacks, because the page does not have their
+    contents. `is_cut` says that older messages are left out.
+    """
+    party = await party_of(request)
+    hub = hub_of(request)
     async with turn(guest_of(request)):
-        messages = hub.history.case_messages(party.vhost, party.client.id, request.path_params["id"])
+        messages = hub.history.case_messages(
+            party.vhost, party.client.id, request.path_params["id"]
+        )
         believed = [message for message in messages if message.state not in _NOT_BELIEVED]
         copies = _copies_of(hub.history, party.client.id, believed) if party.playable else []
     packs = dict(hub.parties.packs)
@@ -57,13 +62,18 @@ async def case(request: Request) -> Response:
 
 
 def _copies_of(history: History, client: str, messages: Sequence[MessageRow]) -> list[list[Copy]]:
-    """Return the known bodies of the newest messages that fit into `MOST_FOLDED_BYTES`, oldest first.
+    """Return the known bodies of the newest messages that fit into `MOST_FOLDED_BYTES`, oldest
+    first.
 
-    A message has several bodies if a conversion has split it. A message without a known body is left out."""
+    A message has several bodies if a conversion has split it. A message without a known body is
+    left out.
+    """
     found: list[list[Copy]] = []
     size_bytes = 0
     for message in reversed(messages):
-        copies = history.copies_at(message, client) or history.copies_at(message, client, by_robot=True)
+        copies = history.copies_at(message, client) or history.copies_at(
+            message, client, by_robot=True
+        )
         size_bytes += sum(len(copy.body) for copy in copies)
         if size_bytes > MOST_FOLDED_BYTES:
             break
@@ -76,7 +86,8 @@ def _fold(copies: Iterable[Copy], packs: Mapping[str, Pack]) -> Case:
     """`packs` is by vhost."""
     envelopes = []
     for copy in copies:
-        with suppress(orjson.JSONDecodeError, KeyError):  # the body is unreadable, or its vhost is gone
+        # The body is unreadable, or its vhost is gone.
+        with suppress(orjson.JSONDecodeError, KeyError):
             envelopes.append(orjson.loads(judge(packs[copy.vhost], copy.body).json or b""))
     return fold_case(envelopes, time.time(), packs.values())
 

@@ -24,8 +24,11 @@ async def check(request: Request) -> Response:
     A guest is also warned if the hub would refuse the message, unless `only=models` is asked.
     """
     judged, lang = await _judged(request)
-    result, pack = verdict(judged, lang), _pack(request)
-    result["warnings"] += await off_loop(request, lambda: contradictions_in(judged, pack, time.time(), lang))
+    result = verdict(judged, lang)
+    pack = _pack(request)
+    result["warnings"] += await off_loop(
+        request, lambda: contradictions_in(judged, pack, time.time(), lang)
+    )
     if judged.whole and not judged.faults and request.query_params.get("only") != "models":
         with suppress(ClientError, SettingsError):  # checking needs no broker
             result["warnings"] += await _refusals(request, lang)
@@ -33,9 +36,16 @@ async def check(request: Request) -> Response:
 
 
 async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
-    """Return a warning if the hub would refuse the message from the guest's client: its sender, or else the first."""
-    guest, parties, body = find_guest(request), hub_of(request).parties, await request.body()
-    own = [party for client_id in (guest.clients if guest else ()) for party in await parties.of(client_id)]
+    """Return a warning if the hub would refuse the message from the guest's client: its sender, or
+    else the first."""
+    guest = find_guest(request)
+    parties = hub_of(request).parties
+    body = await request.body()
+    own = [
+        party
+        for client_id in (guest.clients if guest else ())
+        for party in await parties.of(client_id)
+    ]
     fitting = [party for party in own if party.playable and party.pack == _pack(request).name]
     sender = await off_loop(request, lambda: summary(body).sender)
     party = min(fitting, key=lambda each: each.client.id != sender, default=None)
@@ -58,10 +68,13 @@ async def convert(request: Request) -> Response:
     pack = _pack(request)
     try:
         text = await off_loop(
-            request, lambda: convert_document(pack, judged, "json" if judged.format == "xml" else "xml")
+            request,
+            lambda: convert_document(pack, judged, "json" if judged.format == "xml" else "xml"),
         )
     except Unwritable as error:
-        raise ApiError(422, f"XML ne peut pas le porter : {error}", f"XML cannot carry it: {error}") from None
+        raise ApiError(
+            422, f"XML ne peut pas le porter : {error}", f"XML cannot carry it: {error}"
+        ) from None
     return Response(text, media_type="text/plain; charset=utf-8")
 
 
@@ -71,7 +84,8 @@ async def packs(request: Request) -> Response:
 
 
 async def _judged(request: Request) -> tuple[Document, Any]:
-    body, pack = await request.body(), _pack(request)
+    body = await request.body()
+    pack = _pack(request)
     lang = "en" if request.query_params.get("lang") == "en" else "fr"
     return await off_loop(request, lambda: judge(pack, body)), lang
 
@@ -81,5 +95,9 @@ def _pack(request: Request) -> Pack:
     name = request.query_params.get("pack", "v3")
     if name not in by_name:
         known = ", ".join(by_name)
-        raise ApiError(404, f"Pas de modèles {name!r} ; il y a {known}.", f"No model pack {name!r}; there are {known}.")
+        raise ApiError(
+            404,
+            f"Pas de modèles {name!r} ; il y a {known}.",
+            f"No model pack {name!r}; there are {known}.",
+        )
     return by_name[name]

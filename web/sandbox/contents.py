@@ -43,7 +43,8 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRo
 
 
 def published_message(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRow:
-    """Build the list entry for a body that a client publishes, under the id that the hub's events will give it."""
+    """Build the list entry for a body that a client publishes, under the id that the hub's events
+    will give it."""
     message = message_of(body, pack, vhost, publisher)
     identifier = message.id or reference_id(body)
     if identifier == NO_REFERENCE:
@@ -55,7 +56,11 @@ def written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:
     """Convert a body to this format. Leave it unchanged if it is invalid or cannot be converted."""
     judged = judge(pack, body)
     with suppress(Unwritable):
-        return body if judged.format == wanted or judged.faults else convert_document(pack, judged, wanted)
+        return (
+            body
+            if judged.format == wanted or judged.faults
+            else convert_document(pack, judged, wanted)
+        )
     return body
 
 
@@ -75,9 +80,12 @@ def cause_in(body: bytes, pack: Pack) -> str:
 
 
 def title(text: bytes, pack: Pack) -> str:
-    """Return the reason and the town that a JSON message gives its case, like "Malaise, Nantes"; "" without either.
+    """Return the reason and the town that a JSON message gives its case, like "Malaise, Nantes"; ""
+    without either.
 
-    Only a message that opens a case is titled by its town alone: an update must not take the reason out of a list."""
+    Only a message that opens a case is titled by its town alone: an update must not take the reason
+    out of a list.
+    """
     try:
         case = fold_case([orjson.loads(text)], math.inf, [pack])
     except orjson.JSONDecodeError:

@@ -1,4 +1,5 @@
-"""Server-sent events for a guest. No event is sent after the invitation has ended or lost a client."""
+"""Server-sent events for a guest. No event is sent after the invitation has ended or lost a
+client."""
 
 import asyncio
 from collections.abc import AsyncGenerator
@@ -15,20 +16,25 @@ CHECK_SECONDS: Final = 1.0
 
 
 class EventStream(StreamingResponse):
-    """Sends endless `events` while the request's cookie is valid, then closes them and ends the response."""
+    """Sends endless `events` while the request's cookie is valid, then closes them and ends the
+    response."""
 
     media_type = "text/event-stream"
 
     def __init__(self, request: Request, events: AsyncGenerator[bytes, None]) -> None:
         super().__init__(events, headers={"X-Accel-Buffering": "no"})  # or nginx holds events back
-        self._request, self._events, self._guest = request, events, guest_of(request)
+        self._request = request
+        self._events = events
+        self._guest = guest_of(request)
 
     async def stream_response(self, send: Send) -> None:
-        await send({"type": "http.response.start", "status": self.status_code, "headers": self.raw_headers})
+        await send(
+            {"type": "http.response.start", "status": self.status_code, "headers": self.raw_headers}
+        )
         async with aclosing(self._events), asyncio.TaskGroup() as tasks:
             sending = tasks.create_task(self._send_events(send))
-            # Poll, because another process revokes. An idle stream, or one that nobody reads, must end too: it keeps
-            # the client's inboxes open.
+            # Poll, because another process revokes. An idle stream, or one that nobody reads, must
+            # end too: it keeps the client's inboxes open.
             while find_guest(self._request) == self._guest:  # noqa: ASYNC110
                 await asyncio.sleep(CHECK_SECONDS)
             sending.cancel()

@@ -1,7 +1,7 @@
 """Copies the hub's events into the history.
 
-`hubex watch` numbers the events of all replicas; the history keeps the last number that it took. So what happened while
-this program was away is read first, nothing is missed and nothing taken twice.
+`hubex watch` numbers the events of all replicas; the history keeps the last number that it took. So
+what happened while this program was away is read first, nothing is missed and nothing taken twice.
 """
 
 import asyncio
@@ -20,10 +20,13 @@ SOURCE: Final = "watch"
 
 
 class Following:
-    """Follows the watch, on the event loop's thread. `why` is the last error, or "" while events arrive."""
+    """Follows the watch, on the event loop's thread. `why` is the last error, or "" while events
+    arrive."""
 
     def __init__(self, parties: Parties, history: History, access: Access) -> None:
-        self._parties, self._history, self._access = parties, history, access
+        self._parties = parties
+        self._history = history
+        self._access = access
         self._watch = WatchClient(parties.config.watch)
         self.why = ""
 
@@ -44,11 +47,16 @@ class Following:
             return
         wanted = await self._wanted()
         events = [each.event for each in found.events]
-        kept = [event for event in events if not wanted.isdisjoint({event.sender, event.recipient, event.client})]
+        kept = [
+            event
+            for event in events
+            if not wanted.isdisjoint({event.sender, event.recipient, event.client})
+        ]
         self._history.take(kept, SOURCE, found.last)
 
     async def _wanted(self) -> set[str]:
-        """Return the clients whose messages can be shown: test clients, and those that guests are invited for."""
+        """Return the clients whose messages can be shown: test clients, and those that guests are
+        invited for."""
         clients = {client for guest in self._access.guests() for client in guest.clients}
         for vhost in self._parties.config.ihm.vhosts:
             directory = await self._parties.directory(vhost)

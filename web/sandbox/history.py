@@ -1,11 +1,13 @@
-"""What the test interface remembers: messages with their states, and the bodies that its clients wrote or read.
+"""What the test interface remembers: messages with their states, and the bodies that its clients
+wrote or read.
 
-One SQLite file, for one thread. Every change of a message gets the next number: a page that knows the last number it
-saw asks for what changed since, so a live page, a reload and a restarted server are the same question.
+One SQLite file, for one thread. Every change of a message gets the next number: a page that knows
+the last number it saw asks for what changed since, so a live page, a reload and a restarted server
+are the same question.
 
-Law: a message is known by its id and by who published it, whom the broker vouches for. An id alone is what anybody may
-write into a body: it leads to nobody else's message. A recipient sees only what has reached its inbox, and no word of
-the sender's body, unless a robot wrote that for it.
+Law: a message is known by its id and by who published it, whom the broker vouches for. An id alone
+is what anybody may write into a body: it leads to nobody else's message. A recipient sees only what
+has reached its inbox, and no word of the sender's body, unless a robot wrote that for it.
 """
 
 import asyncio
@@ -36,11 +38,25 @@ CHANGED_ROWS: Final = 500
 CASE_ROWS: Final = 500
 MOST_PARTS: Final = 20
 
-_OWN: Final = "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND client = :client"
+_OWN: Final = (
+    "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND "
+    "client = :client"
+)
 """Finds the client's own row of `body`, `sent_copy`, `robot_copy` or `arrival`."""
 _SEEN: Final = {
     name: f"iif(publisher = :client, {name}, (SELECT {name} FROM arrival WHERE {_OWN}))"
-    for name in ("sender", "recipient", "kind", "use_case", "case_id", "about", "title", "state", "code", "reason")
+    for name in (
+        "sender",
+        "recipient",
+        "kind",
+        "use_case",
+        "case_id",
+        "about",
+        "title",
+        "state",
+        "code",
+        "reason",
+    )
 }
 """The columns as the client may see them."""
 _SEEN["title"] = (
@@ -48,24 +64,33 @@ _SEEN["title"] = (
     f" (SELECT title FROM robot_copy WHERE {_OWN}), '')"
 )
 _COLUMNS: Final = (
-    "vhost, id, changed, at, {sender}, {recipient}, publisher, {kind}, {use_case}, {case_id}, {about}, {title},"
+    "vhost, id, changed, at, {sender}, {recipient}, publisher, {kind}, {use_case}, {case_id}, "
+    "{about}, {title},"
     " {state}, {code}, {reason}"
 ).format_map(_SEEN)
 _SEARCHED: Final = " || ' ' || ".join(
     ("id", *map(_SEEN.__getitem__, ("case_id", "sender", "recipient", "use_case", "title")))
 )
-_HEARD: Final = "state = excluded.state, code = excluded.code, reason = excluded.reason, " + ", ".join(
-    f"{name} = iif(excluded.{name} = '', {name}, excluded.{name})"
-    for name in ("recipient", "kind", "use_case", "case_id", "about")
+_HEARD: Final = (
+    "state = excluded.state, code = excluded.code, reason = excluded.reason, "
+    + ", ".join(
+        f"{name} = iif(excluded.{name} = '', {name}, excluded.{name})"
+        for name in ("recipient", "kind", "use_case", "case_id", "about")
+    )
 )
-"""Updates a row from events. Keeps a field taken from the body when they lack it, as for a refused message."""
+"""Updates a row from events. Keeps a field taken from the body when they lack it, as for a refused
+message."""
 _OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELECT 1 FROM arrival WHERE {_OWN})
     AND NOT EXISTS (SELECT 1 FROM message AS first JOIN arrival USING (vhost, id, publisher)
     WHERE first.vhost = message.vhost AND first.id = message.id AND first.rowid < message.rowid))"""
-"""A client's messages. One that reuses the id of a delivered one is shown only to its publisher, so it cannot replace
-another."""
-_IS_LISTED: Final = f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{MARK}[0-9]*')"
-"""Leaves out the further messages that a conversion made of one. They have no events, and are shown with that one."""
+"""A client's messages. One that reuses the id of a delivered one is shown only to its publisher, so
+it cannot replace another.
+"""
+_IS_LISTED: Final = (
+    f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{MARK}[0-9]*')"
+)
+"""Leaves out the further messages that a conversion made of one. They have no events, and are shown
+with that one."""
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 """The watch has found a delivered message overdue."""
@@ -76,10 +101,11 @@ Key = tuple[str, str, str]
 
 
 class MessageRow(Struct, frozen=True):
-    """One message as a list shows it. `at` is epoch seconds of the first event about it; `publisher` is its sender, or
-    the partner hub that speaks for it; `about` is the id that an acknowledgement or an error report is about; `title`
-    is its case's reason and town, "" if the body is unknown or gives neither. `reason` is "overdue" while a delivered
-    message is overdue."""
+    """One message as a list shows it. `at` is epoch seconds of the first event about it;
+    `publisher` is its sender, or the partner hub that speaks for it; `about` is the id that an
+    acknowledgement or an error report is about; `title` is its case's reason and town, "" if the
+    body is unknown or gives neither. `reason` is "overdue" while a delivered message is overdue.
+    """
 
     vhost: str
     id: str
@@ -103,7 +129,8 @@ class MessageRow(Struct, frozen=True):
 
 
 class Copy(Struct, frozen=True):
-    """A stored body, in the models of `vhost`. `is_robots`: a robot wrote or read it, and not the client's page."""
+    """A stored body, in the models of `vhost`. `is_robots`: a robot wrote or read it, and not the
+    client's page."""
 
     vhost: str
     body: bytes
@@ -111,7 +138,8 @@ class Copy(Struct, frozen=True):
 
 
 class Software(Struct, frozen=True):
-    """What a client did without the page: send a message, acknowledge one, have one of its own acknowledged."""
+    """What a client did without the page: send a message, acknowledge one, have one of its own
+    acknowledged."""
 
     has_sent: bool
     has_acknowledged: bool
@@ -126,7 +154,8 @@ class History:
         self._database = open_database(file, IHM_STEPS)
         last: int
         (last,) = self._database.execute("SELECT coalesce(max(changed), 0) FROM message").fetchone()
-        # Never lower than before, whatever was dropped meanwhile: a page that reconnects shows its last number.
+        # Never lower than before, whatever was dropped meanwhile: a page that reconnects shows its
+        # last number.
         self._changed = max(last, int(time.time() * 1000))
         self.more = asyncio.Event()
 
@@ -136,12 +165,22 @@ class History:
     # ---- what is heard and read ------------------------------------------------------------------
 
     def take(self, events: Iterable[MessageEvent], source: str = "", number: int = 0) -> None:
-        """Store events and update their messages, all or nothing. Note that `source` was read up to `number`.
+        """Store events and update their messages, all or nothing. Note that `source` was read up to
+        `number`.
 
-        Raises sqlite3.Error."""
+        Raises sqlite3.Error.
+        """
         events = list(events)
-        own = [(event.distribution_id, event) for event in map(_with_id, events) if event.distribution_id]
-        answers = [(each.references, each) for event in filter(is_answer, events) for each in event.per_reference()]
+        own = [
+            (event.distribution_id, event)
+            for event in map(_with_id, events)
+            if event.distribution_id
+        ]
+        answers = [
+            (each.references, each)
+            for event in filter(is_answer, events)
+            for each in event.per_reference()
+        ]
         with self._transaction():
             for identifier, found in recent.add_events(self._database, own + answers).items():
                 for key, status in _by_key(found).items():
@@ -149,11 +188,15 @@ class History:
                 for status in self._deliveries(identifier):
                     self._update_arrival(status)
             if source:
-                self._database.execute("INSERT OR REPLACE INTO heard VALUES (?, ?)", (source, number))
+                self._database.execute(
+                    "INSERT OR REPLACE INTO heard VALUES (?, ?)", (source, number)
+                )
 
     def heard(self, source: str) -> int:
         """Return the number up to which `source` was read; 0 at first."""
-        row = self._database.execute("SELECT number FROM heard WHERE source = ?", (source,)).fetchone()
+        row = self._database.execute(
+            "SELECT number FROM heard WHERE source = ?", (source,)
+        ).fetchone()
         return 0 if row is None else int(row[0])
 
     def wake(self) -> None:
@@ -162,14 +205,24 @@ class History:
         self.more = asyncio.Event()
 
     def keep_body(self, message: MessageRow, client: str, content: bytes) -> None:
-        """Store a body that `client` wrote or read, replacing an earlier one. Raises sqlite3.Error."""
+        """Store a body that `client` wrote or read, replacing an earlier one. Raises
+        sqlite3.Error."""
         with self._transaction():
             key = message.key
             self._database.execute(
-                "INSERT OR REPLACE INTO body VALUES (?, ?, ?, ?, ?, ?)", (*key, client, message.at, content)
+                "INSERT OR REPLACE INTO body VALUES (?, ?, ?, ?, ?, ?)",
+                (*key, client, message.at, content),
             )
-            read = message.sender, message.recipient, message.kind, message.use_case, message.case_id, message.about
-            title = message.title if client == message.publisher else ""  # a real sender's guest sees no content
+            read = (
+                message.sender,
+                message.recipient,
+                message.kind,
+                message.use_case,
+                message.case_id,
+                message.about,
+            )
+            # A real sender's guest sees no content.
+            title = message.title if client == message.publisher else ""
             if client != message.publisher:
                 self._database.execute(
                     "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
@@ -179,27 +232,36 @@ class History:
             self._database.execute(
                 "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
                 " ON CONFLICT DO UPDATE"
-                " SET changed = excluded.changed, title = iif(? = publisher, excluded.title, title)",
+                " SET changed = excluded.changed, title = iif(? = publisher, excluded.title, "
+                "title)",
                 (*key, self._next(), message.at, *read, title, message.state, 0, "", client),
             )
 
     def keep_robot_copy(self, message: MessageRow, client: str, content: bytes) -> None:
-        """Store what a robot read from `client` or wrote to it. Only the hub's events list the message.
+        """Store what a robot read from `client` or wrote to it. Only the hub's events list the
+        message.
 
-        Raises sqlite3.Error."""
+        Raises sqlite3.Error.
+        """
         self._keep_copy("robot_copy", message, client, content)
 
     def keep_sent_copy(self, message: MessageRow, content: bytes) -> None:
-        """Store what the router got from the message's publisher. Only the hub's events list the message.
+        """Store what the router got from the message's publisher. Only the hub's events list the
+        message.
 
-        Raises sqlite3.Error."""
+        Raises sqlite3.Error.
+        """
         self._keep_copy("sent_copy", message, message.publisher, content)
 
     def _keep_copy(self, table: str, message: MessageRow, client: str, content: bytes) -> None:
         with self._transaction():
             row = *message.key, client, message.at, message.title, content
-            self._database.execute(f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?, ?, ?, ?)", row)
-            self._database.execute(f"UPDATE message SET changed = ? WHERE {_ONE}", (self._next(), *message.key))
+            self._database.execute(
+                f"INSERT OR REPLACE INTO {table} VALUES (?, ?, ?, ?, ?, ?, ?)", row
+            )
+            self._database.execute(
+                f"UPDATE message SET changed = ? WHERE {_ONE}", (self._next(), *message.key)
+            )
 
     def _update(self, key: Key, status: Status) -> None:
         self._database.execute(
@@ -216,15 +278,24 @@ class History:
         )
 
     def _deliveries(self, identifier: str) -> list[Status]:
-        """Return the statuses of this id as its recipients see them: without the attempts that reached no inbox."""
+        """Return the statuses of this id as its recipients see them: without the attempts that
+        reached no inbox."""
         events = recent.read_events(self._database, identifier)
         reached = {
             (event.client, event.at)  # an outcome has the time of its `received`
             for event in events
             if event.action == Action.FORWARDED or event.dead_in
         }
-        found = statuses(event for event in events if (event.client, event.at) in reached or event.action in _NOTICES)
-        return [each for each in found if each.subject.distribution_id == identifier and each.delivered_at is not None]
+        found = statuses(
+            event
+            for event in events
+            if (event.client, event.at) in reached or event.action in _NOTICES
+        )
+        return [
+            each
+            for each in found
+            if each.subject.distribution_id == identifier and each.delivered_at is not None
+        ]
 
     def _next(self) -> int:
         (last,) = self._database.execute("SELECT coalesce(max(changed), 0) FROM message").fetchone()
@@ -237,7 +308,9 @@ class History:
     def last_change(self) -> int:
         return self._changed
 
-    def messages(self, vhost: str, client: str, words: str = "", before: float = float("inf")) -> list[MessageRow]:
+    def messages(
+        self, vhost: str, client: str, words: str = "", before: float = float("inf")
+    ) -> list[MessageRow]:
         """Return a client's newest messages before a time, without the answers to known messages.
 
         `words` must be part of an id, a case's id, a party, a use case or the title."""
@@ -245,11 +318,13 @@ class History:
 
         def rows(since: float, most: int) -> list[MessageRow]:
             found = self._database.execute(
-                f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND at < :before AND at >= :since"
+                f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND at < "
+                ":before AND at >= :since"
                 " AND (kind NOT IN ('Ack', 'Error') OR NOT EXISTS (SELECT 1 FROM message AS one"
                 " WHERE one.vhost = message.vhost AND one.id = message.about"
                 " AND :client IN (one.publisher, one.recipient)))"
-                f" AND (:words = '' OR instr(lower({_SEARCHED}), :words)) ORDER BY at DESC LIMIT :most",
+                f" AND (:words = '' OR instr(lower({_SEARCHED}), "
+                ":words)) ORDER BY at DESC LIMIT :most",
                 {**asked, "since": since, "most": most},
             )
             return [MessageRow(*row) for row in found]
@@ -259,9 +334,11 @@ class History:
         return found if len(found) < PAGE_ROWS else rows(found[-1].at, -1)
 
     def changed_since(self, number: int, vhost: str, client: str) -> list[MessageRow]:
-        """Return the messages of a client that changed after change `number`, in the order of the changes."""
+        """Return the messages of a client that changed after change `number`, in the order of the
+        changes."""
         rows = self._database.execute(
-            f"SELECT {_COLUMNS} FROM message WHERE changed > :number AND {_OF_CLIENT} AND {_IS_LISTED}"
+            f"SELECT {_COLUMNS} FROM message WHERE changed > :number AND {_OF_CLIENT} "
+            f"AND {_IS_LISTED}"
             " ORDER BY changed LIMIT :most",
             {"vhost": vhost, "client": client, "number": number, "most": CHANGED_ROWS},
         )
@@ -270,15 +347,18 @@ class History:
     def message(self, vhost: str, client: str, identifier: str) -> MessageRow | None:
         """Return the client's message with this id, or None."""
         row = self._database.execute(
-            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND id = :id ORDER BY publisher != :client LIMIT 1",
+            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND id = :id ORDER BY publisher "
+            "!= :client LIMIT 1",
             {"vhost": vhost, "client": client, "id": redact(identifier)},
         ).fetchone()
         return None if row is None else MessageRow(*row)
 
     def case_messages(self, vhost: str, client: str, case_id: str) -> list[MessageRow]:
-        """Return the client's last `CASE_ROWS` messages of a case, oldest first, without their answers."""
+        """Return the client's last `CASE_ROWS` messages of a case, oldest first, without their
+        answers."""
         rows = self._database.execute(
-            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND {_SEEN['case_id']} = :case"
+            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND "
+            f"{_SEEN['case_id']} = :case"
             f" AND {_SEEN['kind']} NOT IN ('Ack', 'Error') ORDER BY at DESC, id DESC LIMIT :most",
             {"vhost": vhost, "client": client, "case": case_id, "most": CASE_ROWS},
         ).fetchall()
@@ -287,13 +367,15 @@ class History:
     def answers(self, message: MessageRow, client: str) -> list[MessageRow]:
         """Return the answers to a message that this client wrote or received, oldest first."""
         rows = self._database.execute(
-            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND about = :about AND about != '' ORDER BY at",
+            f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND about = :about AND about != "
+            "'' ORDER BY at",
             {"vhost": message.vhost, "client": client, "about": message.id},
         )
         return [MessageRow(*row) for row in rows]
 
     def by_software(self, vhost: str, client: str) -> Software:
-        """Return what the hub's events prove of a client's messages that the page neither wrote nor read."""
+        """Return what the hub's events prove of a client's messages that the page neither wrote nor
+        read."""
         rows = self._database.execute(
             "SELECT DISTINCT publisher = :client, state, kind FROM message"
             f" WHERE {_OF_CLIENT} AND state IN ('delivered', 'acknowledged', 'failed')"
@@ -303,11 +385,14 @@ class History:
         return Software(
             has_sent=any(is_own and kind not in ("Ack", "Error") for is_own, _, kind in rows),
             has_acknowledged=any(is_own and kind == "Ack" for is_own, _, kind in rows),
-            was_acknowledged=any(is_own and state == State.ACKNOWLEDGED for is_own, state, _ in rows),
+            was_acknowledged=any(
+                is_own and state == State.ACKNOWLEDGED for is_own, state, _ in rows
+            ),
         )
 
     def is_sent_by_page(self, client: str, identifier: str) -> bool:
-        """Return whether the page has published, in any vhost, this message or the one that the hub made it from."""
+        """Return whether the page has published, in any vhost, this message or the one that the hub
+        made it from."""
         query = (
             "SELECT 1 FROM message WHERE id IN (:id, :whole) AND publisher = :client"
             f" AND EXISTS (SELECT 1 FROM body WHERE {_OWN})"
@@ -316,11 +401,16 @@ class History:
         return self._database.execute(query, asked).fetchone() is not None
 
     def status(self, message: MessageRow, client: str) -> Status | None:
-        """Return what the hub's events tell this client of its message, or None before the first one."""
+        """Return what the hub's events tell this client of its message, or None before the first
+        one."""
         if client == message.publisher:
             found = recent.read_statuses(self._database, redact(message.id))
         else:
-            found = [each for each in self._deliveries(redact(message.id)) if each.subject.recipient == client]
+            found = [
+                each
+                for each in self._deliveries(redact(message.id))
+                if each.subject.recipient == client
+            ]
         return _by_key(found).get(message.key)
 
     def body(self, message: MessageRow, client: str) -> bytes | None:
@@ -331,14 +421,17 @@ class History:
         return None if row is None else bytes(row[0])
 
     def copy(self, message: MessageRow, client: str) -> Copy | None:
-        """Return a message's body as this client sent or read it, else as a robot did for this client."""
+        """Return a message's body as this client sent or read it, else as a robot did for this
+        client."""
         own = self._sent_copy(message, client) or self._copy_in("body", message, client)
         return own or self._copy_in("robot_copy", message, client)
 
     def _sent_copy(self, message: MessageRow, client: str) -> Copy | None:
-        """Return the router's copy, unless the hub's events show that the row is about another body.
+        """Return the router's copy, unless the hub's events show that the row is about another
+        body.
 
-        A client may use an id again, and only its last body that was copied is stored."""
+        A client may use an id again, and only its last body that was copied is stored.
+        """
         copy = self._copy_in("sent_copy", message, client)
         if copy is None or (status := self.status(message, client)) is None:
             return copy
@@ -351,24 +444,30 @@ class History:
 
     def _copy_in(self, table: str, message: MessageRow, client: str) -> Copy | None:
         row = self._database.execute(
-            f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ? ORDER BY vhost != ?",
+            f"SELECT vhost, content FROM {table} WHERE id = ? AND publisher = ? AND client = ? "
+            "ORDER BY vhost != ?",
             (redact(message.id), message.publisher, client, message.vhost),
         ).fetchone()
         return None if row is None else Copy(row[0], bytes(row[1]), is_robots=table == "robot_copy")
 
     def copies_at(self, message: MessageRow, holder: str, *, by_robot: bool = False) -> list[Copy]:
-        """Return the bodies that `holder` has of a message and of the other messages that a conversion made with it.
+        """Return the bodies that `holder` has of a message and of the other messages that a
+        conversion made with it.
 
-        With `by_robot`, return those that a robot exchanged with `holder`. The caller checks who may see them."""
+        With `by_robot`, return those that a robot exchanged with `holder`. The caller checks who
+        may see them.
+        """
         if not by_robot and (sent := self._sent_copy(message, holder)):
             return [sent]
         whole = redact(own_id(message.id))
         rows = self._database.execute(
             f"SELECT vhost, content FROM {'robot_copy' if by_robot else 'body'}"
-            " WHERE vhost IN (SELECT vhost FROM message WHERE id = :whole AND publisher = :publisher)"
+            " WHERE vhost IN (SELECT vhost FROM message WHERE id = :whole AND publisher "
+            "= :publisher)"
             " AND id >= :whole AND id < :after AND (id = :whole OR id > :parts)"
             " AND publisher = :publisher AND client = :holder ORDER BY length(id), id LIMIT :most",
-            {"whole": whole, "parts": whole + MARK, "after": f"{whole}{MARK}:"}  # ":" follows the digits
+            # ":" follows the digits.
+            {"whole": whole, "parts": whole + MARK, "after": f"{whole}{MARK}:"}
             | {"publisher": message.publisher, "holder": holder, "most": MOST_PARTS},
         )
         return [Copy(vhost, bytes(body), by_robot) for vhost, body in rows]
@@ -376,13 +475,16 @@ class History:
     # ---- bounds ----------------------------------------------------------------------------------
 
     def forget_contents(self, before: Mapping[str, float]) -> None:
-        """Drop the bodies and titles of these clients, each before its epoch seconds. Raises sqlite3.Error."""
+        """Drop the bodies and titles of these clients, each before its epoch seconds. Raises
+        sqlite3.Error."""
         self._database.create_function("limit_of", 1, before.get)
         with self._transaction():
             self._database.execute("DELETE FROM body WHERE at < limit_of(client)")
             self._database.execute("DELETE FROM sent_copy WHERE at < limit_of(client)")
             self._database.execute("DELETE FROM robot_copy WHERE at < limit_of(client)")
-            self._database.execute("UPDATE message SET title = '' WHERE title != '' AND at < limit_of(publisher)")
+            self._database.execute(
+                "UPDATE message SET title = '' WHERE title != '' AND at < limit_of(publisher)"
+            )
             self._database.execute(
                 "UPDATE arrival SET title = '' WHERE title != ''"
                 " AND limit_of(client) > (SELECT min(at) FROM message WHERE id = arrival.id)"
@@ -394,7 +496,8 @@ class History:
         while self._size_bytes() > MAX_BYTES:
             times = " UNION ALL ".join(f"SELECT at FROM {table}" for table in _DATED_TABLES)
             row = self._database.execute(
-                f"SELECT at FROM ({times}) ORDER BY at LIMIT 1 OFFSET (SELECT count(*) / 10 FROM ({times}))"
+                f"SELECT at FROM ({times}) ORDER BY at LIMIT 1 OFFSET (SELECT count(*) / 10 "
+                f"FROM ({times}))"
             ).fetchone()
             if row is None:
                 return
@@ -419,7 +522,9 @@ class History:
         self.wake()
 
 
-def new_message(vhost: str, identifier: str, sender: str, recipient: str, publisher: str, **more: object) -> MessageRow:
+def new_message(
+    vhost: str, identifier: str, sender: str, recipient: str, publisher: str, **more: object
+) -> MessageRow:
     """Return the row of a message that is first seen now."""
     return MessageRow(vhost, identifier, 0, time.time(), sender, recipient, publisher, **more)  # type: ignore[arg-type]
 
@@ -437,16 +542,25 @@ def _with_id(event: MessageEvent) -> MessageEvent:
 
 def _heard(status: Status) -> tuple[object, ...]:
     """Return the columns that events fill."""
-    subject, last = status.subject, status.last
+    subject = status.subject
+    last = status.last
     sender = subject.sender or subject.client  # the hub may not have read the envelope
     return (
-        *(sender, subject.recipient, subject.kind, subject.use_case, subject.case_id, subject.references),
+        *(
+            sender,
+            subject.recipient,
+            subject.kind,
+            subject.use_case,
+            subject.case_id,
+            subject.references,
+        ),
         *(status.state, last.status_code, OVERDUE if _is_overdue(status) else last.reason),
     )
 
 
 def _is_overdue(status: Status) -> bool:
-    """Return whether the watch has found a message overdue since its delivery, and no answer has come."""
+    """Return whether the watch has found a message overdue since its delivery, and no answer has
+    come."""
     if status.state is not State.DELIVERED or status.delivered_at is None:
         return False
     notices = (event for event in status.events if event.action in _NOTICES)
@@ -462,7 +576,9 @@ def _keys(status: Status) -> list[Key]:
 def _by_key(found: list[Status]) -> dict[Key, Status]:
     """Return the status that each row shows.
 
-    If a client has used one id for several recipients, the row shows the first that was delivered, else the last."""
+    If a client has used one id for several recipients, the row shows the first that was delivered,
+    else the last.
+    """
     rows: dict[Key, Status] = {}
     for status in found:
         for key in _keys(status):

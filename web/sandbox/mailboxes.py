@@ -1,7 +1,8 @@
 """Reads the inboxes of the clients that the page plays.
 
-Law: the inboxes of a client that software plays are never read. Those of the others are read while one of the client's
-pages is open, and a minute longer. A message is stored first and then acknowledged to the broker.
+Law: the inboxes of a client that software plays are never read. Those of the others are read while
+one of the client's pages is open, and a minute longer. A message is stored first and then
+acknowledged to the broker.
 """
 
 import asyncio
@@ -31,8 +32,9 @@ CHECK_SECONDS: Final = 0.5
 
 
 class ReaderState(Struct, frozen=True):
-    """Whether the page reads a client's inboxes now. If it should and cannot, they have another consumer
-    (`is_in_use`), or `why` says what stands in the way."""
+    """Whether the page reads a client's inboxes now. If it should and cannot, they have another
+    consumer (`is_in_use`), or `why` says what stands in the way.
+    """
 
     is_on: bool = False
     is_in_use: bool = False
@@ -40,10 +42,13 @@ class ReaderState(Struct, frozen=True):
 
 
 class Mailboxes:
-    """The readers of the viewed clients' inboxes. Use it on the event loop's thread, and `close` it at the end."""
+    """The readers of the viewed clients' inboxes. Use it on the event loop's thread, and `close` it
+    at the end."""
 
     def __init__(self, parties: Parties, history: History, players: Players) -> None:
-        self._parties, self._history, self._players = parties, history, players
+        self._parties = parties
+        self._history = history
+        self._players = players
         # All by the party's name.
         self._open: dict[str, int] = {}
         self._attendants: dict[str, asyncio.Task[None]] = {}
@@ -57,12 +62,15 @@ class Mailboxes:
     async def set_player(self, party: Party, player: Player) -> None:
         """Store who plays a client, on all its vhosts. Raises sqlite3.Error.
 
-        For software, return once the page has left the inboxes: what it held unread is back in them.
+        For software, return once the page has left the inboxes: what it held unread is back in
+        them.
         """
         self._players.set(party.client.id, player)
         self._history.wake()
         if player == Player.SOFTWARE:
-            for name in [name for name in self._readers if name.partition("@")[0] == party.client.id]:
+            for name in [
+                name for name in self._readers if name.partition("@")[0] == party.client.id
+            ]:
                 await self._stop_reading(name)
 
     def reading(self, party: Party) -> ReaderState:
@@ -85,7 +93,8 @@ class Mailboxes:
 
     async def _attend(self, party: Party) -> None:
         """Start and stop a party's reader, as its player and its open pages change."""
-        name, seen_at = party.name, time.monotonic()
+        name = party.name
+        seen_at = time.monotonic()
         while True:
             if self._open[name]:
                 seen_at = time.monotonic()
@@ -99,7 +108,8 @@ class Mailboxes:
             await asyncio.sleep(CHECK_SECONDS)
 
     async def _stop_reading(self, name: str) -> None:
-        async with self._stopping:  # a second cancel would interrupt the reader while it closes its connection
+        # A second cancel would interrupt the reader while it closes its connection.
+        async with self._stopping:
             if name in self._readers:
                 await cancel_all(self._readers[name])
                 del self._readers[name]
@@ -108,10 +118,14 @@ class Mailboxes:
     async def _read(self, party: Party) -> None:
         while True:
             try:
-                login = client_login(self._parties.config, party.client, party.vhost, PAGE_CONNECTION_NAME)
+                login = client_login(
+                    self._parties.config, party.client, party.vhost, PAGE_CONNECTION_NAME
+                )
                 async with (
                     connected(login) as connection,
-                    Inboxes(connection, login, await as_in_force(self._parties.config, party.client)) as inboxes,
+                    Inboxes(
+                        connection, login, await as_in_force(self._parties.config, party.client)
+                    ) as inboxes,
                 ):
                     self._tell(party.name, ReaderState(is_on=True))
                     while True:
@@ -130,7 +144,9 @@ class Mailboxes:
             await asyncio.sleep(AGAIN_SECONDS)
 
     def _keep(self, party: Party, received: Received) -> None:
-        message = message_of(received.body, self._parties.packs[party.vhost], party.vhost, received.publisher)
+        message = message_of(
+            received.body, self._parties.packs[party.vhost], party.vhost, received.publisher
+        )
         self._history.keep_body(message, party.client.id, received.body)
 
     def _tell(self, name: str, reading: ReaderState) -> None:

@@ -1,4 +1,5 @@
-"""Who plays each test client: the page, or its editor's software. The choice is stored, and nothing guesses it."""
+"""Who plays each test client: the page, or its editor's software. The choice is stored, and nothing
+guesses it."""
 
 from enum import StrEnum
 from pathlib import Path
@@ -14,7 +15,8 @@ class Player(StrEnum):
 
 
 class Players:
-    """The players of one `hubex ihm`. For one thread; a command in another process may use the same file."""
+    """The players of one `hubex ihm`. For one thread; a command in another process may use the same
+    file."""
 
     def __init__(self, file: Path) -> None:
         """Open the file. Raises SettingsError if it cannot be used."""
@@ -25,7 +27,9 @@ class Players:
 
     def get(self, client_id: str) -> Player:
         """Return who plays a test client: the page, until somebody chooses."""
-        row = self._database.execute("SELECT player FROM player WHERE client = ?", (client_id,)).fetchone()
+        row = self._database.execute(
+            "SELECT player FROM player WHERE client = ?", (client_id,)
+        ).fetchone()
         return Player.PAGE if row is None else Player(row[0])
 
     def set(self, client_id: str, player: Player) -> None:

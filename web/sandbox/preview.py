@@ -1,4 +1,5 @@
-"""Tells "Écrire" what the recipient of a message would get, by the router's own decision. Nothing is sent or kept."""
+"""Tells "Écrire" what the recipient of a message would get, by the router's own decision. Nothing
+is sent or kept."""
 
 from datetime import datetime
 
@@ -17,8 +18,10 @@ from web.shared.requests import ApiError, answer, hub_of, off_loop, playable_of
 
 
 class Preview(Struct, frozen=True):
-    """`refused` says why it would not be delivered, or is "". `messages` are in JSON, in the models `pack`. `left_out`
-    is the cause of the report about each vehicle or status that would not arrive."""
+    """`refused` says why it would not be delivered, or is "". `messages` are in JSON, in the models
+    `pack`. `left_out` is the cause of the report about each vehicle or status that would not
+    arrive.
+    """
 
     refused: str = ""
     pack: str = ""
@@ -41,21 +44,33 @@ async def preview(request: Request) -> Response:
 def preview_of(rules: Rules, client: Client, body: bytes) -> Preview:
     """Return what becomes of a message sent now, as if the hub knew no vehicle of its case yet."""
     if client.blocked:
-        return Preview("Ce client est bloqué : il ne peut pas publier. / This client is blocked: it cannot publish.")
-    decision = decision_about(rules, client, as_published(client, rules.pack, body), datetime.now().astimezone())
+        return Preview(
+            "Ce client est bloqué : il ne peut pas publier. / This client is blocked: "
+            "it cannot publish."
+        )
+    decision = decision_about(
+        rules, client, as_published(client, rules.pack, body), datetime.now().astimezone()
+    )
     match decision:
         case Refuse():
             return Preview(str(decision.cause))
         case Forward():
             messages = (_read(rules.pack, decision.body),)
-            return Preview("", rules.pack.name, decision.converted_to or "", messages, decision.lost)
+            return Preview(
+                "", rules.pack.name, decision.converted_to or "", messages, decision.lost
+            )
         case Relay():
             pack = rules.other_vhosts[decision.vhost].pack
             all_of_them = tuple(_read(pack, each) for each in decision.bodies)
             left_out = str(decision.left_out.cause) if decision.left_out else ""
             conversion = f"{decision.conversion}, {decision.format}"
-            return Preview("", pack.name, conversion, all_of_them, decision.lost, decision.filled, left_out)
-    return Preview(f"Le hub ne peut pas le router ({decision.reason}). / The hub cannot route it ({decision.reason}).")
+            return Preview(
+                "", pack.name, conversion, all_of_them, decision.lost, decision.filled, left_out
+            )
+    return Preview(
+        f"Le hub ne peut pas le router ({decision.reason}). "
+        f"/ The hub cannot route it ({decision.reason})."
+    )
 
 
 def _read(pack: Pack, body: bytes) -> object:

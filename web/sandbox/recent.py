@@ -1,4 +1,5 @@
-"""A table of the recent events of each message, from which its status is computed again when an event arrives."""
+"""A table of the recent events of each message, from which its status is computed again when an
+event arrives."""
 
 import sqlite3
 from collections.abc import Iterable
@@ -11,7 +12,8 @@ from router.observe.events import MessageEvent, decode_event
 from watch.state import Status, statuses
 
 EVENTS_MAX: Final = 64
-"""The limit for each id and publisher, so that a client that repeats an id pushes out only its own events."""
+"""The limit for each id and publisher, so that a client that repeats an id pushes out only its own
+events."""
 
 _DROP_SURPLUS: Final = """
 DELETE FROM recent WHERE rowid IN
@@ -19,7 +21,9 @@ DELETE FROM recent WHERE rowid IN
 """
 
 
-def add_events(database: sqlite3.Connection, events: Iterable[tuple[str, MessageEvent]]) -> dict[str, list[Status]]:
+def add_events(
+    database: sqlite3.Connection, events: Iterable[tuple[str, MessageEvent]]
+) -> dict[str, list[Status]]:
     """Store (id, event) pairs, and return the new statuses by id. A repeated event changes nothing.
 
     Call it inside a transaction. Raises sqlite3.Error."""
@@ -28,8 +32,13 @@ def add_events(database: sqlite3.Connection, events: Iterable[tuple[str, Message
         line = msgspec.json.encode(event)
         rows.append((identifier, event.client, event.at.timestamp(), crc32(line), line))
     database.executemany("INSERT OR IGNORE INTO recent VALUES (?, ?, ?, ?, ?)", rows)
-    database.executemany(_DROP_SURPLUS, {(identifier, client, EVENTS_MAX) for identifier, client, *_ in rows})
-    return {identifier: read_statuses(database, identifier) for identifier in dict.fromkeys(row[0] for row in rows)}
+    database.executemany(
+        _DROP_SURPLUS, {(identifier, client, EVENTS_MAX) for identifier, client, *_ in rows}
+    )
+    return {
+        identifier: read_statuses(database, identifier)
+        for identifier in dict.fromkeys(row[0] for row in rows)
+    }
 
 
 def read_statuses(database: sqlite3.Connection, identifier: str) -> list[Status]:
@@ -40,4 +49,7 @@ def read_statuses(database: sqlite3.Connection, identifier: str) -> list[Status]
 
 def read_events(database: sqlite3.Connection, identifier: str) -> list[MessageEvent]:
     """Return the events of the messages with this id, and those of their answers."""
-    return [decode_event(line) for (line,) in database.execute("SELECT line FROM recent WHERE id = ?", (identifier,))]
+    return [
+        decode_event(line)
+        for (line,) in database.execute("SELECT line FROM recent WHERE id = ?", (identifier,))
+    ]

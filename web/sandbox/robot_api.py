@@ -31,8 +31,10 @@ class _Order(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
 
 
 async def describe(request: Request) -> Response:
-    """Return how the robots treat this client, and each robot with the stories that it can tell it."""
-    party, hub = await playable_of(request), hub_of(request)
+    """Return how the robots treat this client, and each robot with the stories that it can tell
+    it."""
+    party = await playable_of(request)
+    hub = hub_of(request)
     robots = [
         {
             "id": robot.client.id,
@@ -42,7 +44,12 @@ async def describe(request: Request) -> Response:
         }
         for robot in await hub.robots.partners_of(party)
     ]
-    return answer({"behaviour": hub.robots.behaviours.get(party.client.id, Behaviour.ANSWERS), "robots": robots})
+    return answer(
+        {
+            "behaviour": hub.robots.behaviours.get(party.client.id, Behaviour.ANSWERS),
+            "robots": robots,
+        }
+    )
 
 
 async def behave(request: Request) -> Response:
@@ -54,8 +61,12 @@ async def behave(request: Request) -> Response:
 
 async def tell(request: Request) -> Response:
     """Have a robot send a story to this client, and answer once the broker has confirmed it."""
-    party, hub, order = await playable_of(request), hub_of(request), await body_of(request, _Order)
-    partners = [each for each in await hub.robots.partners_of(party) if order.robot in ("", each.client.id)]
+    party = await playable_of(request)
+    hub = hub_of(request)
+    order = await body_of(request, _Order)
+    partners = [
+        each for each in await hub.robots.partners_of(party) if order.robot in ("", each.client.id)
+    ]
     told = {robot: await _stories(hub, robot, party) for robot in partners}
     robot = next((robot for robot, names in told.items() if order.story in names), None)
     if robot is None:
@@ -68,7 +79,9 @@ async def tell(request: Request) -> Response:
     pack = hub.parties.packs[party.vhost]
     body = stories.message(order.story, pack, robot.client.id, party.client.id, order.case)
     if body is None or pack.check_message(body):
-        raise ApiError(400, "`case` n'est pas un identifiant de dossier.", "`case` is not the id of a case.")
+        raise ApiError(
+            400, "`case` n'est pas un identifiant de dossier.", "`case` is not the id of a case."
+        )
     identifier = summary(body).distribution_id
     guest = guest_of(request)
     Audit.of(hub.parties.config, guest.person).note(
@@ -79,7 +92,9 @@ async def tell(request: Request) -> Response:
     except ClientError as error:
         raise ApiError(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
     content: dict[str, Any] = next(iter(use_case_of(orjson.loads(body)).values()))
-    return answer({"id": identifier, "from": robot.client.id, "case": content.get("caseId", order.case)})
+    return answer(
+        {"id": identifier, "from": robot.client.id, "case": content.get("caseId", order.case)}
+    )
 
 
 async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
@@ -88,7 +103,9 @@ async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
     return [
         card["name"]
         for card in stories.cards().values()
-        if party.pack in card["packs"] and perimeter.carries(card["model"]) and (both_health or not card["health_only"])
+        if party.pack in card["packs"]
+        and perimeter.carries(card["model"])
+        and (both_health or not card["health_only"])
     ]
 
 

@@ -1,6 +1,8 @@
-"""Stores the copies that the router makes of test clients' messages (docs/delivery.md#copies-for-the-pages).
+"""Stores the copies that the router makes of test clients' messages
+(docs/delivery.md#copies-for-the-pages).
 
-Without them the pages could not show a message that a client's own software sent and that the hub refused or converted.
+Without them the pages could not show a message that a client's own software sent and that the hub
+refused or converted.
 """
 
 import asyncio
@@ -32,7 +34,8 @@ class SentCopies:
         self._history = history
 
     async def run(self) -> None:
-        """Store copies until cancelled, and connect again after an error. Pages without a sandbox read nothing."""
+        """Store copies until cancelled, and connect again after an error. Pages without a sandbox
+        read nothing."""
         while self._parties.config.ihm.vhosts:
             # The pages already say when the broker is away, and that a body is missing.
             with suppress(ClientError, SettingsError, sqlite3.Error):
@@ -57,11 +60,14 @@ class SentCopies:
                 await channel.basic_ack(delivery.delivery_tag)
 
     async def _store(self, copy: SandboxCopy) -> None:
-        """Store a copy if its client is in the sandbox, and still has the holder who published it."""
+        """Store a copy if its client is in the sandbox, and still has the holder who published
+        it."""
         party = await self._parties.named(f"{copy.client_id}@{copy.vhost}")
         is_of_former_holder = copy.at <= self._parties.removed_at.get(copy.client_id, 0.0)
         if party is None or not party.playable or is_of_former_holder:
             return
         async with resting():
-            message = published_message(copy.body, self._parties.packs[copy.vhost], copy.vhost, copy.client_id)
+            message = published_message(
+                copy.body, self._parties.packs[copy.vhost], copy.vhost, copy.client_id
+            )
             self._history.keep_sent_copy(message, copy.body)

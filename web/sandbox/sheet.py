@@ -1,4 +1,5 @@
-"""A client's connection sheet: the values that its editor must configure, and which first steps already work."""
+"""A client's connection sheet: the values that its editor must configure, and which first steps
+already work."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -18,9 +19,12 @@ from web.sandbox.software import software_connections
 from web.shared.parties import Party
 
 
-def facts(config: Config, party: Party, robot: str, receiving_vhosts: Sequence[str]) -> list[tuple[str, str]]:
+def facts(
+    config: Config, party: Party, robot: str, receiving_vhosts: Sequence[str]
+) -> list[tuple[str, str]]:
     """Return the values that an editor copies into the software, each with the key of its label."""
-    client, broker = party.client, config.broker
+    client = party.client
+    broker = config.broker
     return [
         ("address", broker.public_address or host_and_port(broker.host, broker.port)),
         ("vhost", party.vhost),
@@ -44,9 +48,11 @@ class Step(Struct, frozen=True):
     what: str = ""
 
 
-def connected_and_reading(config: Config, party: Party, receiving_vhosts: Sequence[str]) -> tuple[str, dict[str, int]]:
-    """Return the name of the client's own software if it is connected to the party's vhost, and how many inboxes it
-    reads on each of `receiving_vhosts`. Blocks.
+def connected_and_reading(
+    config: Config, party: Party, receiving_vhosts: Sequence[str]
+) -> tuple[str, dict[str, int]]:
+    """Return the name of the client's own software if it is connected to the party's vhost, and how
+    many inboxes it reads on each of `receiving_vhosts`. Blocks.
 
     Without the management API, nothing is proven: the name is "", and each count is 0.
     """
@@ -59,12 +65,15 @@ def connected_and_reading(config: Config, party: Party, receiving_vhosts: Sequen
     for vhost, inbox in product(receiving_vhosts, party.client.inboxes):
         with suppress(ManagementError, KeyError, TypeError):
             consumers = api.get("queues", vhost, inbox)["consumer_details"]
-            readers[vhost] += any(each["channel_details"]["connection_name"] in own_names for each in consumers)
+            readers[vhost] += any(
+                each["channel_details"]["connection_name"] in own_names for each in consumers
+            )
     return f"{own[-1].software} ({'TLS' if own[-1].has_tls else 'sans TLS / no TLS'})", readers
 
 
 def checklist(by: str, readers: Mapping[str, int], software: Software) -> list[Step]:
-    """Return the first steps, each done only by the client's own software. `by` and `readers` are its connections'."""
+    """Return the first steps, each done only by the client's own software. `by` and `readers` are
+    its connections'."""
     inboxes = len(names.KINDS)
     evidence = ", ".join(f"{count}/{inboxes} ({vhost})" for vhost, count in readers.items())
     return [

@@ -1,4 +1,5 @@
-"""Asks the broker whether a client's own software is connected: whatever has one of its logins, and is not the page."""
+"""Asks the broker whether a client's own software is connected: whatever has one of its logins, and
+is not the page."""
 
 from typing import Final
 
@@ -22,7 +23,8 @@ class Connection(Struct, frozen=True):
 
 
 def software_connections(config: Config, client: Client) -> list[Connection] | None:
-    """Return the connections of a client's software, or None if the broker cannot be asked. Blocks."""
+    """Return the connections of a client's software, or None if the broker cannot be asked.
+    Blocks."""
     if (api := monitor_api(config)) is None:
         return None
     try:
@@ -33,6 +35,14 @@ def software_connections(config: Config, client: Client) -> list[Connection] | N
     for each in listed:
         said = each.get("client_properties") or {}
         if each.get("user") in client.users and said.get("connection_name") != PAGE_CONNECTION_NAME:
-            words = " ".join(str(said[key])[:80] for key in ("connection_name", "product", "version") if said.get(key))
-            found.append(Connection(each.get("name", ""), each.get("vhost", ""), words or "?", bool(each.get("ssl"))))
+            words = " ".join(
+                str(said[key])[:80]
+                for key in ("connection_name", "product", "version")
+                if said.get(key)
+            )
+            found.append(
+                Connection(
+                    each.get("name", ""), each.get("vhost", ""), words or "?", bool(each.get("ssl"))
+                )
+            )
     return found

@@ -1,7 +1,8 @@
-"""Makes messages of `examples/messages/stories/`. `index.json` lists their cards; each group tells one case.
+"""Makes messages of `examples/messages/stories/`. `index.json` lists their cards; each group tells
+one case.
 
-A story's file is the valid body of its use case. When it becomes a message, its times are shifted from 15:00 on 12
-January 2026 to now, and the ids in `_MARKS` are replaced.
+A story's file is the valid body of its use case. When it becomes a message, its times are shifted
+from 15:00 on 12 January 2026 to now, and the ids in `_MARKS` are replaced.
 """
 
 import re
@@ -28,12 +29,15 @@ _CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE = _MARKS = (
     "EX0",  # the case's number
     "00000000-0000-4000-8000-000000000000",  # of this message alone
 )
-_MADE_NEW: Final = re.compile(rf"{'|'.join(map(re.escape, _MARKS))}|\d{{4}}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d")
+_MADE_NEW: Final = re.compile(
+    rf"{'|'.join(map(re.escape, _MARKS))}|\d{{4}}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d"
+)
 
 
 @cache
 def groups() -> list[dict[str, Any]]:
-    """Return the story cards in groups, with titles in both languages. `health_only` ones may not leave the force."""
+    """Return the story cards in groups, with titles in both languages. `health_only` ones may not
+    leave the force."""
     found: list[dict[str, Any]] = orjson.loads((_FOLDER / "index.json").read_bytes())
     for card in (card for group in found for card in group["stories"]):
         card["model"] = USE_CASES[next(iter(orjson.loads(_text(card["name"]))))]
@@ -53,16 +57,28 @@ def kind_of(name: str) -> str:
 
 
 def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "") -> bytes | None:
-    """Build a new message from a story, in a new case or in `case_id`; return None for an unknown name."""
-    return wrap(content(name, sender, case_id), pack, sender, recipient, kind_of(name)) if name in cards() else None
+    """Build a new message from a story, in a new case or in `case_id`; return None for an unknown
+    name."""
+    return (
+        wrap(content(name, sender, case_id), pack, sender, recipient, kind_of(name))
+        if name in cards()
+        else None
+    )
 
 
 def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
-    """Return a story's use case under its root, with new ids and times, in a new case or in `case_id`."""
+    """Return a story's use case under its root, with new ids and times, in a new case or in
+    `case_id`."""
     unique = str(uuid4())
     case_id = case_id or f"{sender}.EX{unique[:8]}"
     owner, _, number = case_id.rpartition(".")
-    made = {_CASE: case_id, _OWNER: owner or sender, _AUTHOR: sender, _NUMBER: number, _UNIQUE: unique}
+    made = {
+        _CASE: case_id,
+        _OWNER: owner or sender,
+        _AUTHOR: sender,
+        _NUMBER: number,
+        _UNIQUE: unique,
+    }
     found: dict[str, Any] = orjson.loads(_renewed(_text(name), made, datetime.now().astimezone()))
     return found
 
@@ -73,7 +89,12 @@ def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
 
 
 def wrap(
-    use_case: dict[str, Any], pack: Pack, sender: str, recipient: str, kind: str, status: str = "Exercise"
+    use_case: dict[str, Any],
+    pack: Pack,
+    sender: str,
+    recipient: str,
+    kind: str,
+    status: str = "Exercise",
 ) -> bytes:
     """Put a use case into an envelope with a new id, and a header if its model has one."""
     fresh = MessageIdentity(new_id(sender, str(uuid4())), sender, datetime.now().astimezone())

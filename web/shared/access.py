@@ -1,12 +1,15 @@
-"""Who may enter: invitations, the browsers that accepted one, and those that logged in (`web.shared.login`).
+"""Who may enter: invitations, the browsers that accepted one, and those that logged in
+(`web.shared.login`).
 
-An invitation is a link with a token behind `#`, which no server log and no proxy sees. The page asks for one click
-before it enters, so that a mail scanner that opens links uses nothing up. Tokens and cookies are kept as digests only.
+An invitation is a link with a token behind `#`, which no server log and no proxy sees. The page
+asks for one click before it enters, so that a mail scanner that opens links uses nothing up. Tokens
+and cookies are kept as digests only.
 
-A browser's session names its invitation by the token, which no later invitation can have. SQLite reuses row numbers.
+A browser's session names its invitation by the token, which no later invitation can have. SQLite
+reuses row numbers.
 
-An operator's invitation is signed, so the other machines of a hub accept it too. It is its own cookie, so the browser
-stays in when its machine is lost.
+An operator's invitation is signed, so the other machines of a hub accept it too. It is its own
+cookie, so the browser stays in when its machine is lost.
 """
 
 import secrets
@@ -50,10 +53,12 @@ class Guest(Struct, frozen=True):
 
 
 class Access:
-    """The invitations of one `hubex ihm`. For one thread; a command in another process may use the same file."""
+    """The invitations of one `hubex ihm`. For one thread; a command in another process may use the
+    same file."""
 
     def __init__(self, file: Path, key: bytes = b"") -> None:
-        """Open the file. Without a `key`, no invitation is signed. Raises SettingsError if the file cannot be used."""
+        """Open the file. Without a `key`, no invitation is signed. Raises SettingsError if the file
+        cannot be used."""
         self._key = key
         self._database = open_database(file, IHM_STEPS)
 
@@ -61,7 +66,11 @@ class Access:
         self._database.close()
 
     def invite(
-        self, name: str, clients: tuple[str, ...], is_operator: bool, valid_seconds: float = VALID_SECONDS
+        self,
+        name: str,
+        clients: tuple[str, ...],
+        is_operator: bool,
+        valid_seconds: float = VALID_SECONDS,
     ) -> str:
         """Create an invitation and return its token, of which only a digest is stored."""
         now = time.time()
@@ -82,15 +91,18 @@ class Access:
         )
 
     def _accept_signed(self, token: str) -> bool:
-        """Store an invitation that another machine has signed, unless it may have been revoked. Return if it did.
+        """Store an invitation that another machine has signed, unless it may have been revoked.
+        Return if it did.
 
-        A new file, as on a replaced machine, does not know earlier revocations. So it accepts no earlier invitation.
+        A new file, as on a replaced machine, does not know earlier revocations. So it accepts no
+        earlier invitation.
         """
         signed = verify(token, self._key)
         if signed is None or signed.ends_at <= time.time():
             return False
         (refused_until,) = self._database.execute(
-            "SELECT max(since, coalesce((SELECT at FROM revocation WHERE name = ?), 0)) FROM revocations_known",
+            "SELECT max(since, coalesce((SELECT at FROM revocation WHERE name = ?), "
+            "0)) FROM revocations_known",
             (signed.name,),
         ).fetchone()
         if signed.made_at <= refused_until:
@@ -99,10 +111,16 @@ class Access:
         return True
 
     def revoke(self, name: str) -> int:
-        """End the invitations of this name with their sessions, and its logins. Return how many this file had."""
-        self._database.execute("INSERT OR REPLACE INTO revocation VALUES (?, ?)", (name, time.time()))
+        """End the invitations of this name with their sessions, and its logins. Return how many
+        this file had."""
+        self._database.execute(
+            "INSERT OR REPLACE INTO revocation VALUES (?, ?)", (name, time.time())
+        )
         logins = self._database.execute("DELETE FROM login WHERE name = ?", (name,)).rowcount
-        return logins + self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
+        return (
+            logins
+            + self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
+        )
 
     def withdraw(self, before: Mapping[str, float]) -> None:
         """Remove each client from the invitations made before `before[client]`, in epoch seconds.
@@ -113,25 +131,38 @@ class Access:
             for token, clients, made_at in database.execute(
                 "SELECT token, clients, made_at FROM invitation"
             ).fetchall():
-                kept = json.encode([each for each in json.decode(clients) if made_at >= before.get(each, 0)]).decode()
+                kept = json.encode(
+                    [each for each in json.decode(clients) if made_at >= before.get(each, 0)]
+                ).decode()
                 database.execute("UPDATE invitation SET clients = ? WHERE token = ?", (kept, token))
             database.execute("DELETE FROM invitation WHERE clients = '[]' AND NOT is_operator")
 
     def guests(self) -> list[Guest]:
-        """Return who is logged in, then the current guests, newest first, after deleting expired invitations."""
+        """Return who is logged in, then the current guests, newest first, after deleting expired
+        invitations."""
         self._database.execute("DELETE FROM invitation WHERE ends_at < ?", (time.time(),))
-        logins = self._database.execute(f"{_LOGIN} ORDER BY ends_at DESC", (time.time(),)).fetchall()
-        return [*map(_operator, logins), *map(_guest, self._database.execute(f"{_GUEST} ORDER BY ends_at DESC"))]
+        logins = self._database.execute(
+            f"{_LOGIN} ORDER BY ends_at DESC", (time.time(),)
+        ).fetchall()
+        return [
+            *map(_operator, logins),
+            *map(_guest, self._database.execute(f"{_GUEST} ORDER BY ends_at DESC")),
+        ]
 
     def log_in(self, name: str, seconds: float) -> str:
-        """Begin the session of an operator whom the identity provider knows, and return its cookie."""
-        cookie, now = secrets.token_urlsafe(TOKEN_BYTES), time.time()
+        """Begin the session of an operator whom the identity provider knows, and return its
+        cookie."""
+        cookie = secrets.token_urlsafe(TOKEN_BYTES)
+        now = time.time()
         self._database.execute("DELETE FROM login WHERE ends_at <= ?", (now,))
-        self._database.execute("INSERT INTO login VALUES (?, ?, ?)", (_digest(cookie), name, now + seconds))
+        self._database.execute(
+            "INSERT INTO login VALUES (?, ?, ?)", (_digest(cookie), name, now + seconds)
+        )
         return cookie
 
     def enter(self, token: str) -> str | None:
-        """Exchange an invitation's token for a session cookie; return None if it is unknown, revoked or expired."""
+        """Exchange an invitation's token for a session cookie; return None if it is unknown,
+        revoked or expired."""
         if verify(token, self._key) is not None:
             return token if self.bearer(token) else None
         cookie = secrets.token_urlsafe(TOKEN_BYTES)
@@ -142,10 +173,13 @@ class Access:
         return cookie if added.rowcount else None
 
     def guest(self, cookie: str) -> Guest | None:
-        """Return the guest that a cookie belongs to, or None if the invitation or the login has ended."""
+        """Return the guest that a cookie belongs to, or None if the invitation or the login has
+        ended."""
         if verify(cookie, self._key) is not None:
             return self.bearer(cookie)
-        if login := self._database.execute(f"{_LOGIN} AND cookie = ?", (time.time(), _digest(cookie))).fetchone():
+        if login := self._database.execute(
+            f"{_LOGIN} AND cookie = ?", (time.time(), _digest(cookie))
+        ).fetchone():
             return _operator(login)
         row = self._database.execute(
             f"{_GUEST} JOIN session USING (token) WHERE cookie = ? AND ends_at > ?",
@@ -169,9 +203,14 @@ class Access:
 
 
 def in_force(guest: Guest | None, has_provider: bool) -> Guest | None:
-    """Return a guest with the rights that count now: operators come from the provider if there is one, else from
-    invitations. Return None if no right is left."""
-    if guest is None or not guest.is_operator or (guest.source is NameOrigin.PROVIDER) == has_provider:
+    """Return a guest with the rights that count now: operators come from the provider if there is
+    one, else from invitations. Return None if no right is left.
+    """
+    if (
+        guest is None
+        or not guest.is_operator
+        or (guest.source is NameOrigin.PROVIDER) == has_provider
+    ):
         return guest
     return replace(guest, is_operator=False) if guest.clients else None
 

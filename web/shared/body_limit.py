@@ -1,4 +1,5 @@
-"""The size limit of every request body. No handler runs before its whole body has arrived within the limit."""
+"""The size limit of every request body. No handler runs before its whole body has arrived within
+the limit."""
 
 import re
 from typing import Final
@@ -18,16 +19,20 @@ OTHER_MAX_BYTES: Final = 512
 
 
 class BodyLimit:
-    """Answers 413 to a body above its limit. Starlette's own limit has no French text, and lets the handler run."""
+    """Answers 413 to a body above its limit. Starlette's own limit has no French text, and lets the
+    handler run."""
 
     def __init__(self, app: ASGIApp, max_message_bytes: int) -> None:
-        self._app, self._max_message_bytes = app, max_message_bytes
+        self._app = app
+        self._max_message_bytes = max_message_bytes
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         if scope["type"] != "http":
             return await self._app(scope, receive, send)
         limits = (MESSAGE_PATHS, self._max_message_bytes), (RUN_PATHS, RUN_MAX_BYTES)
-        limit_bytes = next((most for paths, most in limits if paths.fullmatch(scope["path"])), OTHER_MAX_BYTES)
+        limit_bytes = next(
+            (most for paths, most in limits if paths.fullmatch(scope["path"])), OTHER_MAX_BYTES
+        )
         try:
             body = await _read_body(Request(scope, receive), limit_bytes)
         except ClientDisconnect:
@@ -37,7 +42,8 @@ class BodyLimit:
                 "fr": f"Le message dépasse {limit_bytes} octets.",
                 "en": f"The message is larger than {limit_bytes} bytes.",
             }
-            # Uvicorn discards the rest. Closing the connection instead could lose the answer to a client still sending.
+            # Uvicorn discards the rest. Closing the connection instead could lose the answer to a
+            # client still sending.
             return await answer({"error": error}, 413)(scope, receive, send)
         unread: list[Message] = [{"type": "http.request", "body": body}]
 

@@ -1,6 +1,7 @@
 """Says whether messages pass, what is wrong with the hub, and which senders to call. Pure.
 
-One cause is one row. A part of the health report that is bad only because another one is gets no row of its own.
+One cause is one row. A part of the health report that is bad only because another one is gets no
+row of its own.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -20,16 +21,34 @@ from watch.daily import BY_QUOTA, UNREAD_ANSWERS
 
 NOT_KNOWN: Final = "not known: "
 ASK_THE_BROKER: Final = frozenset(
-    {PartKind.REPLICA, PartKind.NODE, PartKind.QUEUES, PartKind.POLICIES, PartKind.LINK, PartKind.WATCH}
+    {
+        PartKind.REPLICA,
+        PartKind.NODE,
+        PartKind.QUEUES,
+        PartKind.POLICIES,
+        PartKind.LINK,
+        PartKind.WATCH,
+    }
     | {PartKind.CLOCK}
 )
 """These parts are "not known" while the management API fails."""
-NEED_THE_BROKER: Final = ASK_THE_BROKER | {PartKind.HUB, PartKind.DIRECTORY, PartKind.MEMBERS, PartKind.BALANCER}
-HOLD_UP: Final = frozenset({PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCATION_LIST, PartKind.LINK})
+NEED_THE_BROKER: Final = ASK_THE_BROKER | {
+    PartKind.HUB,
+    PartKind.DIRECTORY,
+    PartKind.MEMBERS,
+    PartKind.BALANCER,
+}
+HOLD_UP: Final = frozenset(
+    {PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCATION_LIST, PartKind.LINK}
+)
 """Some messages do not pass while one of these parts is bad."""
-BROKER, ALARM, MANAGEMENT = "broker", "alarm", "management"
-"""The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be asked."""
-OVER_QUOTA, NOT_LISTENING = "over_quota", "not_listening"
+BROKER = "broker"
+ALARM = "alarm"
+MANAGEMENT = "management"
+"""The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be
+asked."""
+OVER_QUOTA = "over_quota"
+NOT_LISTENING = "not_listening"
 """With `UNREAD_ANSWERS`, the reasons for a call about what a client sends."""
 OVER_QUOTA_SECONDS: Final = 60.0
 NOT_LISTENING_SECONDS: Final = 900.0
@@ -45,7 +64,8 @@ class Passing(StrEnum):
 
 
 class BrokerView(Struct, frozen=True):
-    """What the management API says. `connected` has (vhost, user). If it cannot be asked, `error` says why."""
+    """What the management API says. `connected` has (vhost, user). If it cannot be asked, `error`
+    says why."""
 
     connected: frozenset[tuple[str, str]] = frozenset()
     queues: tuple[QueueDepth, ...] = ()
@@ -54,7 +74,8 @@ class BrokerView(Struct, frozen=True):
 
 
 class Cause(Struct, frozen=True):
-    """One row. `kind` is that of its parts, `names` are theirs, and `details` their reasons in English."""
+    """One row. `kind` is that of its parts, `names` are theirs, and `details` their reasons in
+    English."""
 
     kind: str
     health: Health
@@ -63,10 +84,13 @@ class Cause(Struct, frozen=True):
 
 
 class SenderCall(Struct, frozen=True):
-    """A client whose messages are refused for quota, or that does not read its answers or its error reports.
+    """A client whose messages are refused for quota, or that does not read its answers or its error
+    reports.
 
-    `count` is of the last day: the refused messages or answers, or the reports that it did not get. The last one was at
-    `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient` is the client that did not read the last one."""
+    `count` is of the last day: the refused messages or answers, or the reports that it did not get.
+    The last one was at `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient` is the client
+    that did not read the last one.
+    """
 
     client: str
     phone: str
@@ -86,21 +110,35 @@ def find_causes(
     *,
     others_forward: bool = False,
 ) -> tuple[Passing, list[Cause]]:
-    """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the watch is up to date.
-    `called_links` names the links whose partners are among the calls. `others_forward` says that a message was
-    forwarded lately, although this machine's router was already down."""
+    """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the
+    watch is up to date. `called_links` names the links whose partners are among the calls.
+    `others_forward` says that a message was forwarded lately, although this machine's router was
+    already down.
+    """
     bad = [part for part in report.parts if part.health is not Health.UP]
-    unknown = [part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)]
+    unknown = [
+        part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)
+    ]
     # A node that has just started, or lacks the hub's files, cannot tell of its members either.
     nodes = {part.name for part in _of(bad, PartKind.NODE)}
-    bad = [part for part in bad if part not in unknown and not (part.why == NOT_REPORTED and part.name in nodes)]
-    # A broker without a valid revocation list runs, and refuses the probe of its port and any worker that connects.
+    bad = [
+        part
+        for part in bad
+        if part not in unknown and not (part.why == NOT_REPORTED and part.name in nodes)
+    ]
+    # A broker without a valid revocation list runs, and refuses the probe of its port and any
+    # worker that connects.
     is_refusing = _is_down(bad, PartKind.REVOCATION_LIST) and not broker.is_unreachable
     if _is_broker_down(report, broker) and not is_refusing:
         first = _cause(BROKER, Health.DOWN, _of(bad, PartKind.BALANCER) or _of(bad, PartKind.NODE))
-        return Passing.NONE, [first, *_by_kind(part for part in bad if part.kind not in NEED_THE_BROKER)]
-    causes, explained = [], {PartKind.BALANCER} if is_refusing else set[PartKind]()
-    if alarms := [part for part in _of(bad, PartKind.NODE) if BLOCKED in part.why]:  # one node's blocks all nodes
+        return Passing.NONE, [
+            first,
+            *_by_kind(part for part in bad if part.kind not in NEED_THE_BROKER),
+        ]
+    causes = []
+    explained = {PartKind.BALANCER} if is_refusing else set[PartKind]()
+    # One node's blocks all nodes.
+    if alarms := [part for part in _of(bad, PartKind.NODE) if BLOCKED in part.why]:
         causes.append(_cause(ALARM, Health.DOWN, alarms))
         bad = [part for part in bad if part not in alarms]
         explained |= {PartKind.QUEUES, PartKind.WATCH}
@@ -117,7 +155,14 @@ def find_causes(
         causes.append(Cause(PartKind.WATCH, Health.DEGRADED, (), (watch_error,)))
         explained.add(PartKind.WATCH)
     if broker.error or unknown:
-        causes.append(Cause(MANAGEMENT, Health.DEGRADED, (), (broker.error or unknown[0].why.removeprefix(NOT_KNOWN),)))
+        causes.append(
+            Cause(
+                MANAGEMENT,
+                Health.DEGRADED,
+                (),
+                (broker.error or unknown[0].why.removeprefix(NOT_KNOWN),),
+            )
+        )
     # The hub's own part only counts its workers, and a link that does not send is among the calls.
     explained.add(PartKind.HUB)
     bad = [part for part in bad if part.kind is not PartKind.LINK or part.name not in called_links]
@@ -126,7 +171,8 @@ def find_causes(
         return Passing.NONE, causes
     if any(cause.kind in HOLD_UP for cause in causes):
         return Passing.SOME, causes
-    # A consumer is no proof: the broker keeps a frozen router as one until its heartbeats are missed.
+    # A consumer is no proof: the broker keeps a frozen router as one until its heartbeats are
+    # missed.
     if is_router_down(report) and not others_forward:
         return Passing.UNPROVEN, causes
     return Passing.ALL, causes
@@ -138,8 +184,10 @@ def is_router_down(report: HealthReport) -> bool:
 
 
 def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:
-    """Return whether all nodes are down, or two witnesses say so: the broker's port, the workers, its API."""
-    nodes, workers = _of(report.parts, PartKind.NODE), _of(report.parts, PartKind.REPLICA)
+    """Return whether all nodes are down, or two witnesses say so: the broker's port, the workers,
+    its API."""
+    nodes = _of(report.parts, PartKind.NODE)
+    workers = _of(report.parts, PartKind.REPLICA)
     if nodes and all(node.health is Health.DOWN for node in nodes):
         return True
     has_no_worker = bool(workers) and _is_down(report.parts, PartKind.HUB)
@@ -147,8 +195,11 @@ def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:
 
 
 def _is_dispatched(broker: BrokerView) -> bool:
-    """Return whether every dispatch queue has a consumer, as it has while a router runs on any machine."""
-    consumers = [queue.consumers for queue in broker.queues if queue.name.startswith(DISPATCH_PREFIX)]
+    """Return whether every dispatch queue has a consumer, as it has while a router runs on any
+    machine."""
+    consumers = [
+        queue.consumers for queue in broker.queues if queue.name.startswith(DISPATCH_PREFIX)
+    ]
     return bool(consumers) and all(consumers)
 
 
@@ -162,20 +213,27 @@ def _is_down(parts: Iterable[Part], kind: PartKind) -> bool:
 
 def _by_kind(parts: Iterable[Part]) -> list[Cause]:
     bad = list(parts)
-    return [_cause(kind, Health.DEGRADED, _of(bad, kind)) for kind in dict.fromkeys(part.kind for part in bad)]
+    return [
+        _cause(kind, Health.DEGRADED, _of(bad, kind))
+        for kind in dict.fromkeys(part.kind for part in bad)
+    ]
 
 
 def _cause(kind: str, health: Health, parts: Sequence[Part]) -> Cause:
-    names, details = dict.fromkeys(part.name for part in parts), dict.fromkeys(part.why for part in parts)
+    names = dict.fromkeys(part.name for part in parts)
+    details = dict.fromkeys(part.why for part in parts)
     return Cause(kind, health, tuple(names), tuple(details))
 
 
 def find_sender_calls(
     content: Content, broker: BrokerView, days: Mapping[str, ClientDay], now: float
 ) -> list[SenderCall]:
-    """Return the clients that are over a quota now, or do not read what comes back; the highest count first."""
+    """Return the clients that are over a quota now, or do not read what comes back; the highest
+    count first."""
     # Reports lie where the client's route leads, so any vhost counts.
-    emptied = {queue.name for queue in broker.queues} - {queue.name for queue in broker.queues if queue.messages}
+    emptied = {queue.name for queue in broker.queues} - {
+        queue.name for queue in broker.queues if queue.messages
+    }
     phones = {client.id: client.phone for client in content.clients}
     calls = []
     for client in content.clients:
@@ -187,6 +245,10 @@ def find_sender_calls(
             calls.append(SenderCall(*who, OVER_QUOTA, day.refused.get(BY_QUOTA, 0), at, *recipient))
         if (at := day.unread_answers_at) and now - at < OVER_QUOTA_SECONDS:
             calls.append(SenderCall(*who, UNREAD_ANSWERS, day.refused.get(UNREAD_ANSWERS, 0), at))
-        if (at := day.not_listening_at) and now - at < NOT_LISTENING_SECONDS and client.inbox(INFO) not in emptied:
+        if (
+            (at := day.not_listening_at)
+            and now - at < NOT_LISTENING_SECONDS
+            and client.inbox(INFO) not in emptied
+        ):
             calls.append(SenderCall(*who, NOT_LISTENING, day.unreported, at))
     return sorted(calls, key=lambda call: -call.count)

@@ -1,7 +1,8 @@
 """The tables of the pages' two SQLite files, and their upgrade.
 
-These files are no caches. A file's version (`PRAGMA user_version`) is the number of steps that it has had. To change a
-table, add a step; never edit one. The first step says IF NOT EXISTS, because 1.0.0 made its tables without a version.
+These files are no caches. A file's version (`PRAGMA user_version`) is the number of steps that it
+has had. To change a table, add a step; never edit one. The first step says IF NOT EXISTS, because
+1.0.0 made its tables without a version.
 """
 
 import sqlite3
@@ -76,11 +77,13 @@ CREATE TABLE sent_copy (
 CREATE INDEX sent_copy_at ON sent_copy (at);
 """,
 )
-"""Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this client's inbox. It has
-the row as this recipient sees it, because the sender may use the id for other bodies that never arrive. `recent.id` is
-the message that the event is about: the event's own id, or the one that it answers. `robot_copy`: as a robot, in its
-own vhost, read it from this client or wrote it to this client. `sent_copy`: as the router got it from this client.
-`revocations_known` has one row: when this file began to note revoked names."""
+"""Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this
+client's inbox. It has the row as this recipient sees it, because the sender may use the id for
+other bodies that never arrive. `recent.id` is the message that the event is about: the event's own
+id, or the one that it answers. `robot_copy`: as a robot, in its own vhost, read it from this client
+or wrote it to this client. `sent_copy`: as the router got it from this client. `revocations_known`
+has one row: when this file began to note revoked names.
+"""
 
 RECETTE_STEPS: Final = (
     """
@@ -107,7 +110,9 @@ UPDATE recette_run SET verdict = 'sans contrôle visuel' WHERE verdict = 'confor
 def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
     """Open a file for one thread, and give it the steps that it lacks: all of them, or none.
 
-    Raises SettingsError if it is no database, cannot be written, or is of a newer release; then it stays as it is."""
+    Raises SettingsError if it is no database, cannot be written, or is of a newer release; then it
+    stays as it is.
+    """
     try:
         if file.exists():  # look first: `connect` may write to it
             with closing(sqlite3.connect(file, timeout=BUSY_SECONDS)) as database:
@@ -116,7 +121,8 @@ def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
             database = on_error.enter_context(closing(_connect_patiently(file)))
             if _missing_steps(database, file, steps):
                 _upgrade(database, file, steps)
-            database.execute("PRAGMA foreign_keys = ON")  # not before: a step that rebuilds a table would cascade
+            # Not before: a step that rebuilds a table would cascade.
+            database.execute("PRAGMA foreign_keys = ON")
             on_error.pop_all()
     except (OSError, sqlite3.Error) as error:
         problem = f"cannot be used ({file.name}: {getattr(error, 'strerror', None) or error})"
@@ -126,7 +132,8 @@ def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
 
 
 def _connect_patiently(file: Path) -> sqlite3.Connection:
-    """Connect. SQLite does not wait by itself when two processes turn on a new file's write-ahead log at once."""
+    """Connect. SQLite does not wait by itself when two processes turn on a new file's write-ahead
+    log at once."""
     ends_at = time.monotonic() + BUSY_SECONDS
     while True:
         try:
@@ -139,7 +146,8 @@ def _connect_patiently(file: Path) -> sqlite3.Connection:
 
 def _upgrade(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> None:
     with transaction(database):
-        for step in _missing_steps(database, file, steps):  # asked again under the lock: another process may be first
+        # Asked again under the lock: another process may be first.
+        for step in _missing_steps(database, file, steps):
             for statement in _statements(step):
                 database.execute(statement)
         database.execute(f"PRAGMA user_version = {len(steps)}")
@@ -149,8 +157,13 @@ def _missing_steps(database: sqlite3.Connection, file: Path, steps: Sequence[str
     """Return the steps that a file has not had. Raises SettingsError if it has had others."""
     (version,) = database.execute("PRAGMA user_version").fetchone()
     if not 0 <= version <= len(steps):
-        problem = f"{file.name} is of a newer release (its version is {version}, this one knows {len(steps)})"
-        raise SettingsError(SettingsFault("ihm.file", problem, "that release, or a copy of the file from before it"))
+        problem = (
+            f"{file.name} is of a newer release (its version is {version}, "
+            f"this one knows {len(steps)})"
+        )
+        raise SettingsError(
+            SettingsFault("ihm.file", problem, "that release, or a copy of the file from before it")
+        )
     return steps[version:]
 
 

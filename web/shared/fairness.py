@@ -1,7 +1,9 @@
-"""Shares the one interpreter of `hubex ihm` among its guests (docs/reference/acceptance-book.md#limits).
+"""Shares the one interpreter of `hubex ihm` among its guests
+(docs/reference/acceptance-book.md#limits).
 
-Law: a guest has one costly thing done at a time, and then rests for as long as it took. A thread alone would not do:
-it holds the interpreter's lock, so twenty threads of one guest leave the loop a twentieth of the time.
+Law: a guest has one costly thing done at a time, and then rests for as long as it took. A thread
+alone would not do: it holds the interpreter's lock, so twenty threads of one guest leave the loop a
+twentieth of the time.
 """
 
 import asyncio
@@ -12,7 +14,8 @@ from typing import Final
 from weakref import WeakValueDictionary
 
 SWITCH_SECONDS: Final = 0.0002
-"""How long the loop waits for a busy thread after each call to a socket or to SQLite. Python's own 5 ms add up."""
+"""How long the loop waits for a busy thread after each call to a socket or to SQLite. Python's own
+5 ms add up."""
 FREE_SECONDS: Final = 0.01
 """Work needs no rest for this much of its time."""
 MOST_REST_SECONDS: Final = 1.0
@@ -33,7 +36,9 @@ async def turn(guest: Hashable) -> AsyncIterator[None]:
     try:
         yield
     finally:
-        asyncio.get_running_loop().call_later(_rest_seconds(time.monotonic() - began_at), lock.release)
+        asyncio.get_running_loop().call_later(
+            _rest_seconds(time.monotonic() - began_at), lock.release
+        )
 
 
 @asynccontextmanager

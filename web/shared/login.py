@@ -1,7 +1,9 @@
-"""The ways in and out: an invitation, or for operators the team's identity provider (docs/login.md).
+"""The ways in and out: an invitation, or for operators the team's identity provider
+(docs/login.md).
 
-The server keeps nothing for a login that has only begun, so strangers cannot fill it up. The browser holds a random
-seed in a cookie, and state, nonce and PKCE verifier follow from that seed and a key of this process.
+The server keeps nothing for a login that has only begun, so strangers cannot fill it up. The
+browser holds a random seed in a cookie, and state, nonce and PKCE verifier follow from that seed
+and a key of this process.
 """
 
 import asyncio
@@ -25,7 +27,16 @@ from router.observe.person import UNKNOWN, NameOrigin, Person
 from router.settings.config import Config
 from web.shared.access import in_force
 from web.shared.provider import BY_ERROR, Attempt, Identity, LoginError, Provider, Refusal
-from web.shared.requests import COOKIE, ApiError, answer, find_guest, has_provider, hub_of, plain_page, set_cookie
+from web.shared.requests import (
+    COOKIE,
+    ApiError,
+    answer,
+    find_guest,
+    has_provider,
+    hub_of,
+    plain_page,
+    set_cookie,
+)
 
 CALLBACK: Final = "/login/callback"
 SEED_COOKIE: Final = "hubex-login"
@@ -39,8 +50,10 @@ _T = TypeVar("_T")
 _TELL_ADMINISTRATOR: Final = "Prévenez l'administrateur du hub.", "Tell the hub's administrator."
 _SENTENCES: Final = {
     Refusal.UNREACHABLE: (
-        "Le fournisseur d'identité ne répond pas. Les messages n'en dépendent pas, ni les commandes hubex.",
-        "The identity provider does not answer. Messages do not depend on it, nor do the hubex commands.",
+        "Le fournisseur d'identité ne répond pas. Les messages n'en dépendent pas, "
+        "ni les commandes hubex.",
+        "The identity provider does not answer. Messages do not depend on it, "
+        "nor do the hubex commands.",
     ),
     Refusal.SETTINGS: (
         "Le hub et le fournisseur d'identité ne sont pas réglés l'un pour l'autre.",
@@ -70,26 +83,42 @@ _SENTENCES: Final = {
         "La réponse vient d'un autre fournisseur d'identité que celui du hub.",
         "The answer comes from another identity provider than the hub's.",
     ),
-    Refusal.AUDIENCE: ("Le jeton est destiné à une autre application.", "The token is meant for another application."),
+    Refusal.AUDIENCE: (
+        "Le jeton est destiné à une autre application.",
+        "The token is meant for another application.",
+    ),
     Refusal.EXPIRED: (
         "Le jeton a expiré, ou les horloges du hub et du fournisseur d'identité diffèrent.",
         "The token has expired, or the clocks of the hub and the identity provider differ.",
     ),
-    Refusal.NONCE: ("Le jeton appartient à une autre connexion.", "The token belongs to another login."),
-    Refusal.CLAIMS: ("Le jeton ne dit pas clairement qui vous êtes.", "The token does not say clearly who you are."),
+    Refusal.NONCE: (
+        "Le jeton appartient à une autre connexion.",
+        "The token belongs to another login.",
+    ),
+    Refusal.CLAIMS: (
+        "Le jeton ne dit pas clairement qui vous êtes.",
+        "The token does not say clearly who you are.",
+    ),
     Refusal.LEVEL: (
-        "Le fournisseur d'identité n'atteste pas le niveau d'authentification exigé, par exemple un second facteur.",
-        "The identity provider does not attest the required level of authentication, such as a second factor.",
+        "Le fournisseur d'identité n'atteste pas le niveau d'authentification exigé, "
+        "par exemple un second facteur.",
+        "The identity provider does not attest the required level of authentication, "
+        "such as a second factor.",
     ),
     Refusal.NO_GROUPS_CLAIM: (
         "Le fournisseur d'identité n'a pas transmis vos groupes au hub.",
         "The identity provider did not tell the hub your groups.",
     ),
     Refusal.GROUP: (
-        "Votre compte n'est pas dans un groupe d'exploitants. Demandez à y être ajouté, ou prenez un autre compte.",
-        "Your account is in no group of the hub's operators. Ask to be added, or use another account.",
+        "Votre compte n'est pas dans un groupe d'exploitants. Demandez à y être ajouté, "
+        "ou prenez un autre compte.",
+        "Your account is in no group of the hub's operators. Ask to be added, "
+        "or use another account.",
     ),
-    Refusal.NOT_RECORDED: ("Le hub ne peut pas enregistrer cette connexion.", "The hub cannot record this login."),
+    Refusal.NOT_RECORDED: (
+        "Le hub ne peut pas enregistrer cette connexion.",
+        "The hub cannot record this login.",
+    ),
 }
 _OF_THE_TOKEN: Final = (
     Refusal.SIGNATURE,
@@ -109,7 +138,12 @@ _FOR_ADMINISTRATOR: Final = (
 )
 _ASK_AGAIN: Final = Refusal.LEVEL, Refusal.NO_GROUPS_CLAIM, Refusal.GROUP
 """Another account, or another way to log in, may help."""
-_STATUS: Final = {Refusal.UNREACHABLE: 502, Refusal.SETTINGS: 502, Refusal.CLIENT: 502, Refusal.NOT_RECORDED: 503}
+_STATUS: Final = {
+    Refusal.UNREACHABLE: 502,
+    Refusal.SETTINGS: 502,
+    Refusal.CLIENT: 502,
+    Refusal.NOT_RECORDED: 503,
+}
 """Faults of the installation. All other refusals are 403."""
 
 
@@ -117,9 +151,16 @@ async def enter(request: Request) -> Response:
     """Accept an invitation: exchange its token for a cookie."""
     hub = hub_of(request)
     cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
-    if cookie is None or (guest := in_force(hub.access.guest(cookie), has_provider(request))) is None:
-        raise ApiError(401, "Cette invitation n'est plus valable.", "This invitation is no longer valid.")
-    Audit.of(hub.parties.config, guest.person).note("ihm enter", guest=guest.name, clients=guest.clients)
+    if (
+        cookie is None
+        or (guest := in_force(hub.access.guest(cookie), has_provider(request))) is None
+    ):
+        raise ApiError(
+            401, "Cette invitation n'est plus valable.", "This invitation is no longer valid."
+        )
+    Audit.of(hub.parties.config, guest.person).note(
+        "ihm enter", guest=guest.name, clients=guest.clients
+    )
     entered = answer({"clients": guest.clients})
     set_cookie(request, entered, COOKIE, cookie, int(guest.ends_at - time.time()))
     return entered
@@ -127,7 +168,8 @@ async def enter(request: Request) -> Response:
 
 async def leave(request: Request) -> Response:
     """End the browser's session, even if that cannot be audited."""
-    hub, cookie = hub_of(request), request.cookies.get(COOKIE, "")
+    hub = hub_of(request)
+    cookie = request.cookies.get(COOKIE, "")
     if (guest := hub.access.guest(cookie)) is not None:
         hub.access.leave(cookie)
         with suppress(AuditError):
@@ -141,16 +183,25 @@ class Login:
     """The pages of the login. Belongs to the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
-        """Raise SettingsError if the client's secret cannot be read. The provider need not be there yet."""
+        """Raise SettingsError if the client's secret cannot be read. The provider need not be there
+        yet."""
         config.login.secret()
-        self._config, self._key = config, secrets.token_bytes(32)
+        self._config = config
+        self._key = secrets.token_bytes(32)
         self._provider = Provider(config.login, config.ihm.address + CALLBACK)
         # Threads of its own: a provider that hangs must not hold up the other pages.
         self._threads = ThreadPoolExecutor(THREADS, "hubex-login")
 
     def routes(self) -> list[Route]:
-        pages = [Route("/login", self._begin), Route(CALLBACK, self._finish)] if self._config.login.issuer else []
-        posts = [Route("/api/enter", enter, methods=["POST"]), Route("/api/leave", leave, methods=["POST"])]
+        pages = (
+            [Route("/login", self._begin), Route(CALLBACK, self._finish)]
+            if self._config.login.issuer
+            else []
+        )
+        posts = [
+            Route("/api/enter", enter, methods=["POST"]),
+            Route("/api/leave", leave, methods=["POST"]),
+        ]
         return [Route("/api/login", self._state), *posts, *pages]
 
     async def _state(self, request: Request) -> Response:
@@ -161,7 +212,8 @@ class Login:
 
     async def _begin(self, request: Request) -> Response:
         seed = f"{int(time.time())}.{secrets.token_urlsafe(24)}"
-        attempt, ask_again = self._attempt(seed), "again" in request.query_params
+        attempt = self._attempt(seed)
+        ask_again = "again" in request.query_params
         try:
             url = await self._ask(lambda: self._provider.login_url(attempt, ask_again=ask_again))
         except LoginError as error:
@@ -177,28 +229,38 @@ class Login:
             cookie = self._admit(request, await self._identify(request, attempt))
         except LoginError as error:
             return self._refuse(error)
-        # A page and no redirect: what follows a redirect still counts as coming from the provider's site.
+        # A page and no redirect: what follows a redirect still counts as coming from the provider's
+        # site.
         link = f'<p><a href="{FIRST_PAGE}">Exploitation</a></p>'
-        response = HTMLResponse(plain_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"})
+        response = HTMLResponse(
+            plain_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"}
+        )
         set_cookie(request, response, COOKIE, cookie, self._config.login.session_seconds)
         response.delete_cookie(SEED_COOKIE)
         return response
 
     def _attempt(self, seed: str) -> Attempt:
-        digests = (hmac.digest(self._key, f"{use} {seed}".encode(), "sha256") for use in Attempt.__struct_fields__)
+        digests = (
+            hmac.digest(self._key, f"{use} {seed}".encode(), "sha256")
+            for use in Attempt.__struct_fields__
+        )
         return Attempt(*(digest.hex() for digest in digests))
 
     def _attempt_of(self, request: Request) -> Attempt:
-        """Return the attempt that this browser began. Raises LoginError if the answer is to another one."""
+        """Return the attempt that this browser began. Raises LoginError if the answer is to another
+        one."""
         seed = request.cookies.get(SEED_COOKIE, "")
         attempt = self._attempt(seed)
-        is_ours = hmac.compare_digest(attempt.state.encode(), request.query_params.get("state", "").encode())
+        is_ours = hmac.compare_digest(
+            attempt.state.encode(), request.query_params.get("state", "").encode()
+        )
         if not is_ours or time.time() - int(seed.partition(".")[0]) > ATTEMPT_SECONDS:
             raise LoginError(Refusal.STATE)
         return attempt
 
     async def _identify(self, request: Request, attempt: Attempt) -> Identity:
-        code, word = request.query_params.get("code", ""), request.query_params.get("error", "")
+        code = request.query_params.get("code", "")
+        word = request.query_params.get("error", "")
         if word or not code:
             raise LoginError(BY_ERROR.get(word, Refusal.DENIED), f"the provider says {word!r:.60}")
         try:
@@ -211,17 +273,25 @@ class Login:
 
     def _admit(self, request: Request, identity: Identity) -> str:
         """Begin an operator's session, and return its cookie. Raises LoginError."""
-        person, access = Person(identity.name, NameOrigin.PROVIDER), hub_of(request).access
+        person = Person(identity.name, NameOrigin.PROVIDER)
+        access = hub_of(request).access
         settings = self._config.login
         if identity.groups is None:
             self._audit_refusal(person, Refusal.NO_GROUPS_CLAIM, subject=identity.subject)
             advice = "let the provider send it, or change login.groups_claim or login.scopes"
-            raise LoginError(Refusal.NO_GROUPS_CLAIM, f"no claim {settings.groups_claim} came: {advice}")
+            raise LoginError(
+                Refusal.NO_GROUPS_CLAIM, f"no claim {settings.groups_claim} came: {advice}"
+            )
         if not any(group in settings.operator_groups for group in identity.groups):
             self._audit_refusal(person, Refusal.GROUP, subject=identity.subject)
-            raise LoginError(Refusal.GROUP, f"the claim {settings.groups_claim} has none of login.operator_groups")
+            raise LoginError(
+                Refusal.GROUP,
+                f"the claim {settings.groups_claim} has none of login.operator_groups",
+            )
         try:
-            Audit.of(self._config, person).note("ihm login", subject=identity.subject, issuer=settings.issuer)
+            Audit.of(self._config, person).note(
+                "ihm login", subject=identity.subject, issuer=settings.issuer
+            )
             access.leave(request.cookies.get(COOKIE, ""))
             return access.log_in(identity.name, settings.session_seconds)
         except (AuditError, sqlite3.Error) as error:
@@ -229,7 +299,9 @@ class Login:
 
     def _audit_refusal(self, person: Person, refusal: Refusal, **facts: str) -> None:
         with suppress(AuditError):  # refused either way
-            Audit.of(self._config, person).note("ihm login refused", reason=refusal.name.lower(), **facts)
+            Audit.of(self._config, person).note(
+                "ihm login refused", reason=refusal.name.lower(), **facts
+            )
 
     async def _ask(self, question: Callable[[], _T]) -> _T:
         asked = asyncio.get_running_loop().run_in_executor(self._threads, question)
@@ -239,14 +311,17 @@ class Login:
             raise LoginError(Refusal.UNREACHABLE, "the provider is too slow") from None
 
     def _refuse(self, error: LoginError) -> Response:
-        """Return the page that says why, in French and in English. The details go to the server's log."""
+        """Return the page that says why, in French and in English. The details go to the server's
+        log."""
         refusal = error.refusal
         if error.detail:
             complain_on_stderr(f"login refused ({refusal.name.lower()}): {error.detail}")
         french, english = _SENTENCES[refusal]
         if refusal in _FOR_ADMINISTRATOR:
-            french, english = f"{french} {_TELL_ADMINISTRATOR[0]}", f"{english} {_TELL_ADMINISTRATOR[1]}"
-        # The whole address: who came by another name of this server has the cookie where the provider does not return.
+            french = f"{french} {_TELL_ADMINISTRATOR[0]}"
+            english = f"{english} {_TELL_ADMINISTRATOR[1]}"
+        # The whole address: who came by another name of this server has the cookie where the
+        # provider does not return.
         again = escape(f"{self._config.ihm.address}/login{'?again' * (refusal in _ASK_AGAIN)}")
         content = f"""<h1>Connexion impossible</h1><p role="alert">{escape(french)}</p>
 <p><a href="{again}">Se connecter à nouveau</a></p>

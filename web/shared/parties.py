@@ -29,8 +29,9 @@ PATIENCE_SECONDS: Final = 3.0
 
 
 class Party(Struct, frozen=True):
-    """A client in one vhost. Where it is `playable`, its inboxes are read and messages are sent as it; of all others
-    only states are shown."""
+    """A client in one vhost. Where it is `playable`, its inboxes are read and messages are sent as
+    it; of all others only states are shown.
+    """
 
     client: Client
     vhost: str
@@ -50,12 +51,14 @@ class Parties:
         """Start with this machine's file. Raises DirectoryFileError."""
         self.config = config
         self.content = completed(listed_content(config), None)
-        """The directory as it was last read; before that, this machine's file. Nobody is played by the file."""
+        """The directory as it was last read; before that, this machine's file. Nobody is played by
+        the file."""
         self.packs: dict[str, Pack] = {}
         """By vhost, of all that were read."""
         self.removed_at: dict[str, float] = {}
         self.before_use: Callable[[Version], None] = lambda _: None
-        """Gets each new version first. After an sqlite3.Error, the version is not used and is read again."""
+        """Gets each new version first. After an sqlite3.Error, the version is not used and is read
+        again."""
         self._files = Packs(config.packs.folder)
         self._version: Version | None = None
         self._directories: dict[str, Directory] = {}
@@ -69,14 +72,20 @@ class Parties:
         return self.content.vhosts
 
     async def directories(self) -> dict[str, Directory]:
-        """Return the directory of each vhost: at most five seconds old, or the last one while the broker is away.
+        """Return the directory of each vhost: at most five seconds old, or the last one while the
+        broker is away.
 
-        Raises ClientError or SettingsError if none was ever read."""
+        Raises ClientError or SettingsError if none was ever read.
+        """
         is_due = self._version is None or time.monotonic() - self._read_at > KEPT_SECONDS
         if self._reading is None or (self._reading.done() and is_due):
-            self._reading, self._patient_until = asyncio.create_task(self._read()), time.monotonic() + PATIENCE_SECONDS
-        reading, left_seconds = self._reading, max(0.0, self._patient_until - time.monotonic())
-        await asyncio.wait([reading], timeout=left_seconds if self._version or self._error else None)
+            self._reading = asyncio.create_task(self._read())
+            self._patient_until = time.monotonic() + PATIENCE_SECONDS
+        reading = self._reading
+        left_seconds = max(0.0, self._patient_until - time.monotonic())
+        await asyncio.wait(
+            [reading], timeout=left_seconds if self._version or self._error else None
+        )
         if reading.done():
             reading.result()
         if self._version is None and self._error is not None:
@@ -88,11 +97,14 @@ class Parties:
             version = await directory_in_force(self.config)
             if version != self._version:
                 for vhost in version.content.vhosts:
-                    _, self.packs[vhost.name] = await asyncio.to_thread(self._files.load, vhost.pack)
+                    _, self.packs[vhost.name] = await asyncio.to_thread(
+                        self._files.load, vhost.pack
+                    )
                 self.before_use(version)
                 self._rules = await asyncio.to_thread(rules_of, self.config, version, self.packs)
                 self._version, self._directories = version, version.directories(self.config.hub.id)
-                self.content, self.removed_at = version.content, version.removed_at
+                self.content = version.content
+                self.removed_at = version.removed_at
         except (ClientError, SettingsError) as error:
             self._error = error
         except sqlite3.Error as error:
@@ -106,17 +118,20 @@ class Parties:
         return self.content
 
     async def content_in_force(self) -> Content | None:
-        """Return what the broker last had in force, never this machine's file; None if it was never read."""
+        """Return what the broker last had in force, never this machine's file; None if it was never
+        read."""
         content = await self.newest_content()
         return None if self._version is None else content
 
     def names(self, ids: Iterable[str]) -> dict[str, str]:
-        """Return the name that the pages show for each id: the directory's, or else the one that the id gives."""
+        """Return the name that the pages show for each id: the directory's, or else the one that
+        the id gives."""
         listed = {listing.id: listing.name for listing in self.content.listings}
         return {party_id: listed.get(party_id) or short_name(party_id) for party_id in ids}
 
     async def directory(self, vhost: str) -> Directory:
-        """Return the directory of a vhost; an empty one if the hub has none of this name. Raises as `directories`."""
+        """Return the directory of a vhost; an empty one if the hub has none of this name. Raises as
+        `directories`."""
         return (await self.directories()).get(vhost) or Directory((), vhost)
 
     async def rules(self, vhost: str) -> Rules | None:
@@ -125,25 +140,37 @@ class Parties:
         return self._rules.get(vhost)
 
     async def of(self, client_id: str) -> list[Party]:
-        """Return a party for each of a client's vhosts: playable ones first, and among them those where it receives.
+        """Return a party for each of a client's vhosts: playable ones first, and among them those
+        where it receives.
 
-        They are those of `content`, so a page can name them while the broker is away."""
+        They are those of `content`, so a page can name them while the broker is away.
+        """
         content = await self.newest_content()
-        ihm = self.config.ihm  # a robot is not playable, because its inboxes hold the messages of all guests
+        # A robot is not playable, because its inboxes hold the messages of all guests.
+        ihm = self.config.ihm
         found = [
             Party(
-                client, vhost.name, vhost.pack, client.test and vhost.name in ihm.vhosts and client_id not in ihm.robots
+                client,
+                vhost.name,
+                vhost.pack,
+                client.test and vhost.name in ihm.vhosts and client_id not in ihm.robots,
             )
             for client in content.clients
             for vhost in content.vhosts
             if client.id == client_id and client.is_on(vhost.name)
         ]
-        return sorted(found, key=lambda party: (not party.playable, not party.client.receives_on(party.vhost)))
+        return sorted(
+            found, key=lambda party: (not party.playable, not party.client.receives_on(party.vhost))
+        )
 
     async def named(self, name: str) -> Party | None:
-        """Find a party by its name in a URL: `CLIENT@VHOST`, or `CLIENT` for the first that `of` returns.
+        """Find a party by its name in a URL: `CLIENT@VHOST`, or `CLIENT` for the first that `of`
+        returns.
 
-        Raises as `directories`."""
+        Raises as `directories`.
+        """
         await self.directories()
         client_id, _, vhost = name.partition("@")
-        return next((party for party in await self.of(client_id) if vhost in ("", party.vhost)), None)
+        return next(
+            (party for party in await self.of(client_id) if vhost in ("", party.vhost)), None
+        )

@@ -1,8 +1,9 @@
 """The team's identity provider: OpenID Connect's authorization code flow with PKCE.
 
-Authlib builds the requests and judges the claims, joserfc the signatures; the hub's own HTTP client carries them.
-Nothing of the provider is kept between logins, so it may change its keys and addresses at any time. The log gets the
-names of claims, and never a token, a code or a claim's value.
+Authlib builds the requests and judges the claims, joserfc the signatures; the hub's own HTTP client
+carries them. Nothing of the provider is kept between logins, so it may change its keys and
+addresses at any time. The log gets the names of claims, and never a token, a code or a claim's
+value.
 """
 
 import ssl
@@ -34,10 +35,15 @@ TIMEOUT_SECONDS: Final = 5.0
 CLOCK_SKEW_SECONDS: Final = 30
 ANSWER_MAX_BYTES: Final = MIB
 NAME_MAX: Final = 200
-ALGORITHMS: Final = "RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA Ed25519 Ed448".split()
+ALGORITHMS: Final = (
+    "RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA Ed25519 Ed448".split()
+)
 """Only by the provider's private key: never `none`, nor a secret that the hub knows too."""
 
-HEADERS: Final = {"Accept": "application/json, application/jwt, application/jwk-set+json", "User-Agent": "hubex"}
+HEADERS: Final = {
+    "Accept": "application/json, application/jwt, application/jwk-set+json",
+    "User-Agent": "hubex",
+}
 """Web application firewalls refuse Python's own name."""
 
 _T = TypeVar("_T")
@@ -92,7 +98,8 @@ class LoginError(Exception):
 
     def __init__(self, refusal: Refusal, detail: str = "") -> None:
         super().__init__(refusal, detail)
-        self.refusal, self.detail = refusal, detail
+        self.refusal = refusal
+        self.detail = detail
 
 
 class Attempt(Struct, frozen=True):
@@ -104,7 +111,8 @@ class Attempt(Struct, frozen=True):
 
 
 class Identity(Struct, frozen=True):
-    """A person for whom the provider has signed. `subject` is its id for them, which never changes."""
+    """A person for whom the provider has signed. `subject` is its id for them, which never
+    changes."""
 
     name: str
     subject: str
@@ -139,10 +147,12 @@ class Provider:
     """Every method blocks, is thread-safe, and raises LoginError."""
 
     def __init__(self, settings: LoginConfig, redirect_uri: str) -> None:
-        self._settings, self._redirect_uri = settings, redirect_uri
+        self._settings = settings
+        self._redirect_uri = redirect_uri
 
     def login_url(self, attempt: Attempt, *, ask_again: bool = False) -> str:
-        """Return where the browser logs in. With `ask_again` the provider asks even somebody whom it knows already."""
+        """Return where the browser logs in. With `ask_again` the provider asks even somebody whom
+        it knows already."""
         return prepare_grant_uri(
             self._metadata().authorization_endpoint,
             self._settings.client_id,
@@ -159,27 +169,35 @@ class Provider:
 
     def identify(self, code: str, attempt: Attempt) -> Identity:
         """Exchange a code for the person who logged in."""
-        settings, metadata = self._settings, self._metadata()
+        settings = self._settings
+        metadata = self._metadata()
         tokens = self._redeem(metadata, code, attempt)
         claims = self._id_token(tokens, metadata.jwks_uri, attempt)
         subject = claims["sub"]
-        groups, name = _claim(claims, settings.groups_claim), _claim(claims, settings.name_claim)
+        groups = _claim(claims, settings.groups_claim)
+        name = _claim(claims, settings.name_claim)
         if None in (groups, name) and metadata.userinfo_endpoint:
             try:
-                told = self._user_info(metadata.userinfo_endpoint, tokens, metadata.jwks_uri, subject)
+                told = self._user_info(
+                    metadata.userinfo_endpoint, tokens, metadata.jwks_uri, subject
+                )
                 groups = _claim(told, settings.groups_claim) if groups is None else groups
                 name = name or _claim(told, settings.name_claim)
             except LoginError:
                 if groups is None:  # nobody stays out for want of a name: the subject serves as one
                     raise
         name = name if name and isinstance(name, str) else subject
-        return Identity(name[:NAME_MAX], subject, groups if isinstance(groups, list | None) else [groups])
+        return Identity(
+            name[:NAME_MAX], subject, groups if isinstance(groups, list | None) else [groups]
+        )
 
     def _metadata(self) -> _Metadata:
         issuer = self._settings.issuer
         metadata = self._ask(f"{issuer.rstrip('/')}/.well-known/openid-configuration", _Metadata)
         if metadata.issuer != issuer:
-            raise LoginError(Refusal.ISSUER, f"login.issuer must be the provider's own name, {metadata.issuer!r}")
+            raise LoginError(
+                Refusal.ISSUER, f"login.issuer must be the provider's own name, {metadata.issuer!r}"
+            )
         addresses = metadata.authorization_endpoint, metadata.token_endpoint, metadata.jwks_uri
         if not all(map(is_private_way, (*addresses, metadata.userinfo_endpoint or issuer))):
             raise LoginError(Refusal.SETTINGS, "the provider names an address without https")
@@ -191,12 +209,18 @@ class Provider:
         except ConfigError as error:
             raise LoginError(Refusal.SETTINGS, str(error)) from None
         form = prepare_token_request(
-            "authorization_code", redirect_uri=self._redirect_uri, code=code, code_verifier=attempt.verifier
+            "authorization_code",
+            redirect_uri=self._redirect_uri,
+            code=code,
+            code_verifier=attempt.verifier,
         )
 
         def redeem_by(method: str) -> _Tokens:
             url, headers, body = ClientAuth(self._settings.client_id, secret, method).prepare(
-                "POST", metadata.token_endpoint, {"Content-Type": "application/x-www-form-urlencoded"}, form
+                "POST",
+                metadata.token_endpoint,
+                {"Content-Type": "application/x-www-form-urlencoded"},
+                form,
             )
             return _parse(url, self._fetch(url, headers, body.encode()), _Tokens)
 
@@ -210,35 +234,56 @@ class Provider:
         return redeem_by("client_secret_post" if secret else "none")
 
     def _id_token(self, tokens: _Tokens, keys_url: str, attempt: Attempt) -> JWTClaims:
-        """Return the claims of an ID token that this provider made for this hub and this attempt, and is valid now."""
-        settings, token = self._settings, self._signed("ID token", tokens.id_token, keys_url)
-        wanted: dict[str, ClaimsOption] = {"iss": {"value": settings.issuer}, "sub": {"essential": True}}
-        if settings.acr_values:  # the request is only a wish, and the person can take it out of the address
+        """Return the claims of an ID token that this provider made for this hub and this attempt,
+        and is valid now."""
+        settings = self._settings
+        token = self._signed("ID token", tokens.id_token, keys_url)
+        wanted: dict[str, ClaimsOption] = {
+            "iss": {"value": settings.issuer},
+            "sub": {"essential": True},
+        }
+        # The request is only a wish, and the person can take it out of the address.
+        if settings.acr_values:
             wanted["acr"] = {"essential": True, "values": list(settings.acr_values)}
-        asked = {"client_id": settings.client_id, "nonce": attempt.nonce, "access_token": tokens.access_token}
+        asked = {
+            "client_id": settings.client_id,
+            "nonce": attempt.nonce,
+            "access_token": tokens.access_token,
+        }
         return _valid("ID token", CodeIDToken(token.claims, token.header, wanted, asked))
 
     def _user_info(self, url: str, tokens: _Tokens, keys_url: str, subject: str) -> JWTClaims:
-        """Ask for the claims that some providers leave out of the ID token. They come as JSON, or signed."""
+        """Ask for the claims that some providers leave out of the ID token. They come as JSON, or
+        signed."""
         answer = self._fetch(url, {"Authorization": f"Bearer {tokens.access_token}"}).strip()
         wanted: dict[str, ClaimsOption] = {"sub": {"essential": True, "value": subject}}
         if answer.startswith(b"{"):
             return _valid("user info", JWTClaims(_parse(url, answer, dict), {}, wanted))
-        wanted |= {"iss": {"value": self._settings.issuer}, "aud": {"value": self._settings.client_id}}
-        return _valid("user info", JWTClaims(self._signed("user info", answer, keys_url).claims, {}, wanted))
+        wanted |= {
+            "iss": {"value": self._settings.issuer},
+            "aud": {"value": self._settings.client_id},
+        }
+        return _valid(
+            "user info", JWTClaims(self._signed("user info", answer, keys_url).claims, {}, wanted)
+        )
 
     def _signed(self, what: str, token: str | bytes, keys_url: str) -> jwt.Token:
         """Decode a token that one of the provider's keys has signed."""
-        keys = self._ask(keys_url, _Keys).keys  # only now: Keycloak makes a key when it first needs it
+        # Only now: Keycloak makes a key when it first needs it.
+        keys = self._ask(keys_url, _Keys).keys
         # Providers put fields of their own into the header.
-        registry, faults = _Signatures(algorithms=ALGORITHMS, strict_check_header=False), set()
-        # Each key by itself: one that is not understood is ignored, and two may share an id (RFC 7517, 5 and 4.5).
+        registry = _Signatures(algorithms=ALGORITHMS, strict_check_header=False)
+        faults = set()
+        # Each key by itself: one that is not understood is ignored, and two may share an id (RFC
+        # 7517, 5 and 4.5).
         for key in keys:
             try:
                 return jwt.decode(token, KeySet.import_key_set({"keys": [key]}), registry=registry)
             except (JoseError, ValueError, KeyError, TypeError) as error:
                 faults.add(type(error).__name__)
-        raise LoginError(Refusal.SIGNATURE, f"no key of the provider has signed the {what}: {sorted(faults)}")
+        raise LoginError(
+            Refusal.SIGNATURE, f"no key of the provider has signed the {what}: {sorted(faults)}"
+        )
 
     def _ask(self, url: str, shape: type[_T]) -> _T:
         return _parse(url, self._fetch(url, {}), shape)
@@ -246,23 +291,35 @@ class Provider:
     def _fetch(self, url: str, headers: Mapping[str, str], body: bytes | None = None) -> bytes:
         request = Request(url, body, {**HEADERS, **headers})  # noqa: S310 (`_metadata` checks)
         try:
-            tls = ssl.create_default_context(cafile=self._settings.ca_file) if self._settings.ca_file else None
-            with opener(proxy=self._settings.proxy, tls=tls).open(request, timeout=TIMEOUT_SECONDS) as answer:
+            tls = (
+                ssl.create_default_context(cafile=self._settings.ca_file)
+                if self._settings.ca_file
+                else None
+            )
+            with opener(proxy=self._settings.proxy, tls=tls).open(
+                request, timeout=TIMEOUT_SECONDS
+            ) as answer:
                 return bytes(answer.read(ANSWER_MAX_BYTES))
         except HTTPError as error:
             with error:
                 raise _refused(url, error) from None
         except (OSError, HTTPException) as error:
-            raise LoginError(Refusal.UNREACHABLE, f"{url}: {getattr(error, 'reason', error)}") from None
+            raise LoginError(
+                Refusal.UNREACHABLE, f"{url}: {getattr(error, 'reason', error)}"
+            ) from None
         except ValueError:  # its text would show the token
-            raise LoginError(Refusal.SETTINGS, f"{url}: HTTP cannot carry this address, or the access token") from None
+            raise LoginError(
+                Refusal.SETTINGS, f"{url}: HTTP cannot carry this address, or the access token"
+            ) from None
 
 
 def _parse(url: str, answer: bytes, shape: type[_T]) -> _T:
     try:
         return msgspec.json.decode(answer, type=shape)
     except (msgspec.MsgspecError, ValueError):
-        raise LoginError(Refusal.SETTINGS, f"{url} does not answer as OpenID Connect says") from None
+        raise LoginError(
+            Refusal.SETTINGS, f"{url} does not answer as OpenID Connect says"
+        ) from None
 
 
 def _valid(what: str, claims: JWTClaims) -> JWTClaims:
@@ -273,7 +330,10 @@ def _valid(what: str, claims: JWTClaims) -> JWTClaims:
     except ExpiredTokenError:
         raise LoginError(Refusal.EXPIRED, f"the {what} has expired") from None
     except ClaimError as error:
-        detail = f"the claim {error.claim} of the {what} is {'wrong' if error.claim in claims else 'missing'}"
+        detail = (
+            f"the claim {error.claim} of the {what} is "
+            f"{'wrong' if error.claim in claims else 'missing'}"
+        )
         raise LoginError(_BY_CLAIM.get(error.claim, Refusal.CLAIMS), detail) from None
     return claims
 
@@ -283,12 +343,15 @@ def _refused(url: str, answer: HTTPError) -> LoginError:
         word = msgspec.json.decode(answer.read(ANSWER_MAX_BYTES), type=dict).get("error")
     except (OSError, HTTPException, msgspec.MsgspecError, ValueError):
         word = None
-    refusal = Refusal.UNREACHABLE if answer.code >= 500 else BY_ERROR.get(str(word), Refusal.SETTINGS)
+    refusal = (
+        Refusal.UNREACHABLE if answer.code >= 500 else BY_ERROR.get(str(word), Refusal.SETTINGS)
+    )
     return LoginError(refusal, f"{url} answers {answer.code} {word!r:.60}")
 
 
 def _claim(claims: Mapping[str, Any], name: str) -> Any:
-    """Return a claim, or None. A dotted name that is no claim's leads into one (`realm_access.roles`)."""
+    """Return a claim, or None. A dotted name that is no claim's leads into one
+    (`realm_access.roles`)."""
     if name in claims:
         return claims[name]
     outer, _, inner = name.partition(".")

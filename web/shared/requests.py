@@ -1,4 +1,5 @@
-"""Finds the guest and the client of a request. Errors are JSON, with a sentence in French and in English.
+"""Finds the guest and the client of a request. Errors are JSON, with a sentence in French and in
+English.
 
 Whoever is not invited for a client gets the same 404 as for one that does not exist.
 """
@@ -52,10 +53,14 @@ def hub_of(request: Request) -> Hub:
 
 
 def find_guest(request: Request) -> Guest | None:
-    """Return who asks, or None without a valid invitation. Each call reads the file, so it sees a revocation."""
-    access, (scheme, _, token) = hub_of(request).access, request.headers.get("authorization", "").partition(" ")
+    """Return who asks, or None without a valid invitation. Each call reads the file, so it sees a
+    revocation."""
+    access = hub_of(request).access
+    (scheme, _, token) = request.headers.get("authorization", "").partition(" ")
     found = (
-        access.bearer(token.strip()) if scheme.lower() == "bearer" else access.guest(request.cookies.get(COOKIE, ""))
+        access.bearer(token.strip())
+        if scheme.lower() == "bearer"
+        else access.guest(request.cookies.get(COOKIE, ""))
     )
     return in_force(found, has_provider(request))
 
@@ -73,12 +78,17 @@ def set_cookie(
     samesite: Literal["strict", "lax"] = "strict",
 ) -> None:
     """Set a cookie that no script reads, and that needs TLS if the pages have it."""
-    is_secure = request.url.scheme == "https" or hub_of(request).parties.config.ihm.url.startswith("https:")
-    response.set_cookie(name, value, max_age=seconds, httponly=True, samesite=samesite, secure=is_secure)
+    is_secure = request.url.scheme == "https" or hub_of(request).parties.config.ihm.url.startswith(
+        "https:"
+    )
+    response.set_cookie(
+        name, value, max_age=seconds, httponly=True, samesite=samesite, secure=is_secure
+    )
 
 
 def guest_of(request: Request, party: Party | None = None) -> Guest:
-    """Return the guest who makes the request, who must still be invited for `party`. Raises ApiError (401)."""
+    """Return the guest who makes the request, who must still be invited for `party`. Raises
+    ApiError (401)."""
     guest = find_guest(request)
     if guest is None or (party and party.client.id not in guest.clients):
         raise ApiError(
@@ -90,7 +100,8 @@ def guest_of(request: Request, party: Party | None = None) -> Guest:
 
 
 async def off_loop(request: Request, work: Callable[[], _T]) -> _T:
-    """Do costly work in a thread, in the guest's turn. All who have no invitation count as one guest."""
+    """Do costly work in a thread, in the guest's turn. All who have no invitation count as one
+    guest."""
     async with turn(find_guest(request)):
         return await run_in_threadpool(work)
 
@@ -100,7 +111,9 @@ async def body_of(request: Request, shape: type[_T]) -> _T:
     try:
         return msgspec.json.decode(await request.body() or b"{}", type=shape)
     except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
-        raise ApiError(400, f"La demande est mal formée : {error}", f"The request is malformed: {error}") from None
+        raise ApiError(
+            400, f"La demande est mal formée : {error}", f"The request is malformed: {error}"
+        ) from None
 
 
 def number_of(request: Request, name: str, default: float) -> float:
@@ -112,17 +125,24 @@ def number_of(request: Request, name: str, default: float) -> float:
 
 
 async def party_of(request: Request) -> Party:
-    """Return the client named in the URL, if the guest is invited for it. Raises ApiError (401, 404)."""
-    async with turn((party_of, guest_of(request))):  # a guest's requests begin one by one, with others' between them
+    """Return the client named in the URL, if the guest is invited for it. Raises ApiError (401,
+    404)."""
+    # A guest's requests begin one by one, with others' between them.
+    async with turn((party_of, guest_of(request))):
         party = await hub_of(request).parties.named(request.path_params["client"])
     # Asked again, because a new version of the directory may have ended the invitation.
     if party is None or party.client.id not in guest_of(request).clients:
-        raise ApiError(404, "Ce client n'existe pas, ou vous n'y êtes pas invité.", "No such client, or not yours.")
+        raise ApiError(
+            404,
+            "Ce client n'existe pas, ou vous n'y êtes pas invité.",
+            "No such client, or not yours.",
+        )
     return party
 
 
 async def playable_of(request: Request) -> Party:
-    """Return the client named in the URL, if the guest may act as it. Raises ApiError (401, 403, 404)."""
+    """Return the client named in the URL, if the guest may act as it. Raises ApiError (401, 403,
+    404)."""
     party = await party_of(request)
     if not party.playable:
         raise ApiError(

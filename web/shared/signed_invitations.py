@@ -1,6 +1,8 @@
-"""Operators' invitations that every machine of a hub can check, so that they outlive the machine that made them.
+"""Operators' invitations that every machine of a hub can check, so that they outlive the machine
+that made them.
 
-The token holds the invitation, and a signature with a secret that all machines share (docs/how-to/open-the-pages.md).
+The token holds the invitation, and a signature with a secret that all machines share
+(docs/how-to/open-the-pages.md).
 """
 
 import hmac
@@ -42,16 +44,19 @@ def sign(invitation: SignedInvitation, key: bytes) -> str:
 
 
 def verify(token: str, key: bytes) -> SignedInvitation | None:
-    """Return the invitation in a token, or None unless this key signed it. The caller checks its times."""
+    """Return the invitation in a token, or None unless this key signed it. The caller checks its
+    times."""
     try:
         decoded = urlsafe_b64decode(token + "==")
     except ValueError:
         return None
-    signature, content = decoded[:SIGNATURE_BYTES], decoded[SIGNATURE_BYTES:]
+    signature = decoded[:SIGNATURE_BYTES]
+    content = decoded[SIGNATURE_BYTES:]
     if not key or not hmac.compare_digest(signature, _signature(content, key)):
         return None
     invitation = json.decode(content, type=SignedInvitation)
-    # Base64 has several spellings of the same bytes, and each would count as an invitation of its own.
+    # Base64 has several spellings of the same bytes, and each would count as an invitation of its
+    # own.
     return invitation if sign(invitation, key) == token else None
 
 

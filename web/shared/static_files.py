@@ -1,4 +1,5 @@
-"""Serves the pages' files. Anybody may ask for them, so each is compressed once, and not for each request."""
+"""Serves the pages' files. Anybody may ask for them, so each is compressed once, and not for each
+request."""
 
 import gzip
 from functools import lru_cache
@@ -18,7 +19,17 @@ def _compressed(file: Path, _etag: str) -> bytes:
 class CompressedFiles(StaticFiles):
     async def get_response(self, path: str, scope: Scope) -> Response:
         found = await super().get_response(path, scope)
-        if not isinstance(found, FileResponse) or "gzip" not in Headers(scope=scope).get("accept-encoding", ""):
+        if not isinstance(found, FileResponse) or "gzip" not in Headers(scope=scope).get(
+            "accept-encoding", ""
+        ):
             return found
-        headers = {"etag": found.headers["etag"], "content-encoding": "gzip", "vary": "Accept-Encoding"}
-        return Response(_compressed(Path(found.path), headers["etag"]), headers=headers, media_type=found.media_type)
+        headers = {
+            "etag": found.headers["etag"],
+            "content-encoding": "gzip",
+            "vary": "Accept-Encoding",
+        }
+        return Response(
+            _compressed(Path(found.path), headers["etag"]),
+            headers=headers,
+            media_type=found.media_type,
+        )

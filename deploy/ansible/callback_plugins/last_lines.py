@@ -1,4 +1,5 @@
-"""Prints what the operator must know below Ansible's recap, where it is the last thing on the screen.
+"""Prints what the operator must know below Ansible's recap, where it is the last thing on the
+screen.
 
 The playbook gives the lines by `set_stats`, as `last_lines`.
 """
@@ -9,7 +10,8 @@ from ansible.plugins.callback import CallbackBase
 
 
 class CallbackModule(CallbackBase):
-    """The class by which Ansible finds the plugin. It needs no setting, because it lies beside the playbook."""
+    """The class by which Ansible finds the plugin. It needs no setting, because it lies beside the
+    playbook."""
 
     CALLBACK_VERSION = 2.0
     CALLBACK_TYPE = "aggregate"

@@ -1,6 +1,8 @@
-"""Ansible filters that fit the shipped Prometheus and Alertmanager configurations to a site's machines.
+"""Ansible filters that fit the shipped Prometheus and Alertmanager configurations to a site's
+machines.
 
-Jobs, routes and inhibitions stay in deploy/prometheus and deploy/alertmanager. Only addresses are filled in here.
+Jobs, routes and inhibitions stay in deploy/prometheus and deploy/alertmanager. Only addresses are
+filled in here.
 """
 
 from collections.abc import Callable, Mapping
@@ -15,7 +17,8 @@ Config = dict[str, Any]
 
 
 def hub_jobs(shipped: str, addresses: Mapping[str, str]) -> list[Config]:
-    """Return the jobs that scrape the hub and its broker. `addresses` has each machine's address by its name."""
+    """Return the jobs that scrape the hub and its broker. `addresses` has each machine's address by
+    its name."""
     jobs = []
     for job in yaml.safe_load(str(shipped))["scrape_configs"]:
         if "dns_sd_configs" in job:
@@ -25,29 +28,46 @@ def hub_jobs(shipped: str, addresses: Mapping[str, str]) -> list[Config]:
 
 
 def prometheus_config(shipped: str, addresses: Mapping[str, str], runbooks_url: str) -> Config:
-    """Return the configuration of a Prometheus on each machine. Each one alerts all Alertmanagers, which page once."""
+    """Return the configuration of a Prometheus on each machine. Each one alerts all Alertmanagers,
+    which page once."""
     config: Config = yaml.safe_load(str(shipped))
     config["global"]["external_labels"]["runbooks"] = runbooks_url
     config["rule_files"] = [f"hubex/{pattern}" for pattern in config["rule_files"]]
-    config["alerting"]["alertmanagers"] = [{"static_configs": _targets(addresses, ALERTMANAGER_PORT)}]
+    config["alerting"]["alertmanagers"] = [
+        {"static_configs": _targets(addresses, ALERTMANAGER_PORT)}
+    ]
     (itself,) = (job for job in config["scrape_configs"] if job["job_name"] == "prometheus")
-    alertmanagers = {"job_name": "alertmanager", "static_configs": _targets(addresses, ALERTMANAGER_PORT)}
+    alertmanagers = {
+        "job_name": "alertmanager",
+        "static_configs": _targets(addresses, ALERTMANAGER_PORT),
+    }
     config["scrape_configs"] = [*hub_jobs(shipped, addresses), itself, alertmanagers]
     return config
 
 
 def alertmanager_config(
-    shipped: str, pager_url: str, mail_address: str, mail_settings: Mapping[str, Any], watchdog_url: str
+    shipped: str,
+    pager_url: str,
+    mail_address: str,
+    mail_settings: Mapping[str, Any],
+    watchdog_url: str,
 ) -> Config:
-    """Return the shipped routes with the site's receivers. A receiver whose address is "" tells nobody."""
+    """Return the shipped routes with the site's receivers. A receiver whose address is "" tells
+    nobody."""
     config: Config = yaml.safe_load(str(shipped))
     # Mail that leaves the machine needs TLS, unless the site says otherwise.
     config["global"]["smtp_require_tls"] = "smtp_smarthost" in mail_settings
     config["global"].update(mail_settings)
     config["receivers"] = [
         {"name": "pager", "webhook_configs": _unless_empty("url", pager_url, send_resolved=True)},
-        {"name": "watchdog", "webhook_configs": _unless_empty("url", watchdog_url, send_resolved=False)},
-        *({"name": team, "email_configs": _unless_empty("to", mail_address, send_resolved=True)} for team in TEAMS),
+        {
+            "name": "watchdog",
+            "webhook_configs": _unless_empty("url", watchdog_url, send_resolved=False),
+        },
+        *(
+            {"name": team, "email_configs": _unless_empty("to", mail_address, send_resolved=True)}
+            for team in TEAMS
+        ),
     ]
     return config
 
@@ -57,9 +77,13 @@ def _unless_empty(key: str, address: str, *, send_resolved: bool) -> list[Config
 
 
 def _targets(addresses: Mapping[str, str], port: int) -> list[Config]:
-    """Return static targets that alerts call by the machine's name, although Prometheus needs only its address."""
+    """Return static targets that alerts call by the machine's name, although Prometheus needs only
+    its address."""
     return [
-        {"targets": [f"[{address}]:{port}" if ":" in address else f"{address}:{port}"], "labels": {"instance": name}}
+        {
+            "targets": [f"[{address}]:{port}" if ":" in address else f"{address}:{port}"],
+            "labels": {"instance": name},
+        }
         for name, address in addresses.items()
     ]
 

@@ -26,15 +26,17 @@ class Format(StrEnum):
 
 
 class Ordering(StrEnum):
-    """What happens to a client's order when one of its messages cannot be delivered (docs/delivery.md#order)."""
+    """What happens to a client's order when one of its messages cannot be delivered
+    (docs/delivery.md#order)."""
 
     RELAXED = "relaxed"  # it waits in a retry queue, and others of the client pass it
     STRICT = "strict"  # its followers wait behind it; one message at a time
 
 
 class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True, dict=True):
-    """One client of the hub. `id` is its address and names its inboxes. It is also the default of `logins`, `key` and
-    `force` (docs/protocol.md#names)."""
+    """One client of the hub. `id` is its address and names its inboxes. It is also the default of
+    `logins`, `key` and `force` (docs/protocol.md#names).
+    """
 
     id: str
     editor: str = ""
@@ -42,22 +44,28 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     format: Format | None = None
     """None means JSON for health clients and XML for all others (see `wire_format`)."""
     test: bool = False
-    """True: it exchanges messages with test clients only, and `hubex recv` and the pages may read its inboxes."""
+    """True: it exchanges messages with test clients only, and `hubex recv` and the pages may read
+    its inboxes."""
     ordering: Ordering = Ordering.RELAXED
     vhosts: tuple[str, ...] = ()
     """Where it may connect and send. A file may leave them out (`routes.with_routes_kept`)."""
     receives: tuple[str, ...] = ()
-    """Those of `vhosts` on which it receives. Empty: all of them. Of several in one perimeter, each gets what is sent
-    on it, and the last one gets the rest."""
+    """Those of `vhosts` on which it receives. Empty: all of them. Of several in one perimeter, each
+    gets what is sent on it, and the last one gets the rest.
+    """
     groups: tuple[str, ...] = ()
     """The groups by which the sharing policy may refer to it (`group:<name>`)."""
     blocked: bool = False
-    """True: it has no rights on the broker. Its inboxes stay, and what it sent before is delivered."""
+    """True: it has no rights on the broker. Its inboxes stay, and what it sent before is
+    delivered."""
     max_message_bytes: Annotated[int, Meta(ge=0)] = 0
-    """The largest body that it can receive; 0: the hub's own limit. A larger one goes back to its sender."""
+    """The largest body that it can receive; 0: the hub's own limit. A larger one goes back to its
+    sender."""
     speaks_for: tuple[str, ...] = ()
-    """For a partner hub, the parties behind it: ids or prefixes (`fr.fire` covers every `fr.fire.…`). It publishes and
-    receives for them, unless they are clients themselves. Empty: it speaks only for itself."""
+    """For a partner hub, the parties behind it: ids or prefixes (`fr.fire` covers every
+    `fr.fire.…`). It publishes and receives for them, unless they are clients themselves. Empty: it
+    speaks only for itself.
+    """
     phone: Annotated[str, Meta(pattern=r"^[0-9A-Za-z +().,/-]{0,64}$")] = ""
     """The telephone number of its control room, for overdue notices and the operator's pages."""
     notices: bool = True
@@ -65,16 +73,19 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
     acknowledges: bool = True
     """False: it never sends functional acknowledgements, so a missing one causes no notice."""
     real_peers: tuple[str, ...] = ()
-    """For a test client, the real clients with which it may exchange messages. A partner hub stands for all the
-    parties behind it."""
+    """For a test client, the real clients with which it may exchange messages. A partner hub stands
+    for all the parties behind it.
+    """
     logins: tuple[str, ...] = ()
-    """The common names of the certificates that may publish and read for it. Several clients may share one."""
+    """The common names of the certificates that may publish and read for it. Several clients may
+    share one."""
     key: str = ""
     """The name in its routing keys."""
     force: Annotated[str, Meta(pattern=r"^([a-z0-9-]+\.[a-z0-9-]+)?$")] = ""
     """Its force, as the first two words of that force's ids: `fr.fire`."""
     reports: bool = True
-    """False: it does not read its `info` inbox. Error reports to it are only recorded, and alert the operator."""
+    """False: it does not read its `info` inbox. Error reports to it are only recorded, and alert
+    the operator."""
     declines: tuple[str, ...] = ()
     """The use cases that it must not get, as they are sent or as they would arrive."""
 
@@ -130,7 +141,8 @@ class Client(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True
         return vhost in self.receives if self.receives else self.is_on(vhost)
 
     def may_exchange_with(self, other: "Client") -> bool:
-        """Return whether the sandbox lets messages pass between the two (docs/protocol.md#test-clients)."""
+        """Return whether the sandbox lets messages pass between the two
+        (docs/protocol.md#test-clients)."""
         if self.test == other.test:
             return True
         return other.id in self.real_peers if self.test else self.id in other.real_peers
@@ -149,8 +161,9 @@ def force_of(party: str) -> str:
 class KeyOwner(Struct, frozen=True):
     """The client that a routing key belongs to.
 
-    `kind` is the kind in the key, "" for a `flat` key. `is_own` means that the client is of the hub's own force.
-    `known` is false if the client is not in the directory and was inferred from the key.
+    `kind` is the kind in the key, "" for a `flat` key. `is_own` means that the client is of the
+    hub's own force. `known` is false if the client is not in the directory and was inferred from
+    the key.
     """
 
     client: Client
@@ -160,7 +173,8 @@ class KeyOwner(Struct, frozen=True):
 
 
 def owner_by_key(key: str) -> KeyOwner | None:
-    """Infer a client and its naming from a key that the directory lacks; return None if the id would be invalid."""
+    """Infer a client and its naming from a key that the directory lacks; return None if the id
+    would be invalid."""
     client_id, kind = names.sender_of(key)
     if any(_faults_of_id(client_id, IdRules("", (client_id,)))):
         return None
@@ -203,14 +217,16 @@ class DirectoryError(ValueError):
 
 ID_PATTERN: Final = re.compile(r"[A-Za-z0-9]+([.-][A-Za-z0-9]+)*")
 _CONTROL = re.compile("[\x00-\x20\x7f\ud800-\udfff\ufffe\uffff]")
-"""Control characters, spaces, and characters that UTF-8 or XML cannot encode. A routing key may be any bytes."""
+"""Control characters, spaces, and characters that UTF-8 or XML cannot encode. A routing key may be
+any bytes."""
 _LONGEST_SUFFIX_BYTES = len(".out.message")
 
 
 class IdRules(Struct, frozen=True):
     """The rules for client ids.
 
-    `extra_ids` need not match `ID_PATTERN`, but may still not contain control characters, spaces or topic wildcards.
+    `extra_ids` need not match `ID_PATTERN`, but may still not contain control characters, spaces or
+    topic wildcards.
     """
 
     hub_id: str = names.DEFAULT_HUB_ID
@@ -246,22 +262,31 @@ def faults_of(clients: Iterable[Client], ids: IdRules = USUAL_IDS) -> tuple[Dire
 
 def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
     if not client_id or _CONTROL.search(client_id):
-        yield DirectoryFault(client_id, Rule.CHARACTERS, "an id is not empty and has no blank or control character")
+        yield DirectoryFault(
+            client_id, Rule.CHARACTERS, "an id is not empty and has no blank or control character"
+        )
     elif not ID_PATTERN.fullmatch(client_id) and client_id not in ids.extra_ids:
         yield DirectoryFault(
             client_id,
             Rule.CHARACTERS,
-            f"an id matches {ID_PATTERN.pattern}; to allow this one as it is, add it to directory.extra_ids",
+            f"an id matches {ID_PATTERN.pattern}; to allow this one as it is, "
+            "add it to directory.extra_ids",
         )
     if any(word in ("*", "#") for word in client_id.split(".")):
-        yield DirectoryFault(client_id, Rule.WILDCARD, "the words * and # would bind other clients' keys")
+        yield DirectoryFault(
+            client_id, Rule.WILDCARD, "the words * and # would bind other clients' keys"
+        )
     if len(client_id.encode(errors="surrogatepass")) + _LONGEST_SUFFIX_BYTES > names.NAME_MAX_BYTES:
         limit = names.NAME_MAX_BYTES - _LONGEST_SUFFIX_BYTES
         yield DirectoryFault(client_id, Rule.LENGTH, f"an id has at most {limit} bytes")
     if names.sender_of(client_id)[1]:
-        yield DirectoryFault(client_id, Rule.RESERVED, "an id does not end as a publish key does (.out.<kind>)")
+        yield DirectoryFault(
+            client_id, Rule.RESERVED, "an id does not end as a publish key does (.out.<kind>)"
+        )
     if names.client_of_dispatch_queue(names.dispatch_queue(client_id)) is None:
-        yield DirectoryFault(client_id, Rule.RESERVED, "an id is not a number, nor the word `unknown`")
+        yield DirectoryFault(
+            client_id, Rule.RESERVED, "an id is not a number, nor the word `unknown`"
+        )
     if client_id == ids.hub_id or client_id.startswith(names.HUB_PREFIXES):
         reserved = ", ".join((ids.hub_id, *(f"{prefix}*" for prefix in names.HUB_PREFIXES)))
         yield DirectoryFault(client_id, Rule.RESERVED, f"the names {reserved} are the hub's own")
@@ -269,7 +294,9 @@ def _faults_of_id(client_id: str, ids: IdRules) -> Iterable[DirectoryFault]:
 
 def _faults_of_key(client: Client, ids: IdRules) -> Iterable[DirectoryFault]:
     for fault in _faults_of_id(client.key, ids) if client.key else ():
-        yield DirectoryFault(client.id, Rule.KEY, f"its key {client.key!r} is written like an id, and {fault.detail}")
+        yield DirectoryFault(
+            client.id, Rule.KEY, f"its key {client.key!r} is written like an id, and {fault.detail}"
+        )
 
 
 def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
@@ -278,37 +305,57 @@ def _faults_of_prefixes(client: Client, own: str) -> Iterable[DirectoryFault]:
     Parties behind a partner hub have no queues, so they may use characters that client ids may not.
     """
     if client.speaks_for and client.is_of(own):
-        detail = f"speaks_for is for partner hubs, and this client is of the hub's own force ({own}*): set its `force`"
+        detail = (
+            f"speaks_for is for partner hubs, and this client is of the hub's own force ({own}*): "
+            "set its `force`"
+        )
         yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
     for party in client.speaks_for:
         if not party or _CONTROL.search(party) or "*" in party or party.endswith("."):
-            detail = f"speaks_for has {party!r}: it takes ids and prefixes of whole words, such as 'fr.fire'"
+            detail = (
+                f"speaks_for has {party!r}: it takes ids and prefixes of whole words, "
+                "such as 'fr.fire'"
+            )
             yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
         elif f"{party}.".startswith(own) or own.startswith(f"{party}."):
-            detail = f"speaks_for has {party!r}: actors of the hub's own force ({own}*) are clients themselves"
+            detail = (
+                f"speaks_for has {party!r}: "
+                f"actors of the hub's own force ({own}*) are clients themselves"
+            )
             yield DirectoryFault(client.id, Rule.SPEAKS_FOR, detail)
 
 
 def _faults_of_logins(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """Yield a fault for each login that no certificate has as its CN, or that no URL or file can be named by."""
+    """Yield a fault for each login that no certificate has as its CN, or that no URL or file can be
+    named by."""
     for client in clients:
         for login in client.logins:
             if not login.isprintable() or login != login.strip() or login[:1] in ("", "."):
-                detail = f"logins has {login!r}: a login is printable, has no blank at either end, and no dot first"
+                detail = (
+                    f"logins has {login!r}: a login is printable, has no blank at either end, "
+                    "and no dot first"
+                )
                 yield DirectoryFault(client.id, Rule.LOGIN, detail)
             elif len(login.encode()) > names.NAME_MAX_BYTES:
-                yield DirectoryFault(client.id, Rule.LOGIN, f"a login has at most {names.NAME_MAX_BYTES} bytes")
+                yield DirectoryFault(
+                    client.id, Rule.LOGIN, f"a login has at most {names.NAME_MAX_BYTES} bytes"
+                )
 
 
 def _faults_of_real_peers(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
-    """Yield a fault for each entry that names no pair. Left there, it would open the sandbox to a later client."""
+    """Yield a fault for each entry that names no pair. Left there, it would open the sandbox to a
+    later client."""
     ids = {client.id for client in clients}
     for client in clients:
         if client.real_peers and not client.test:
-            yield DirectoryFault(client.id, Rule.REAL_PEERS, "real_peers is for test clients, and this one is real")
+            yield DirectoryFault(
+                client.id, Rule.REAL_PEERS, "real_peers is for test clients, and this one is real"
+            )
         for peer in client.real_peers:
             if peer not in ids:
-                yield DirectoryFault(client.id, Rule.REAL_PEERS, f"real_peers has {peer!r}, which is no client")
+                yield DirectoryFault(
+                    client.id, Rule.REAL_PEERS, f"real_peers has {peer!r}, which is no client"
+                )
 
 
 def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
@@ -325,7 +372,8 @@ def _shared_prefixes(clients: tuple[Client, ...]) -> Iterable[DirectoryFault]:
 def collisions(clients: Iterable[Client]) -> Iterable[DirectoryFault]:
     """Yield a fault for each id, key or inbox that two clients share, under either naming.
 
-    No key may be another client's id either: the hub's own copies of a message name their publisher by its id.
+    No key may be another client's id either: the hub's own copies of a message name their publisher
+    by its id.
     """
     seen: set[str] = set()
     keys: dict[str, str] = {}
@@ -337,7 +385,9 @@ def collisions(clients: Iterable[Client]) -> Iterable[DirectoryFault]:
         seen.add(client.id)
         for name in dict.fromkeys((client.id, client.key_name)):
             if (owner := keys.setdefault(name, client.id)) != client.id:
-                yield DirectoryFault(client.id, Rule.COLLISION, f"{name!r} is also the id or key of client {owner!r}")
+                yield DirectoryFault(
+                    client.id, Rule.COLLISION, f"{name!r} is also the id or key of client {owner!r}"
+                )
         for name in names.all_inboxes(client.id):
             owner = inboxes.setdefault(name, client.id)
             if owner != client.id:

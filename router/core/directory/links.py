@@ -1,4 +1,5 @@
-"""The shovels that each link has (docs/how-to/link-hubs.md): the topology makes them, health expects them. Pure."""
+"""The shovels that each link has (docs/how-to/link-hubs.md): the topology makes them, health
+expects them. Pure."""
 
 from collections.abc import Iterable
 from typing import Final

@@ -1,14 +1,18 @@
-"""The public list of who can be written to: the national hub's "annuaire" (docs/reference/national.md)."""
+"""The public list of who can be written to: the national hub's "annuaire"
+(docs/reference/national.md)."""
 
 from typing import Annotated, Literal
 
 from msgspec import Meta, Struct
 
-ListedPerimeter = Literal["15-15", "15-cap", "15-portail", "15-cnr114", "15-nexsis", "15-smur", "15-gps"]
+ListedPerimeter = Literal[
+    "15-15", "15-cap", "15-portail", "15-cnr114", "15-nexsis", "15-smur", "15-gps"
+]
 
 
 class Listing(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
-    """One entry of the public list. It gives no right and no route, and `id` may be a party behind a partner hub."""
+    """One entry of the public list. It gives no right and no route, and `id` may be a party behind
+    a partner hub."""
 
     id: Annotated[str, Meta(min_length=1)]
     name: str = ""

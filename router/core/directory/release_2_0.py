@@ -1,7 +1,8 @@
-"""Reads what release 2.0 wrote, and holds the constants of the upgrade (docs/delivery.md#upgrade-from-20).
+"""Reads what release 2.0 wrote, and holds the constants of the upgrade
+(docs/delivery.md#upgrade-from-20).
 
-In 2.0, clients shared numbered dispatch queues (`shards`) and had a daily budget (`budget_bytes`). Both keys may still
-be in a directory's file, and in the versions on the broker.
+In 2.0, clients shared numbered dispatch queues (`shards`) and had a daily budget (`budget_bytes`).
+Both keys may still be in a directory's file, and in the versions on the broker.
 """
 
 from typing import Any, Final
@@ -12,12 +13,14 @@ REMOVED_KEY: Final = "shards"
 REMOVED_CLIENT_KEY: Final = "budget_bytes"
 DEFAULT_SHARDS: Final = 8
 COUNT_DELAY_SECONDS: Final = 12.0
-"""The management API counts a queue's messages up to 10 s late. A count of 0 proves that a shared queue is drained only
-if nothing has been able to enter that queue for this long."""
+"""The management API counts a queue's messages up to 10 s late. A count of 0 proves that a shared
+queue is drained only if nothing has been able to enter that queue for this long.
+"""
 
 
 def without_removed_keys(content: dict[str, Any]) -> dict[str, Any]:
-    """Return the parsed content of a directory without the keys of 2.0 that have no meaning any more."""
+    """Return the parsed content of a directory without the keys of 2.0 that have no meaning any
+    more."""
     kept = {key: value for key, value in content.items() if key != REMOVED_KEY}
     if isinstance(kept.get("client"), list):
         kept["client"] = [_without_budget(client) for client in kept["client"]]
@@ -25,7 +28,8 @@ def without_removed_keys(content: dict[str, Any]) -> dict[str, Any]:
 
 
 def upgraded_version(version: dict[str, Any]) -> dict[str, Any]:
-    """Return a parsed version of the directory in this release's form. A malformed one is returned unchanged."""
+    """Return a parsed version of the directory in this release's form. A malformed one is returned
+    unchanged."""
     if "has_client_queues" in version:
         return version
     try:
@@ -34,7 +38,10 @@ def upgraded_version(version: dict[str, Any]) -> dict[str, Any]:
         queues = [f"{DISPATCH_PREFIX}{number:02d}" for number in shards]
         return version | {
             "content": without_removed_keys(content),
-            "former": [each | {"client": _without_budget(each["client"])} for each in version.get("former", ())],
+            "former": [
+                each | {"client": _without_budget(each["client"])}
+                for each in version.get("former", ())
+            ],
             "has_client_queues": False,
             "shared_queues": {vhost["name"]: queues for vhost in content.get("vhost", ())},
         }

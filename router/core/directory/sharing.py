@@ -1,8 +1,10 @@
-"""The sharing policy: who may send which use cases to whom, and between whom exercise traffic may go.
+"""The sharing policy: who may send which use cases to whom, and between whom exercise traffic may
+go.
 
-Law: the first rule that fits a message decides; what no rule fits is allowed, which leaves the protocol's own rule
-(health actors among themselves and with partner forces). A policy is read whole or not at all: a rule that can never
-fit as it was meant (a misspelt group, client or use case) is a fault, not a rule.
+Law: the first rule that fits a message decides; what no rule fits is allowed, which leaves the
+protocol's own rule (health actors among themselves and with partner forces). A policy is read whole
+or not at all: a rule that can never fit as it was meant (a misspelt group, client or use case) is a
+fault, not a rule.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -16,15 +18,19 @@ from router.names import DEFAULT_HUB_ID, HEALTH_PREFIX
 GROUP: Final = "group:"
 ANYTHING_BELOW: Final = ".*"
 EXERCISE: Final = "exercise"
-"""The rule name under which refused exercise traffic is counted and logged. No real rule may use it."""
+"""The rule name under which refused exercise traffic is counted and logged. No real rule may use
+it."""
 
 Parties = tuple[str, ...] | None
-"""Each a client id, a prefix of ids (`fr.health.*`) or a group of clients (`group:normandie`); None: everybody."""
+"""Each a client id, a prefix of ids (`fr.health.*`) or a group of clients (`group:normandie`);
+None: everybody."""
 
 
 class SharingRule(Struct, frozen=True, forbid_unknown_fields=True):
-    """One rule. It fits a message when its sender (or the client whose key it came with), its recipient (or the client
-    that receives for it) and its use case do. `use_cases` are the models' names (RC-EDA); None: all."""
+    """One rule. It fits a message when its sender (or the client whose key it came with), its
+    recipient (or the client that receives for it) and its use case do. `use_cases` are the models'
+    names (RC-EDA); None: all.
+    """
 
     # It is a label of a metric and a word of a cause: plain, and short enough for both.
     name: Annotated[str, Meta(pattern="^[a-z0-9-]{1,64}$")]
@@ -35,7 +41,8 @@ class SharingRule(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Policy(Struct, frozen=True, forbid_unknown_fields=True):
-    """A whole policy. `exercise`: only among these does distributionStatus Exercise travel; None: among all."""
+    """A whole policy. `exercise`: only among these does distributionStatus Exercise travel; None:
+    among all."""
 
     exercise: Parties = None
     rule: tuple[SharingRule, ...] = ()
@@ -51,21 +58,34 @@ class SharingFault(Struct, frozen=True):
         return f"{self.path}: {self.detail}"
 
 
-def policy_faults(policy: Policy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID) -> tuple[SharingFault, ...]:
+def policy_faults(
+    policy: Policy, clients: Iterable[Client], hub_id: str = DEFAULT_HUB_ID
+) -> tuple[SharingFault, ...]:
     """Return all faults of a policy, given the directory's clients."""
     here = tuple(clients)
-    ids, groups = {client.id for client in here}, {group for client in here for group in client.groups}
+    ids = {client.id for client in here}
+    groups = {group for client in here for group in client.groups}
     own = force_of(hub_id)
     found = [*_party_faults("sharing.exercise", policy.exercise, ids, groups, own)]
     seen = {EXERCISE}
     for number, rule in enumerate(policy.rule):
         path = f"sharing.rule[{number}]"
         if rule.name in seen:
-            found.append(SharingFault(f"{path}.name", "is that of another rule, or the hub's own word"))
+            found.append(
+                SharingFault(f"{path}.name", "is that of another rule, or the hub's own word")
+            )
         seen.add(rule.name)
-        for key, value in (("from", rule.senders), ("to", rule.recipients), ("use_cases", rule.use_cases)):
+        for key, value in (
+            ("from", rule.senders),
+            ("to", rule.recipients),
+            ("use_cases", rule.use_cases),
+        ):
             if value == ():
-                found.append(SharingFault(f"{path}.{key}", "is empty and fits nothing; without the key it fits all"))
+                found.append(
+                    SharingFault(
+                        f"{path}.{key}", "is empty and fits nothing; without the key it fits all"
+                    )
+                )
         found += _party_faults(f"{path}.from", rule.senders, ids, groups, own)
         found += _party_faults(f"{path}.to", rule.recipients, ids, groups, own)
     return tuple(found)
@@ -74,21 +94,31 @@ def policy_faults(policy: Policy, clients: Iterable[Client], hub_id: str = DEFAU
 def use_case_faults(policy: Policy, known: Collection[str]) -> tuple[SharingFault, ...]:
     """Return a fault for each use case in the rules that no model pack in use has."""
     return tuple(
-        SharingFault(f"sharing.rule[{number}].use_cases", f"{use_case!r} is in no model pack that a vhost names")
+        SharingFault(
+            f"sharing.rule[{number}].use_cases",
+            f"{use_case!r} is in no model pack that a vhost names",
+        )
         for number, rule in enumerate(policy.rule)
         for use_case in rule.use_cases or ()
         if use_case not in known
     )
 
 
-def _party_faults(path: str, parties: Parties, ids: set[str], groups: set[str], own: str) -> Iterable[SharingFault]:
+def _party_faults(
+    path: str, parties: Parties, ids: set[str], groups: set[str], own: str
+) -> Iterable[SharingFault]:
     for number, party in enumerate(parties or ()):
         place = f"{path}[{number}]"
         if party.startswith(GROUP):
             if party.removeprefix(GROUP) not in groups:
-                yield SharingFault(place, f"no client is in the group {party.removeprefix(GROUP)!r}")
+                yield SharingFault(
+                    place, f"no client is in the group {party.removeprefix(GROUP)!r}"
+                )
         elif not ID_PATTERN.fullmatch(party.removesuffix(ANYTHING_BELOW)) and party not in ids:
-            yield SharingFault(place, f"{party!r} is no client id, no prefix of ids (fr.health.*) and no group:<name>")
+            yield SharingFault(
+                place,
+                f"{party!r} is no client id, no prefix of ids (fr.health.*) and no group:<name>",
+            )
         elif party.startswith(own) and not party.endswith(ANYTHING_BELOW) and party not in ids:
             # Others may be behind a partner hub, and then the directory does not list them.
             yield SharingFault(place, f"{party!r} is not in the directory")
@@ -102,9 +132,20 @@ class Refused(Struct, frozen=True):
 
 
 class Sharing:
-    """A policy compiled into bit masks: a message costs three look-ups, however many rules there are."""
+    """A policy compiled into bit masks: a message costs three look-ups, however many rules there
+    are."""
 
-    __slots__ = ("_cases", "_confined", "_deny", "_every_case", "_names", "_open", "_recipients", "_senders", "policy")
+    __slots__ = (
+        "_cases",
+        "_confined",
+        "_deny",
+        "_every_case",
+        "_names",
+        "_open",
+        "_recipients",
+        "_senders",
+        "policy",
+    )
 
     def __init__(self, policy: Policy, clients: Iterable[Client]) -> None:
         here = tuple(clients)
@@ -112,7 +153,8 @@ class Sharing:
         rules = policy.rule
         self._names = tuple(rule.name for rule in rules)
         self._open = not rules and policy.exercise is None
-        # Rule number n is bit n everywhere; the bit above them all says "may exchange exercise traffic".
+        # Rule number n is bit n everywhere; the bit above them all says "may exchange exercise
+        # traffic".
         self._confined = 0 if policy.exercise is None else 1 << len(rules)
         self._deny = _bits(not rule.allow for rule in rules)
         self._every_case = _bits(rule.use_cases is None for rule in rules)
@@ -124,11 +166,18 @@ class Sharing:
         self._recipients = _Side([*(rule.recipients for rule in rules), policy.exercise], here)
 
     def refused(
-        self, client_id: str, sender: str, reader: str, recipient: str, use_cases: Sequence[str], exercise: bool
+        self,
+        client_id: str,
+        sender: str,
+        reader: str,
+        recipient: str,
+        use_cases: Sequence[str],
+        exercise: bool,
     ) -> Refused | None:
         """Return why the policy forbids a message, or None if it allows all its use cases.
 
-        `client_id` published it for `sender`, and `reader` would read it for `recipient`. Either may be a partner hub.
+        `client_id` published it for `sender`, and `reader` would read it for `recipient`. Either
+        may be a partner hub.
         """
         if self._open:
             return None
@@ -142,8 +191,11 @@ class Sharing:
                 return Refused(self._names[first.bit_length() - 1], use_case)
         return None
 
-    def allows_some(self, client_id: str, sender: str, reader: str, recipient: str, but: Collection[str]) -> bool:
-        """Return whether the policy allows any use case between these parties, not counting those of `but`."""
+    def allows_some(
+        self, client_id: str, sender: str, reader: str, recipient: str, but: Collection[str]
+    ) -> bool:
+        """Return whether the policy allows any use case between these parties, not counting those
+        of `but`."""
         fits = self._fitting_parties(client_id, sender, reader, recipient)
         named = (rules for use_case, rules in self._cases.items() if use_case not in but)
         for rules in (self._every_case, *named):
@@ -177,11 +229,14 @@ class _Side:
         for number, each in enumerate(parties):
             for party in each or ():
                 if party.startswith(GROUP):
-                    table, key = groups, party.removeprefix(GROUP)
+                    table = groups
+                    key = party.removeprefix(GROUP)
                 elif party.endswith(ANYTHING_BELOW):
-                    table, key = self._prefixes, party.removesuffix(ANYTHING_BELOW)
+                    table = self._prefixes
+                    key = party.removesuffix(ANYTHING_BELOW)
                 else:
-                    table, key = self._exact, party
+                    table = self._exact
+                    key = party
                 table[key] = table.get(key, 0) | 1 << number
         self._deepest = max((prefix.count(".") + 1 for prefix in self._prefixes), default=0)
         self._known = {client.id: self._of_client(client) for client in clients}
@@ -190,15 +245,17 @@ class _Side:
                 self._known[client.id] |= groups.get(group, 0)
 
     def bits(self, party: str) -> int:
-        """Return the mask of the rules that match a party. One that is not in the directory is matched by its
-        prefixes."""
+        """Return the mask of the rules that match a party. One that is not in the directory is
+        matched by its prefixes.
+        """
         known = self._known.get(party)
         if known is not None:
             return known
         return self._by_name(party) | self._by_prefixes(party)
 
     def _of_client(self, client: Client) -> int:
-        """Match a client by its force too. One of another force is not among `fr.health.*`, whatever its id."""
+        """Match a client by its force too. One of another force is not among `fr.health.*`,
+        whatever its id."""
         has_health_id_only = client.id.startswith(HEALTH_PREFIX) and not client.is_health
         found = self._by_name(client.id) | self._by_prefixes(f"{client.force}.")
         return found if has_health_id_only else found | self._by_prefixes(client.id)

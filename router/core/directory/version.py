@@ -1,7 +1,7 @@
 """One version of the hub's directory: its vhosts, links, clients and sharing policy. Pure.
 
-The stream `hub.directory` in the hub's own vhost holds the versions. The last one is in force: for every router, and as
-the base of the next one (docs/delivery.md#the-directory).
+The stream `hub.directory` in the hub's own vhost holds the versions. The last one is in force: for
+every router, and as the base of the next one (docs/delivery.md#the-directory).
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -23,15 +23,17 @@ from router.core.protocol.overdue import Deadline
 
 SHARING: Final = "the sharing policy"
 FORMER_SECONDS: Final = 24 * 3600
-"""How long a former client is remembered: as long as any message lives. A client whose naming changed has this long to
-switch over."""
+"""How long a former client is remembered: as long as any message lives. A client whose naming
+changed has this long to switch over.
+"""
 REMOVALS_KEPT: Final = 1000
 
 Entry = Client | Vhost | Perimeter | PartnerLink | Deadline | Listing | Policy
 
 
 def name_of(entry: Entry) -> str:
-    """Return the name under which changes of an entry are recorded: a client's id, else words with a blank."""
+    """Return the name under which changes of an entry are recorded: a client's id, else words with
+    a blank."""
     match entry:
         case Client():
             return entry.id
@@ -68,7 +70,9 @@ class Content(Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=Tru
         found: dict[type, list[Any]] = {kind: [] for kind in kinds}
         for entry in entries:
             found[type(entry)].append(entry)
-        clients, vhosts, perimeters, links, deadlines, listings, (sharing,) = map(tuple, found.values())
+        clients, vhosts, perimeters, links, deadlines, listings, (sharing,) = map(
+            tuple, found.values()
+        )
         return cls(clients, sharing, vhosts, perimeters, links, deadlines, listings)
 
     @property
@@ -114,18 +118,22 @@ class Change(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Former(Struct, frozen=True, forbid_unknown_fields=True):
-    """A client as it was until `until`, when it was removed, taken off a vhost, or given another naming or key. What
-    it had sent is still delivered and reported; its queues stay until they are empty and nothing can come any more."""
+    """A client as it was until `until`, when it was removed, taken off a vhost, or given another
+    naming or key. What it had sent is still delivered and reported; its queues stay until they are
+    empty and nothing can come any more.
+    """
 
     client: Client
     until: datetime
 
 
 class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each entry's last change.
-    For an entry that was removed and added again, it also has the last removal.
+    """A version of the directory. `by` and `at` are its author and time (UTC); `changes` has each
+    entry's last change. For an entry that was removed and added again, it also has the last
+    removal.
 
-    A field that a newer release adds makes it unreadable: a command of this release would drop that field.
+    A field that a newer release adds makes it unreadable: a command of this release would drop that
+    field.
     """
 
     number: int
@@ -133,7 +141,8 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     at: datetime
     content: Content
     first_number: int = 0
-    """The number of the first version; 0 if release 2.0 wrote that. It changes only when the directory was lost."""
+    """The number of the first version; 0 if release 2.0 wrote that. It changes only when the
+    directory was lost."""
     pack_digests: Mapping[str, str] = field(default_factory=dict)
     """The SHA-256 of each model pack, as it was where the directory was applied."""
     former: tuple[Former, ...] = ()
@@ -141,20 +150,34 @@ class Version(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     has_client_queues: bool = True
     """False in a version that release 2.0 wrote: its clients still publish to `shared_queues`."""
     shared_queues: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """By vhost, the dispatch queues of release 2.0 that may still hold messages (docs/delivery.md#upgrade-from-20)."""
+    """By vhost, the dispatch queues of release 2.0 that may still hold messages
+    (docs/delivery.md#upgrade-from-20)."""
 
     @property
     def removed_at(self) -> dict[str, float]:
-        """When each entry was last removed, in epoch seconds. A client's id may have had another holder until then."""
-        return {change.name: change.at.timestamp() for change in self.changes if change.did is ChangeKind.REMOVED}
+        """When each entry was last removed, in epoch seconds. A client's id may have had another
+        holder until then."""
+        return {
+            change.name: change.at.timestamp()
+            for change in self.changes
+            if change.did is ChangeKind.REMOVED
+        }
 
     def directories(self, hub_id: str) -> dict[str, Directory]:
         """Return the directory as each vhost sees it. Raises DirectoryError."""
-        content, former = self.content, [each.client for each in self.former]
-        routes, perimeters = content.routes(hub_id), perimeters_by_name(content.perimeters)
+        content = self.content
+        former = [each.client for each in self.former]
+        routes = content.routes(hub_id)
+        perimeters = perimeters_by_name(content.perimeters)
         return {
             vhost.name: Directory(
-                content.clients, vhost.name, former, hub_id, vhost.carrying(perimeters), routes, vhost.pack
+                content.clients,
+                vhost.name,
+                former,
+                hub_id,
+                vhost.carrying(perimeters),
+                routes,
+                vhost.pack,
             )
             for vhost in content.vhosts
         }
@@ -172,16 +195,24 @@ def content_of(version: Version | None) -> Content:
 def completed(wanted: Content, before: Version | None) -> Content:
     """Return `wanted` with each client's vhosts and routes written out (`with_routes_kept`)."""
     known = {client.id: client for client in content_of(before).clients}
-    clients = (with_routes_kept(client, known.get(client.id), wanted.vhosts) for client in wanted.clients)
+    clients = (
+        with_routes_kept(client, known.get(client.id), wanted.vhosts) for client in wanted.clients
+    )
     return replace(wanted, clients=tuple(clients))
 
 
 def changes(before: Content, after: Content) -> tuple[str, ...]:
     """List what differs: `+`, `-`, or `~` with the keys that changed."""
-    old, new = before.sharing, after.sharing
+    old = before.sharing
+    new = after.sharing
     found = list(_changed(_tables(before), _tables(after)))
     kept = {rule.name for rule in old.rule} & {rule.name for rule in new.rule}
-    if len({tuple(rule.name for rule in policy.rule if rule.name in kept) for policy in (old, new)}) > 1:
+    if (
+        len(
+            {tuple(rule.name for rule in policy.rule if rule.name in kept) for policy in (old, new)}
+        )
+        > 1
+    ):
         found.append("~ order of the rules")
     if old.exercise != new.exercise:
         found.append("~ sharing.exercise")
@@ -198,7 +229,8 @@ def _tables(content: Content) -> dict[str, Struct]:
 
 def _changed(before: Mapping[str, Struct], after: Mapping[str, Struct]) -> Iterable[str]:
     for name in {**before, **after}:
-        old, new = before.get(name), after.get(name)
+        old = before.get(name)
+        new = after.get(name)
         if old is None or new is None:
             yield f"{'+' if old is None else '-'} {name}"
         elif old != new:
@@ -207,10 +239,13 @@ def _changed(before: Mapping[str, Struct], after: Mapping[str, Struct]) -> Itera
 
 
 def with_blocked(clients: Sequence[Client], client_id: str, blocked: bool) -> tuple[Client, ...]:
-    """Return the clients with this one blocked, or let in again. Raises NotPossible when it is not there."""
+    """Return the clients with this one blocked, or let in again. Raises NotPossible when it is not
+    there."""
     if client_id not in {client.id for client in clients}:
         raise NotPossible(f"client {client_id} is not in the directory")
-    return tuple(replace(client, blocked=blocked) if client.id == client_id else client for client in clients)
+    return tuple(
+        replace(client, blocked=blocked) if client.id == client_id else client for client in clients
+    )
 
 
 def next_version(
@@ -222,9 +257,11 @@ def next_version(
     gone: Collection[Former] = (),
     first_number: int = 1,
 ) -> Version:
-    """Return the version that follows with this content. `gone` are former clients that have nothing left."""
+    """Return the version that follows with this content. `gone` are former clients that have
+    nothing left."""
     number = before.number + 1 if before else first_number
-    now, then = content_of(before).entries(), wanted.entries()
+    now = content_of(before).entries()
+    then = wanted.entries()
     fresh = {
         name: Change(name, did, number, by, at)
         for name in now | then
@@ -238,7 +275,11 @@ def next_version(
     removals = [change for change in older if change.did is ChangeKind.REMOVED]
     forgotten = set(removals[:-REMOVALS_KEPT])
     former = [each for each in (before.former if before else ()) if each not in gone]
-    former += [Former(each, at) for each in content_of(before).clients if _leaves_queues(each, then.get(each.id))]
+    former += [
+        Former(each, at)
+        for each in content_of(before).clients
+        if _leaves_queues(each, then.get(each.id))
+    ]
     return Version(
         number=number,
         by=by,
@@ -253,14 +294,21 @@ def next_version(
 
 
 def is_due(former: Former, now: datetime) -> bool:
-    """Return whether nothing can come to its queues any more, and nothing that it sent is on its way."""
+    """Return whether nothing can come to its queues any more, and nothing that it sent is on its
+    way."""
     return (now - former.until).total_seconds() >= FORMER_SECONDS
 
 
 def _did(before: Entry | None, after: Entry | None) -> ChangeKind | None:
     if before == after:
         return None
-    return ChangeKind.ADDED if before is None else ChangeKind.REMOVED if after is None else ChangeKind.CHANGED
+    return (
+        ChangeKind.ADDED
+        if before is None
+        else ChangeKind.REMOVED
+        if after is None
+        else ChangeKind.CHANGED
+    )
 
 
 def _leaves_queues(before: Client, after: Entry | None) -> bool:

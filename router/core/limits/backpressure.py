@@ -1,10 +1,12 @@
 """Slows a flood to the pace of those who take its messages (docs/delivery.md#backpressure).
 
-The hub can forward faster than a recipient reads. A flood would then pile up in the recipient's inbox, in front of
-other senders' cases. So the worker pauses the flooder's dispatch queue between two batches, and the flood waits there.
+The hub can forward faster than a recipient reads. A flood would then pile up in the recipient's
+inbox, in front of other senders' cases. So the worker pauses the flooder's dispatch queue between
+two batches, and the flood waits there.
 
-Invariant: nothing is refused here, and no sender is slowed below `FLOOR_MESSAGES` or `FLOOR_BYTES` a second for one
-inbox. A recipient that reads more slowly than that does not hold its senders back. Times are monotonic seconds.
+Invariant: nothing is refused here, and no sender is slowed below `FLOOR_MESSAGES` or `FLOOR_BYTES`
+a second for one inbox. A recipient that reads more slowly than that does not hold its senders back.
+Times are monotonic seconds.
 """
 
 from math import inf
@@ -14,13 +16,16 @@ from router.core.limits.quota import InboxAccount
 
 FLOOR_MESSAGES: Final = 125
 FLOOR_BYTES: Final = 4 * 1024 * 1024
-"""The rates a second up to which a sender is never paused. A large SAMU sends 20 small messages a second."""
+"""The rates a second up to which a sender is never paused. A large SAMU sends 20 small messages a
+second."""
 AHEAD_MESSAGES: Final = 200
 AHEAD_BYTES: Final = 8 * 1024 * 1024
-"""A fast sender may have this much unread in an inbox. The same limits hold for what comes back from there."""
+"""A fast sender may have this much unread in an inbox. The same limits hold for what comes back
+from there."""
 SLOW_PAUSES: Final = 2
 SLOW_SECONDS: Final = 10.0
-"""After `SLOW_PAUSES` pauses in a row in which the recipient read less than a batch, it causes none for so long."""
+"""After `SLOW_PAUSES` pauses in a row in which the recipient read less than a batch, it causes none
+for so long."""
 
 
 class Backpressure:
@@ -33,8 +38,11 @@ class Backpressure:
         self._ignored_until: dict[InboxAccount, float] = {}
 
     def begin(self, account: InboxAccount, now: float) -> bool:
-        """Note that a batch has ended. Return whether it came fast enough to be followed by a pause."""
-        seconds_at_floor = max(account.batch_messages / FLOOR_MESSAGES, account.batch_bytes / FLOOR_BYTES)
+        """Note that a batch has ended. Return whether it came fast enough to be followed by a
+        pause."""
+        seconds_at_floor = max(
+            account.batch_messages / FLOOR_MESSAGES, account.batch_bytes / FLOOR_BYTES
+        )
         self._ends_at = account.batch_began_at + seconds_at_floor
         self._read_before = account.read_messages
         return now < self._ends_at
@@ -42,13 +50,18 @@ class Backpressure:
     def must_wait(self, account: InboxAccount, returned_messages: int, now: float) -> bool:
         """Return whether the pause goes on, after a new measurement of the inbox.
 
-        `returned_messages` is the backlog of what comes back from there: dead letters, or the recipient's answers.
+        `returned_messages` is the backlog of what comes back from there: dead letters, or the
+        recipient's answers.
         """
         read_messages = account.read_messages - self._read_before
         is_ahead = (
-            (_is_backlog(account.unread_messages, account.unread_bytes) or account.is_beyond_half_quota)
+            (
+                _is_backlog(account.unread_messages, account.unread_bytes)
+                or account.is_beyond_half_quota
+            )
             and account.is_being_read(now)
-            # Otherwise a flooder could slow its victim, by reading the victim's acknowledgements slowly.
+            # Otherwise a flooder could slow its victim, by reading the victim's acknowledgements
+            # slowly.
             and not account.holds_answers
             and now >= self._ignored_until.get(account, -inf)
             # Once the recipient has read two batches, one more batch still lets the backlog shrink.
@@ -66,7 +79,9 @@ class Backpressure:
     def _note_slow_reader(self, account: InboxAccount, now: float) -> None:
         self._slow_pauses[account] = self._slow_pauses.get(account, 0) + 1
         if self._slow_pauses[account] >= SLOW_PAUSES:
-            self._ignored_until = {each: until for each, until in self._ignored_until.items() if until > now}
+            self._ignored_until = {
+                each: until for each, until in self._ignored_until.items() if until > now
+            }
             self._ignored_until[account] = now + SLOW_SECONDS
 
 

@@ -1,11 +1,12 @@
-"""The quotas that bound what one sender has waiting in queues that it shares with others (docs/delivery.md#quota).
+"""The quotas that bound what one sender has waiting in queues that it shares with others
+(docs/delivery.md#quota).
 
-Invariant: only unread messages count, and each pair of sender and recipient is counted separately. Nothing is refused
-for an inbox that is being read.
+Invariant: only unread messages count, and each pair of sender and recipient is counted separately.
+Nothing is refused for an inbox that is being read.
 
-One worker publishes all messages of a client in a vhost, so it knows their sizes and their order. The broker tells only
-how many messages a queue holds in all. Queues are first in, first out, so at most the sender's newest so many are
-still there. All times are monotonic seconds.
+One worker publishes all messages of a client in a vhost, so it knows their sizes and their order.
+The broker tells only how many messages a queue holds in all. Queues are first in, first out, so at
+most the sender's newest so many are still there. All times are monotonic seconds.
 """
 
 from collections import Counter, deque
@@ -22,7 +23,8 @@ _MIB: Final = 1024 * 1024
 
 
 class Traffic(IntEnum):
-    """The kinds of traffic that have separate quotas, so that the frequent kinds never take the room of cases."""
+    """The kinds of traffic that have separate quotas, so that the frequent kinds never take the
+    room of cases."""
 
     CASE = 0
     """Cases, requests, acknowledgements, and everything else that is not listed below."""
@@ -55,28 +57,40 @@ class _Shares(NamedTuple):
     unread_if_crowded: float
     """Of such an inbox once all senders together have filled `CROWDED_SHARE` of it."""
     of_free_room: float
-    """If it is more than `unread_if_crowded`, this share of the room that is still free is the quota then."""
+    """If it is more than `unread_if_crowded`, this share of the room that is still free is the
+    quota then."""
     full_at: float
-    """From this total on, an inbox that is being read counts as full for a sender that is beyond its quota."""
+    """From this total on, an inbox that is being read counts as full for a sender that is beyond
+    its quota."""
     shared: float
     """Of a retry queue, or of the parking queue."""
 
 
 _SHARES: Final = {
-    Traffic.CASE: _Shares(unread=1 / 8, unread_if_crowded=1 / 128, of_free_room=1 / 2, full_at=3 / 4, shared=1 / 8),
-    Traffic.STATUS: _Shares(unread=1 / 8, unread_if_crowded=1 / 512, of_free_room=0, full_at=1 / 2, shared=1 / 64),
-    Traffic.POSITION: _Shares(unread=1 / 8, unread_if_crowded=1 / 1024, of_free_room=0, full_at=1 / 2, shared=1 / 64),
+    Traffic.CASE: _Shares(
+        unread=1 / 8, unread_if_crowded=1 / 128, of_free_room=1 / 2, full_at=3 / 4, shared=1 / 8
+    ),
+    Traffic.STATUS: _Shares(
+        unread=1 / 8, unread_if_crowded=1 / 512, of_free_room=0, full_at=1 / 2, shared=1 / 64
+    ),
+    Traffic.POSITION: _Shares(
+        unread=1 / 8, unread_if_crowded=1 / 1024, of_free_room=0, full_at=1 / 2, shared=1 / 64
+    ),
 }
 CASE_QUOTA_SHARE: Final = _SHARES[Traffic.CASE].unread
-"""The share of an inbox that the unread cases of one sender may take, unless the inbox is crowded."""
+"""The share of an inbox that the unread cases of one sender may take, unless the inbox is
+crowded."""
 CROWDED_SHARE: Final = 1 / 2
 ALL_INBOXES_SHARE: Final = 2
-"""The limit on what one sender has in all inboxes that nobody reads, as a multiple of one inbox's limit. Beyond it,
-the sender's quota in each of them is `unread_if_crowded`.
+"""The limit on what one sender has in all inboxes that nobody reads, as a multiple of one inbox's
+limit. Beyond it, the sender's quota in each of them is `unread_if_crowded`.
 
-Without this limit, a flood to all absent recipients would fill the broker's disk, and stop every client."""
+Without this limit, a flood to all absent recipients would fill the broker's disk, and stop every
+client.
+"""
 ALL_UPDATES_SHARE: Final = 1 / 16
-"""The share of a retry queue, or of the parking queue, for all statuses and positions that one worker publishes."""
+"""The share of a retry queue, or of the parking queue, for all statuses and positions that one
+worker publishes."""
 WARNING_RATIO: Final = 0.5
 """The operator is warned when a sender has used this much of a quota."""
 SHOWN_RATIO: Final = 0.01
@@ -85,22 +99,27 @@ SHOWN_RATIO: Final = 0.01
 BATCH_MESSAGES: Final = 250
 BATCH_MAX_BYTES: Final = 8 * _MIB
 BATCH_SHARE: Final = 1 / 128
-"""An inbox is measured each time that a sender has added so many messages, so many bytes, or this share of it."""
+"""An inbox is measured each time that a sender has added so many messages, so many bytes, or this
+share of it."""
 FRESH_SECONDS: Final = 0.25
 """No message is turned away because of a measurement that is older than this."""
 READING_SECONDS: Final = 15.0
 """An inbox counts as being read for so long after messages have left it."""
 BENEFIT_SECONDS: Final = 1.0
-"""If they left at some time in a longer interval between two measurements, it counts as being read for this long."""
+"""If they left at some time in a longer interval between two measurements, it counts as being read
+for this long."""
 DOUBT_SECONDS: Final = 5.0
-"""A queue that answers too late reports no messages and no consumers. Such answers must last this long before the
-worker forgets what a sender had waiting."""
+"""A queue that answers too late reports no messages and no consumers. Such answers must last this
+long before the worker forgets what a sender had waiting.
+"""
 SHARED_MIN_BYTES: Final = 1024
-"""A retried or parked message counts as at least this size, which bounds the memory for remembering them."""
+"""A retried or parked message counts as at least this size, which bounds the memory for remembering
+them."""
 
 
 class QueueMeasurement(Struct, frozen=True):
-    """A measurement of a queue: its ready messages and its consumers. `size_bytes` is 0 if it was not measured."""
+    """A measurement of a queue: its ready messages and its consumers. `size_bytes` is 0 if it was
+    not measured."""
 
     messages: int
     consumers: int
@@ -114,7 +133,8 @@ class Admission(Enum):
     MEASURE = auto()
     """Measure the inbox first, then ask again."""
     FULL = auto()
-    """The inbox is being read, but the rest of its room is kept for other senders. Retry, as for a full inbox."""
+    """The inbox is being read, but the rest of its room is kept for other senders. Retry, as for a
+    full inbox."""
     REFUSE = auto()
     """Nobody reads the inbox, and the sender has used its quota there."""
 
@@ -123,7 +143,8 @@ _PASS: Final = Admission.PASS  # looked up once, as in `delivery`
 
 
 class Totals(NamedTuple):
-    """What an inbox had confirmed of one sender by some moment: the messages, and their bytes by `Traffic`."""
+    """What an inbox had confirmed of one sender by some moment: the messages, and their bytes by
+    `Traffic`."""
 
     messages: int
     sizes_bytes: tuple[int, ...]
@@ -144,7 +165,8 @@ class InboxAccount:
         now: float,
         unread_by_sender: Counter[str] | None = None,
     ) -> None:
-        """All accounts share `unread_by_sender`: the bytes that each sender has in inboxes that nobody reads."""
+        """All accounts share `unread_by_sender`: the bytes that each sender has in inboxes that
+        nobody reads."""
         self._unread_by_sender = Counter() if unread_by_sender is None else unread_by_sender
         self._counted_bytes = 0
         """This account's part of its sender's total."""
@@ -163,11 +185,14 @@ class InboxAccount:
         self._messages = 0
         self._sizes_bytes = [0] * len(Traffic)
         self._snapshots = deque([self.snapshot()])
-        """The totals at earlier measurements, oldest first. All messages up to the first one have been read."""
+        """The totals at earlier measurements, oldest first. All messages up to the first one have
+        been read."""
         self._others_depth = 0
-        """The inbox's last known depth, less the count of all messages that it had confirmed of this sender then."""
+        """The inbox's last known depth, less the count of all messages that it had confirmed of
+        this sender then."""
         self._others_most_depth = inf
-        """The same, if the messages that were confirmed during that measurement were not counted in it."""
+        """The same, if the messages that were confirmed during that measurement were not counted in
+        it."""
         self._measured_at = now
         self._read_at = -inf
         self._doubted_since: float | None = None
@@ -175,19 +200,24 @@ class InboxAccount:
         self.unread_messages = 0
         self.unread_bytes = 0
         self.read_messages = 0
-        """How many messages of any sender have left the inbox, at least, since this account was opened."""
+        """How many messages of any sender have left the inbox, at least, since this account was
+        opened."""
         self.used_ratio = 0.0
-        """The use of the fullest quota. Refusals begin at 1. It is 0 while the inbox is being read."""
+        """The use of the fullest quota. Refusals begin at 1. It is 0 while the inbox is being
+        read."""
         self._admissions = [_PASS] * len(Traffic)
 
     def admit(self, traffic: Traffic, size_bytes: int, now: float, was_measured: bool) -> Admission:
         """Return what to do with the sender's next message.
 
-        `was_measured` means that the inbox was just measured for this message. The result is then never MEASURE.
+        `was_measured` means that the inbox was just measured for this message. The result is then
+        never MEASURE.
         """
         admission = self._admissions[traffic]
         if not was_measured:
-            is_batch_complete = self.batch_messages >= BATCH_MESSAGES or self.batch_bytes >= self._batch_max_bytes
+            is_batch_complete = (
+                self.batch_messages >= BATCH_MESSAGES or self.batch_bytes >= self._batch_max_bytes
+            )
             if is_batch_complete:
                 return Admission.MEASURE
             if admission is not _PASS and now - self._measured_at > FRESH_SECONDS:
@@ -221,7 +251,8 @@ class InboxAccount:
 
     @property
     def is_in_doubt(self) -> bool:
-        """Whether the inbox seemed empty at the last measurement, but the account still remembers messages."""
+        """Whether the inbox seemed empty at the last measurement, but the account still remembers
+        messages."""
         return self._doubted_since is not None and len(self._snapshots) > 1
 
     def is_being_read(self, now: float) -> bool:
@@ -237,7 +268,8 @@ class InboxAccount:
 
         `depth` is None if the broker did not answer. Without evidence, nothing is refused.
         """
-        measured_before, self._measured_at = self._measured_at, now
+        measured_before = self._measured_at
+        self._measured_at = now
         if asked.messages > self._snapshots[-1].messages:
             self._snapshots.append(asked)
         if depth is None:
@@ -246,12 +278,16 @@ class InboxAccount:
 
         oldest_unread = max(self._snapshots[0].messages, asked.messages - depth.messages)
         if self._is_trusted(depth, now):
-            self._note_reading(asked, depth, max(measured_before, now - READING_SECONDS + BENEFIT_SECONDS))
+            self._note_reading(
+                asked, depth, max(measured_before, now - READING_SECONDS + BENEFIT_SECONDS)
+            )
             while len(self._snapshots) > 1 and self._snapshots[1].messages <= oldest_unread:
                 self._snapshots.popleft()
 
         read_bytes = _sizes_at(self._snapshots, oldest_unread)
-        unread_bytes = [max(0, sent - read) for sent, read in zip(asked.sizes_bytes, read_bytes, strict=True)]
+        unread_bytes = [
+            max(0, sent - read) for sent, read in zip(asked.sizes_bytes, read_bytes, strict=True)
+        ]
         self.unread_messages = max(0, asked.messages - oldest_unread)
         self._judge(unread_bytes, depth.size_bytes, now)
 
@@ -265,7 +301,8 @@ class InboxAccount:
         return now - self._doubted_since >= DOUBT_SECONDS
 
     def _note_reading(self, asked: Totals, depth: QueueMeasurement, since: float) -> None:
-        """Note whether the inbox may have been read `since`, by comparing its depth with the last one."""
+        """Note whether the inbox may have been read `since`, by comparing its depth with the last
+        one."""
         left_messages = self._others_depth + asked.messages - depth.messages
         self.read_messages += max(0, left_messages)
         # If other senders have added messages, they may hide those that a consumer has taken.
@@ -300,7 +337,8 @@ class InboxAccount:
 
 
 def _sizes_at(snapshots: Iterable[Totals], messages: int) -> tuple[int, ...]:
-    """Estimate the bytes of a sender's first `messages` messages, by interpolating between two snapshots."""
+    """Estimate the bytes of a sender's first `messages` messages, by interpolating between two
+    snapshots."""
     remaining = iter(snapshots)
     before = next(remaining)
     for after in remaining:
@@ -326,7 +364,8 @@ class _Stored:
         self.size_bytes += size_bytes
 
     def forget(self, now: float, most_messages: float = inf) -> None:
-        """Forget the messages that have left: those whose time is over, and all but the newest `most_messages`."""
+        """Forget the messages that have left: those whose time is over, and all but the newest
+        `most_messages`."""
         messages = self._messages
         while messages and (messages[0][0] <= now or len(messages) > most_messages):
             self.size_bytes -= messages.popleft()[1]
@@ -350,11 +389,15 @@ class Quotas:
         self._parked_messages = inf
         self._unread_by_sender: Counter[str] = Counter()
 
-    def account(self, sender: str, vhost: str, inbox: str, limits: QueueLimits, now: float) -> InboxAccount:
+    def account(
+        self, sender: str, vhost: str, inbox: str, limits: QueueLimits, now: float
+    ) -> InboxAccount:
         """Return the account of a sender in an inbox, opening it if this is the first message."""
         account = self._inboxes.get((sender, vhost, inbox))
         if account is None:
-            account = InboxAccount(sender, vhost, inbox, limits.inbox_bytes, now, self._unread_by_sender)
+            account = InboxAccount(
+                sender, vhost, inbox, limits.inbox_bytes, now, self._unread_by_sender
+            )
             self._inboxes[sender, vhost, inbox] = account
         return account
 
@@ -368,7 +411,8 @@ class Quotas:
         limits: QueueLimits,
         now: float,
     ) -> bool:
-        """Count a message that goes to a retry queue or to parking. Return False if the quota there is used up."""
+        """Count a message that goes to a retry queue or to parking. Return False if the quota there
+        is used up."""
         queue_bytes = limits.parked_bytes if queue == names.PARKED else limits.retry_bytes
         shares = {(sender, queue, recipient, traffic): _SHARES[traffic].shared}
         if traffic is not Traffic.CASE:
@@ -392,8 +436,10 @@ class Quotas:
         return any(queue == names.PARKED for _, queue, _, _ in self._stored)
 
     def parking_measured(self, depth: QueueMeasurement, now: float) -> None:
-        """Release what has expired in the parking queue, or what an operator has replayed or dropped."""
-        # The larger of two measurements counts, because a queue that answers too late reports no messages.
+        """Release what has expired in the parking queue, or what an operator has replayed or
+        dropped."""
+        # The larger of two measurements counts, because a queue that answers too late reports no
+        # messages.
         most_messages = max(depth.messages, self._parked_messages)
         self._parked_messages = depth.messages
         for (_, queue, _, _), stored in self._stored.items():
@@ -415,7 +461,8 @@ class Quotas:
         }
 
     def accounts_to_measure(self, limits: QueueLimits) -> list[InboxAccount]:
-        """Return the accounts with enough unread bytes to be measured periodically, so that the gauge stays true."""
+        """Return the accounts with enough unread bytes to be measured periodically, so that the
+        gauge stays true."""
         least_share = SHOWN_RATIO * CASE_QUOTA_SHARE
         return [
             account
@@ -426,7 +473,8 @@ class Quotas:
         ]
 
     def used_ratios(self) -> dict[tuple[str, str], float]:
-        """Return how much of its fullest quota each sender uses in each queue, by sender and queue."""
+        """Return how much of its fullest quota each sender uses in each queue, by sender and
+        queue."""
         ratios: dict[tuple[str, str], float] = {}
         for sender, queue, ratio in self._all_ratios():
             if ratio >= ratios.get((sender, queue), SHOWN_RATIO):

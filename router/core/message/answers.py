@@ -1,8 +1,9 @@
 """Acknowledgements and error reports that go against a one-way rule of the sharing policy.
 
-Invariant (docs/reference/configuration.md#sharing-policy): a client may answer every message that it may receive. If
-the policy otherwise forbids it to write to the sender, the hub rewrites the answer with nothing but ids, times and
-codes, so that the answer cannot carry free text past the rule.
+Invariant (docs/reference/configuration.md#sharing-policy): a client may answer every message that
+it may receive. If the policy otherwise forbids it to write to the sender, the hub rewrites the
+answer with nothing but ids, times and codes, so that the answer cannot carry free text past the
+rule.
 """
 
 import re
@@ -33,13 +34,19 @@ _ANY_CLIENT_ERROR: Final = 700
 """Replaces a status code that the protocol does not know, because a number can spell anything."""
 
 
-def passes_only_as_answer(reading: ValidMessage, client: Client, reader: Client, sharing: Sharing) -> bool:
+def passes_only_as_answer(
+    reading: ValidMessage, client: Client, reader: Client, sharing: Sharing
+) -> bool:
     """Return whether the policy forbids this answer, but lets its recipient write to its sender."""
     envelope = reading.envelope
     if envelope.distributionKind not in ABOUT_ANOTHER:
         return False
-    sender, recipient = envelope.senderID, envelope.recipient
-    if sharing.refused(client.id, sender, reader.id, recipient, reading.use_cases, exercise=False) is None:
+    sender = envelope.senderID
+    recipient = envelope.recipient
+    if (
+        sharing.refused(client.id, sender, reader.id, recipient, reading.use_cases, exercise=False)
+        is None
+    ):
         return False
     has_only_answers = all(use_case in ANSWERS for use_case in reading.use_cases)
     if not has_only_answers or client.blocked or reader.blocked:
@@ -48,12 +55,15 @@ def passes_only_as_answer(reading: ValidMessage, client: Client, reader: Client,
 
 
 def bare_answer(text: bytes) -> bytes:
-    """Return the JSON of a valid answer without any free text. What does not look like an id becomes its digest."""
+    """Return the JSON of a valid answer without any free text. What does not look like an id
+    becomes its digest."""
     envelope = orjson.loads(text)
     if not look_like_ids(envelope["distributionID"]):
         envelope["distributionID"] = f"{envelope['senderID']}_{redact(envelope['distributionID'])}"
     messages = [_bare_message(message, envelope) for message in find_messages(envelope)]
-    envelope["content"] = [{"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages]
+    envelope["content"] = [
+        {"jsonContent": {"embeddedJsonContent": {"message": message}}} for message in messages
+    ]
     descriptor = envelope["descriptor"]
     if not _IS_LANGUAGE(descriptor["language"]):
         descriptor["language"] = _UNDETERMINED_LANGUAGE

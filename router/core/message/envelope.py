@@ -1,9 +1,11 @@
 """Parses a body into its EDXL-DE envelope, and validates its content against the model pack.
 
-XML is mapped to the JSON text of the same message, so that one set of checks serves both formats. The fast path only
-accepts; what it does not accept goes to the pack's list of faults, whose verdict stands.
+XML is mapped to the JSON text of the same message, so that one set of checks serves both formats.
+The fast path only accepts; what it does not accept goes to the pack's list of faults, whose verdict
+stands.
 
-The checks of what the envelope says (sender, recipient, `distributionID`, expiry) are in `decide.py`.
+The checks of what the envelope says (sender, recipient, `distributionID`, expiry) are in
+`decide.py`.
 """
 
 import re
@@ -57,7 +59,8 @@ class Envelope(Struct, forbid_unknown_fields=True):
 
     @property
     def sent_at(self) -> float:
-        """Its `dateTimeSent` in epoch seconds; 0 if that is no date-time, which an imported pack may allow."""
+        """Its `dateTimeSent` in epoch seconds; 0 if that is no date-time, which an imported pack
+        may allow."""
         try:
             return parse_date_time(self.dateTimeSent)
         except ValueError:
@@ -82,7 +85,8 @@ _REFERENCE_IN_BYTES: Final = re.compile(
     rb"|<(?:\w+:)?distributionID>\s*([^<\s\x00-\x1f][^<\x00-\x1f]{0,1023})"
 )
 _ANSWERED_IN_JSON: Final = re.compile(
-    rb'"reference(?:"\s{0,99}:\s{0,99}\{[^{}]{0,999}?"d|dD)istributionID"\s{0,99}:\s{0,99}("[^"\x00-\x1f]{1,2048}")'
+    rb'"reference(?:"\s{0,99}:\s{0,99}\{[^{}]{0,999}?"d|dD)istributionID"\s{0,99}:\s{0,'
+    rb'99}("[^"\x00-\x1f]{1,2048}")'
 )
 _ANSWERED_IN_XML: Final = re.compile(
     rb"reference(?:(?:\s[^<>]{0,999})?>\s{0,99}<(?:\w{1,99}:)?d|dD)istributionID>([^<]{1,1024})</"
@@ -103,9 +107,11 @@ _CLOSING_TAG: Final = re.compile(rb"\s*</")
 
 
 def plain_read(body: bytes) -> tuple[Envelope, float] | None:
-    """Read the envelope like `fast_read`, if each field occurs once and the content is last; else return None.
+    """Read the envelope like `fast_read`, if each field occurs once and the content is last; else
+    return None.
 
-    The content is sliced out unparsed. If it turns out to be one valid JSON value, the whole body is valid JSON.
+    The content is sliced out unparsed. If it turns out to be one valid JSON value, the whole body
+    is valid JSON.
     """
     at = body.find(_CONTENT)
     if at < 0 or not body.endswith(b"]}"):
@@ -118,24 +124,29 @@ def plain_read(body: bytes) -> tuple[Envelope, float] | None:
 
 
 def fast_read(body: bytes) -> tuple[Envelope, float] | None:
-    """Return the envelope and its expiry in epoch seconds, or None if anything about the envelope is doubtful."""
+    """Return the envelope and its expiry in epoch seconds, or None if anything about the envelope
+    is doubtful."""
     try:
         envelope = _decode(body)
         parse_date_time(envelope.dateTimeSent)
         expires = parse_date_time(envelope.dateTimeExpires)
     except (msgspec.DecodeError, ValueError, RecursionError):
         return None
-    if envelope.distributionKind not in KIND_OF_DISTRIBUTION or envelope.distributionStatus not in STATUSES:
+    if (
+        envelope.distributionKind not in KIND_OF_DISTRIBUTION
+        or envelope.distributionStatus not in STATUSES
+    ):
         return None
     return envelope, expires
 
 
 def is_plain(body: bytes, content: Raw) -> bool:
-    """Return whether a body that `fast_read` accepted has each field of the envelope once. msgspec keeps the last of
-    two equal fields. A recipient that keeps the first would see another sender, so duplicates go to the slow path.
+    """Return whether a body that `fast_read` accepted has each field of the envelope once. msgspec
+    keeps the last of two equal fields. A recipient that keeps the first would see another sender,
+    so duplicates go to the slow path.
 
-    All fields are required and no other is accepted, so counting the quotes outside the content is enough. Also False
-    where a text of the envelope contains a quote.
+    All fields are required and no other is accepted, so counting the quotes outside the content is
+    enough. Also False where a text of the envelope contains a quote.
     """
     last = bytes(content)
     if body.endswith(b"}") and body.endswith(last, 0, len(body) - 1):
@@ -147,11 +158,14 @@ def is_plain(body: bytes, content: Raw) -> bool:
 def slow_read(body: bytes) -> tuple[Envelope, float] | None:
     """Read the envelope of a valid body that the fast path did not accept.
 
-    Return None if it is unreadable, or if its kind has no inbox (an imported pack may allow more kinds).
+    Return None if it is unreadable, or if its kind has no inbox (an imported pack may allow more
+    kinds).
     """
     try:
         whole = orjson.loads(body)
-        envelope = msgspec.convert({**whole, "content": Raw(orjson.dumps(whole["content"]))}, Envelope)
+        envelope = msgspec.convert(
+            {**whole, "content": Raw(orjson.dumps(whole["content"]))}, Envelope
+        )
         expires = parse_date_time(envelope.dateTimeExpires)
     except (ValueError, TypeError, KeyError, RecursionError, msgspec.ValidationError):
         return None
@@ -167,7 +181,8 @@ _decode_id = msgspec.json.Decoder(_Identified).decode
 
 
 def reference_id(body: bytes) -> str:
-    """Return the id to quote in an error report: from the parsed body, else from its bytes, else a placeholder."""
+    """Return the id to quote in an error report: from the parsed body, else from its bytes, else a
+    placeholder."""
     try:
         return cut(_decode_id(body).distributionID) or scan_reference(body)
     except (ValueError, RecursionError):  # msgspec's errors too
@@ -175,7 +190,8 @@ def reference_id(body: bytes) -> str:
 
 
 def scan_reference(body: bytes) -> str:
-    """Find the distributionID in the raw bytes, in linear time and without decoding them. Safe for poison."""
+    """Find the distributionID in the raw bytes, in linear time and without decoding them. Safe for
+    poison."""
     match = _REFERENCE_IN_BYTES.search(body)
     while match is not None:
         if match[1]:
@@ -187,9 +203,11 @@ def scan_reference(body: bytes) -> str:
 
 
 def scan_answered(body: bytes) -> list[str]:
-    """Return the ids that the acknowledgements and error reports in a body refer to, from its raw bytes.
+    """Return the ids that the acknowledgements and error reports in a body refer to, from its raw
+    bytes.
 
-    The distributionKind does not matter, because it may be the very mistake for which the body is refused.
+    The distributionKind does not matter, because it may be the very mistake for which the body is
+    refused.
     """
     in_xml = islice(_ANSWERED_IN_XML.finditer(body), _SCANNED_REFERENCES_MAX)
     identifiers = [match[1].decode("utf-8", "replace") for match in in_xml if match[1].strip()]
@@ -200,8 +218,10 @@ def scan_answered(body: bytes) -> list[str]:
 
 
 def scan_kind(body: bytes) -> str:
-    """Find the distributionKind in the raw bytes; return "" if there is none that the protocol knows."""
-    match = _KIND_IN_BYTES.search(body)  # the first match is the envelope's; the content may quote another
+    """Find the distributionKind in the raw bytes; return "" if there is none that the protocol
+    knows."""
+    # The first match is the envelope's; the content may quote another.
+    match = _KIND_IN_BYTES.search(body)
     kind = "" if match is None else (match[1] or match[2]).decode("ascii")
     return kind if kind in KIND_OF_DISTRIBUTION else ""
 
@@ -227,8 +247,9 @@ Explain = Callable[[Sequence[Fault]], str]
 
 
 class ValidMessage(Struct, frozen=True):
-    """A valid message. `text` is its JSON (the body itself where that is JSON), `expires` epoch seconds. `warnings`,
-    such as codes outside their nomenclature, refuse nothing."""
+    """A valid message. `text` is its JSON (the body itself where that is JSON), `expires` epoch
+    seconds. `warnings`, such as codes outside their nomenclature, refuse nothing.
+    """
 
     envelope: Envelope
     expires: float
@@ -265,7 +286,8 @@ def read_xml(body: bytes, pack: Pack) -> ValidMessage | Unread:
 
 
 def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope, float] | None:
-    """Return the envelope and its expiry without validating the content, or None if the fast path cannot read it."""
+    """Return the envelope and its expiry without validating the content, or None if the fast path
+    cannot read it."""
     if written_in is Format.JSON:
         return fast_read(body)
     try:
@@ -275,11 +297,14 @@ def read_envelope(body: bytes, written_in: Format, pack: Pack) -> tuple[Envelope
 
 
 def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMessage | Unread:
-    """Parse a JSON body and validate it. An invalid one gets code 300, one that cannot be read 102."""
+    """Parse a JSON body and validate it. An invalid one gets code 300, one that cannot be read
+    102."""
     if is_crowded_json(text):
         quick = fast_read(text)
         reference = cut(quick[0].distributionID) if quick else scan_reference(text)
-        return Unread(Code.INVALID_MESSAGE, explain((CROWDED,)), reference, quick[0] if quick else None)
+        return Unread(
+            Code.INVALID_MESSAGE, explain((CROWDED,)), reference, quick[0] if quick else None
+        )
     faults: Sequence[Fault] = ()
     plain = plain_read(text)
     if plain is not None:
@@ -300,11 +325,15 @@ def read_json(text: bytes, pack: Pack, explain: Explain = cause_of) -> ValidMess
         return _refused(text, quick, faults, explain)
     slow = slow_read(text)
     if slow is None:
-        return Unread(Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"), reference_id(text), None)
+        return Unread(
+            Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"), reference_id(text), None
+        )
     return ValidMessage(*slow, *pack.judge(slow[0].content), text)
 
 
-def _refused(text: bytes, quick: tuple[Envelope, float] | None, faults: Sequence[Fault], explain: Explain) -> Unread:
+def _refused(
+    text: bytes, quick: tuple[Envelope, float] | None, faults: Sequence[Fault], explain: Explain
+) -> Unread:
     code = Code.UNRECOGNIZED_MESSAGE_FORMAT if faults[0].rule in _NO_JSON else Code.INVALID_MESSAGE
     if quick is None:
         return Unread(code, explain(faults), reference_id(text), None)

@@ -14,14 +14,16 @@ from router.core.protocol.error_codes import cause, cause_of
 from validators import Pack
 from validators.xml import TooLong, Unwritable
 
-JSON_TYPE, XML_TYPE = "application/json", "application/xml"
+JSON_TYPE = "application/json"
+XML_TYPE = "application/xml"
 CONTENT_TYPE = {Format.JSON: JSON_TYPE, Format.XML: XML_TYPE}
 FORMATS: Final = {JSON_TYPE: Format.JSON, XML_TYPE: Format.XML}
 
 
 def written_in(properties: Properties | None, client: Client | None) -> Format | None:
-    """Return the format that a client's content type declares, or None if it is neither JSON nor XML. From another
-    force, all that is not JSON counts as XML."""
+    """Return the format that a client's content type declares, or None if it is neither JSON nor
+    XML. From another force, all that is not JSON counts as XML.
+    """
     content_type = properties.content_type if properties is not None else None
     if content_type in FORMATS:
         return FORMATS[content_type]
@@ -34,11 +36,16 @@ def _plain(content_type: str | None) -> str:
     return (content_type or "").partition(";")[0].strip().lower()
 
 
-def convert_format(text: bytes, wanted: Format, pack: Pack, max_bytes: int) -> tuple[bytes, tuple[str, ...]]:
-    """Write the JSON of a valid message in the wanted format; return it with the fields that had to change. Raises
-    NotConvertible."""
+def convert_format(
+    text: bytes, wanted: Format, pack: Pack, max_bytes: int
+) -> tuple[bytes, tuple[str, ...]]:
+    """Write the JSON of a valid message in the wanted format; return it with the fields that had to
+    change. Raises NotConvertible.
+    """
     try:
-        body, lost = (text, ()) if wanted is Format.JSON else write_xml(text, pack, max_bytes=max_bytes)
+        body, lost = (
+            (text, ()) if wanted is Format.JSON else write_xml(text, pack, max_bytes=max_bytes)
+        )
         if len(body) > max_bytes:
             raise TooLong(max_bytes)
     except TooLong:
@@ -55,7 +62,8 @@ _DECLARED: Final = re.compile(
 
 
 def normalize_xml_prolog(xml: bytes) -> bytes:
-    """Remove a byte-order mark and correct the declared encoding to UTF-8, since many XML readers fail on these.
+    """Remove a byte-order mark and correct the declared encoding to UTF-8, since many XML readers
+    fail on these.
 
     .NET declares `utf-16`, and Python `utf8`. The rest of the body is unchanged.
     """

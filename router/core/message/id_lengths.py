@@ -1,7 +1,7 @@
 """Finds ids that are too long (docs/protocol.md#publishing).
 
-The national models set no limit on ids, and an answer repeats the ids of the message that it answers. Without a limit,
-a sender could make its recipient's answers as large as it likes.
+The national models set no limit on ids, and an answer repeats the ids of the message that it
+answers. Without a limit, a sender could make its recipient's answers as large as it likes.
 """
 
 import json
@@ -11,17 +11,20 @@ from router.core.message.envelope import ValidMessage
 from router.core.protocol.error_codes import MAX_ID_CHARACTERS
 
 ENVELOPE_ID_MAX_CHARACTERS: Final = MAX_ID_CHARACTERS
-"""Reports and events hold so much of an id, so no two accepted ids look alike there. The ids of the national samples
-have less than 100 characters."""
+"""Reports and events hold so much of an id, so no two accepted ids look alike there. The ids of the
+national samples have less than 100 characters.
+"""
 PARTY_ID_MAX_CHARACTERS: Final = 512
 """Twice the longest possible client id, so that a mistaken recipient is refused as unknown."""
 CONTENT_ID_MAX_CHARACTERS: Final = 4 * ENVELOPE_ID_MAX_CHARACTERS
-"""Larger, so that an answer can quote any distributionID, even one that a conversion has lengthened."""
+"""Larger, so that an answer can quote any distributionID, even one that a conversion has
+lengthened."""
 
 _BLOCK_BYTES: Final = CONTENT_ID_MAX_CHARACTERS // 2
 _ID_ENDINGS: Final = ("Id", "ID", "Ids")
 _PARTIES: Final = ("sender", "recipient")
-"""Fields of a message's header whose `name` and `URI` identify a party. Other URIs may hold a whole attachment."""
+"""Fields of a message's header whose `name` and `URI` identify a party. Other URIs may hold a whole
+attachment."""
 _FREE_FIELDS: Final = ("customContent", "sourceMessage")
 """Fields with arbitrary content, which no answer repeats."""
 
@@ -45,15 +48,18 @@ def find_long_id(reading: ValidMessage) -> LongId | None:
         return LongId("explicitAddressValue", PARTY_ID_MAX_CHARACTERS)
     if not _may_have_long_string(reading.text):
         return None
-    # An object becomes a tuple of pairs, because a dictionary would hide the first value of a repeated key.
+    # An object becomes a tuple of pairs, because a dictionary would hide the first value of a
+    # repeated key.
     field = _find_long_field(json.loads(reading.text, object_pairs_hook=tuple, parse_int=float))
     return None if field is None else LongId(field, CONTENT_ID_MAX_CHARACTERS, is_in_content=True)
 
 
 def _may_have_long_string(text: bytes) -> bool:
-    """Return False if no string in a JSON text can exceed the limit. This spares most messages a second parse.
+    """Return False if no string in a JSON text can exceed the limit. This spares most messages a
+    second parse.
 
-    A string that is twice as long as a block covers one whole block, which then has no unescaped quote.
+    A string that is twice as long as a block covers one whole block, which then has no unescaped
+    quote.
     """
     if b"\\" in text:
         text = text.replace(b'\\"', b"__")

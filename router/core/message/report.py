@@ -1,4 +1,5 @@
-"""The error report, RS-ERROR in an EDXL-DE envelope, in its client's format (docs/protocol.md#error-report)."""
+"""The error report, RS-ERROR in an EDXL-DE envelope, in its client's format
+(docs/protocol.md#error-report)."""
 
 import re
 from datetime import UTC, datetime, timedelta
@@ -22,8 +23,9 @@ _NOT_IN_XML: Final = re.compile(r"[^\t\n\r\x20-\ud7ff\ue000-\ufffd\U00010000-\U0
 
 
 class Report(Struct, frozen=True):
-    """The content of an error report. `client` reads it: the `recipient` itself, or the partner hub that speaks for
-    it."""
+    """The content of an error report. `client` reads it: the `recipient` itself, or the partner hub
+    that speaks for it.
+    """
 
     client: Client
     recipient: str
@@ -33,20 +35,26 @@ class Report(Struct, frozen=True):
 
 
 def report_id(hub_id: str, body: bytes, key: str, now: float) -> str:
-    """Derive a unique distributionID for a report from the message and the time, without randomness."""
+    """Derive a unique distributionID for a report from the message and the time, without
+    randomness."""
     digest = blake2b(f"{key}|{now!r}|".encode("utf-8", "surrogateescape"), digest_size=16)
     digest.update(body)
     return f"{hub_id}_{UUID(bytes=digest.digest(), version=4)}"
 
 
 def report(about: Report, identifier: str, pack: Pack, now: float) -> tuple[str, bytes]:
-    """Return a report's content type and body. In XML, forbidden characters become U+FFFD. `now` is epoch seconds."""
+    """Return a report's content type and body. In XML, forbidden characters become U+FFFD. `now` is
+    epoch seconds."""
     if about.client.wire_format is Format.JSON:
-        return JSON_TYPE, report_body(about.recipient, about.code, about.cause, about.reference, identifier, now)
+        return JSON_TYPE, report_body(
+            about.recipient, about.code, about.cause, about.reference, identifier, now
+        )
     recipient, cause, reference = (
         _NOT_IN_XML.sub("\ufffd", text) for text in (about.recipient, about.cause, about.reference)
     )
-    return XML_TYPE, pack.xml.write_message(report_body(recipient, about.code, cause, reference, identifier, now))
+    return XML_TYPE, pack.xml.write_message(
+        report_body(recipient, about.code, cause, reference, identifier, now)
+    )
 
 
 def report_faults(pack: Pack) -> tuple[Fault, ...]:
@@ -59,8 +67,11 @@ def report_faults(pack: Pack) -> tuple[Fault, ...]:
     return pack.check_message(body)
 
 
-def report_body(recipient: str, code: Code, cause: str, reference: str, identifier: str, now: float) -> bytes:
-    """Encode a report as JSON. Its sender is the hub named in `identifier`; `now` is epoch seconds."""
+def report_body(
+    recipient: str, code: Code, cause: str, reference: str, identifier: str, now: float
+) -> bytes:
+    """Encode a report as JSON. Its sender is the hub named in `identifier`; `now` is epoch
+    seconds."""
     sent = datetime.fromtimestamp(int(now), UTC)
     error = {
         "errorCode": {"statusCode": int(code), "statusString": code.name},
@@ -77,7 +88,10 @@ def report_body(recipient: str, code: Code, cause: str, reference: str, identifi
             "distributionKind": "Error",
             "descriptor": {
                 "language": "fr-FR",
-                "explicitAddress": {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient},
+                "explicitAddress": {
+                    "explicitAddressScheme": "hubex",
+                    "explicitAddressValue": recipient,
+                },
             },
             "content": [{"jsonContent": {"embeddedJsonContent": {"message": {"error": error}}}}],
         }

@@ -1,1 +1,2 @@
-"""The terms of the protocol that clients see: error codes, ids, references and overdue notices. Pure."""
+"""The terms of the protocol that clients see: error codes, ids, references and overdue notices.
+Pure."""

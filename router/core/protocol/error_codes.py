@@ -1,6 +1,8 @@
-"""The protocol's error codes (docs/protocol.md#checks) and the sentences that go with them, French then English.
+"""The protocol's error codes (docs/protocol.md#checks) and the sentences that go with them, French
+then English.
 
-A cause names fields, queues and rules, never a payload value but ids, which are cut to `MAX_ID_CHARACTERS`.
+A cause names fields, queues and rules, never a payload value but ids, which are cut to
+`MAX_ID_CHARACTERS`.
 """
 
 import re
@@ -16,7 +18,8 @@ from validators import Fault, Pack, error_cause
 from validators.limits import RULES as LIMIT_RULES
 
 MAX_ID_CHARACTERS: Final = 256
-"""Ids in logs, headers and causes are cut here, also those of messages that are refused for their long ids."""
+"""Ids in logs, headers and causes are cut here, also those of messages that are refused for their
+long ids."""
 
 
 class Code(IntEnum):
@@ -63,8 +66,10 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "{reader} accepts at most {limit} bytes in a message; this one would have {size}.",
     ),
     "priority": (
-        "Ce client est en ordre strict : avec une priority AMQP supérieure à {most}, un message doublerait les autres.",
-        "This client is in strict order: with an AMQP priority above {most}, a message would overtake the others.",
+        "Ce client est en ordre strict : avec une priority AMQP supérieure à {most}, "
+        "un message doublerait les autres.",
+        "This client is in strict order: with an AMQP priority above {most}, "
+        "a message would overtake the others.",
     ),
     "content_type": (
         "Le content_type AMQP doit être application/json ou application/xml.",
@@ -103,17 +108,23 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "distributionID must begin with the sender's id followed by '_' ({prefix}).",
     ),
     "kind_of_key": (
-        "distributionKind {kind} ne se publie pas avec une clé en « .{used} » mais en « .{wanted} ».",
+        "distributionKind {kind} ne se publie pas avec une clé en « .{used} » mais en "
+        "« .{wanted} ».",
         "distributionKind {kind} is not published with a '.{used}' key but with a '.{wanted}' key.",
     ),
     "error_kind": (
-        "distributionKind Error est réservé aux rapports d'erreur (RS-ERROR) ; le message contient {use_case}.",
-        "distributionKind Error is for error reports (RS-ERROR) alone; the message holds {use_case}.",
+        "distributionKind Error est réservé aux rapports d'erreur (RS-ERROR) ; "
+        "le message contient {use_case}.",
+        "distributionKind Error is for error reports (RS-ERROR) alone; "
+        "the message holds {use_case}.",
     ),
     "expired": (
-        "dateTimeExpires est passé : le message n'est pas routé. Il est {now} sur le hub. Si cette date est à venir"
-        " pour vous, vérifiez votre horloge et le décalage horaire écrit dans la date (heure d'été, outre-mer).",
-        "dateTimeExpires is past: the message is not routed. The hub's time is {now}. If that date is still ahead for"
+        "dateTimeExpires est passé : le message n'est pas routé. Il est {now} sur le hub. "
+        "Si cette date est à venir"
+        " pour vous, vérifiez votre horloge et le décalage horaire écrit dans la date (heure "
+        "d'été, outre-mer).",
+        "dateTimeExpires is past: the message is not routed. The hub's time is {now}. "
+        "If that date is still ahead for"
         " you, check your clock and the UTC offset written in the date (summer time, overseas).",
     ),
     "kept_too_long": (
@@ -121,10 +132,14 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "The hub has had this message for more than 24 hours: it is not routed any more.",
     ),
     "over_quota": (
-        "{reader} ne lit pas sa file {queue}, où vos messages non lus ont atteint votre quota : celui-ci n'est pas"
-        " routé. Téléphonez au destinataire, et vérifiez que votre logiciel n'envoie pas en boucle.",
-        "{reader} is not reading its queue {queue}, where your unread messages have reached your quota: this one is"
-        " not routed. Telephone the recipient, and check that your software does not send in a loop.",
+        "{reader} ne lit pas sa file {queue}, où vos messages non lus ont atteint votre quota : "
+        "celui-ci n'est pas"
+        " routé. Téléphonez au destinataire, "
+        "et vérifiez que votre logiciel n'envoie pas en boucle.",
+        "{reader} is not reading its queue {queue}, "
+        "where your unread messages have reached your quota: this one is"
+        " not routed. Telephone the recipient, "
+        "and check that your software does not send in a loop.",
     ),
     "id_too_long": (
         "L'identifiant dans {field} dépasse {limit} caractères : raccourcissez-le.",
@@ -135,27 +150,37 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "{use_case} is for health actors only: send {instead} to another force.",
     ),
     "patient_quoted": (
-        "Ce {use_case} cite les données d'un patient, qui restent entre acteurs de santé : envoyez RC-EDA, sans elles.",
-        "This {use_case} quotes a patient's data, which stay among health actors: send RC-EDA, without them.",
+        "Ce {use_case} cite les données d'un patient, qui restent entre acteurs de santé : "
+        "envoyez RC-EDA, sans elles.",
+        "This {use_case} quotes a patient's data, which stay among health actors: send RC-EDA, "
+        "without them.",
     ),
     "sharing": (
-        "La politique de partage (règle {rule}) ne permet pas d'envoyer {use_case} de {sender} à {recipient}.",
-        "The sharing policy (rule {rule}) does not allow {use_case} to be sent from {sender} to {recipient}.",
+        "La politique de partage (règle {rule}) ne permet pas d'envoyer {use_case} de {sender} "
+        "à {recipient}.",
+        "The sharing policy (rule {rule}) does not allow {use_case} to be sent from {sender} "
+        "to {recipient}.",
     ),
     "exercise": (
-        "Le trafic d'exercice (distributionStatus Exercise) n'est pas permis de {sender} à {recipient}.",
-        "Exercise traffic (distributionStatus Exercise) is not allowed from {sender} to {recipient}.",
+        "Le trafic d'exercice (distributionStatus Exercise) n'est pas permis de {sender} "
+        "à {recipient}.",
+        "Exercise traffic (distributionStatus Exercise) is not allowed from {sender} "
+        "to {recipient}.",
     ),
     "test_to_real": (
-        "{client} est un client de test et {reader} un client réel : écrivez à un client de test, ou demandez à"
+        "{client} est un client de test et {reader} un client réel : écrivez à un client de test, "
+        "ou demandez à"
         " l'exploitant de permettre cette paire (real_peers).",
-        "{client} is a test client and {reader} a real one: write to a test client, or ask the operator to allow this"
+        "{client} is a test client and {reader} a real one: write to a test client, "
+        "or ask the operator to allow this"
         " pair (real_peers).",
     ),
     "real_to_test": (
-        "{reader} est un client de test et {client} un client réel : vérifiez le destinataire, ou demandez à"
+        "{reader} est un client de test et {client} un client réel : vérifiez le destinataire, "
+        "ou demandez à"
         " l'exploitant de permettre cette paire (real_peers).",
-        "{reader} is a test client and {client} a real one: check the recipient, or ask the operator to allow this"
+        "{reader} is a test client and {client} a real one: check the recipient, "
+        "or ask the operator to allow this"
         " pair (real_peers).",
     ),
     "no_inbox": (
@@ -175,16 +200,21 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "The recipient {recipient} has been removed from this hub.",
     ),
     "no_route": (
-        "Le destinataire {recipient} ne reçoit pas dans le périmètre {perimeter} : envoyez sur un autre vhost.",
-        "The recipient {recipient} does not receive in the perimeter {perimeter}: send on another vhost.",
+        "Le destinataire {recipient} ne reçoit pas dans le périmètre {perimeter} : "
+        "envoyez sur un autre vhost.",
+        "The recipient {recipient} does not receive in the perimeter {perimeter}: "
+        "send on another vhost.",
     ),
     "not_carried": (
-        "Sur {vhost}, le périmètre {perimeter} ne transporte pas {use_case}, seulement : {carried}.",
+        "Sur {vhost}, le périmètre {perimeter} ne transporte pas {use_case}, seulement : "
+        "{carried}.",
         "On {vhost}, the perimeter {perimeter} does not carry {use_case}, only: {carried}.",
     ),
     "converted_too_large": (
-        "Converti au format de son destinataire, le message dépasse la taille permise ({limit} octets).",
-        "Converted to its recipient's format, the message exceeds the size allowed ({limit} bytes).",
+        "Converti au format de son destinataire, "
+        "le message dépasse la taille permise ({limit} octets).",
+        "Converted to its recipient's format, "
+        "the message exceeds the size allowed ({limit} bytes).",
     ),
     "dead_letter": (
         "Le message n'a pas été remis : {reason} dans la file {queue}.",
@@ -195,8 +225,10 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "The message is parked ({reason}); it may still be delivered before it expires.",
     ),
     "unkept": (
-        "Le message n'a pas été remis ({reason}) et le hub n'a plus de place pour le garder : il ne sera pas remis.",
-        "The message was not delivered ({reason}) and the hub has no room left to keep it: it will not be delivered.",
+        "Le message n'a pas été remis ({reason}) et le hub n'a plus de place pour le garder : "
+        "il ne sera pas remis.",
+        "The message was not delivered ({reason}) and the hub has no room left to keep it: "
+        "it will not be delivered.",
     ),
     "parked_expired": (
         "Le message mis de côté n'a pas été remis avant son expiration : il ne le sera plus.",
@@ -207,9 +239,21 @@ _SENTENCES: Final[dict[str, tuple[str, str]]] = {
 
 _LOGGED_FAULTS: Final = 10
 _LOGGED_CHARACTERS: Final = 2_000
-"""In each language. The pages show this cause to a sender whose own software has taken the error report."""
+"""In each language. The pages show this cause to a sender whose own software has taken the error
+report."""
 _RULES_OF_KNOWN_FIELDS: Final = frozenset(
-    ("type", "required", "enum", "pattern", "format", "min_items", "max_items", "use_case", "model", *LIMIT_RULES)
+    (
+        "type",
+        "required",
+        "enum",
+        "pattern",
+        "format",
+        "min_items",
+        "max_items",
+        "use_case",
+        "model",
+        *LIMIT_RULES,
+    )
 )
 _RULES_OF_UNKNOWN_FIELDS: Final = frozenset(("unknown", "attribute"))
 _LAST_JSON_STEP: Final = re.compile(r'(?:\[".*|\.[^."]*)\Z', re.DOTALL)
@@ -223,12 +267,14 @@ def cause(name: str, **facts: str | int) -> Cause:
 
 
 def cause_of(faults: Sequence[Fault], french: str = "", english: str = "") -> Cause:
-    """Return the cause for a body with these faults. `french` and `english` come before the faults in each language."""
+    """Return the cause for a body with these faults. `french` and `english` come before the faults
+    in each language."""
     masked = [*map(_without_free_names, faults[:_LOGGED_FAULTS]), *faults[_LOGGED_FAULTS:]]
     limits = _LOGGED_FAULTS, _LOGGED_CHARACTERS
     return Cause(
         f"{french}{error_cause(faults, 'fr')} / {english}{error_cause(faults, 'en')}",
-        f"{french}{error_cause(masked, 'fr', *limits)} / {english}{error_cause(masked, 'en', *limits)}",
+        f"{french}{error_cause(masked, 'fr', *limits)} / "
+        f"{english}{error_cause(masked, 'en', *limits)}",
     )
 
 
@@ -239,10 +285,13 @@ def cause_of_converted(faults: Sequence[Fault]) -> Cause:
 
 
 def _without_free_names(fault: Fault) -> Fault:
-    """Mask the names in a path that the models do not know: the sender chose them, and they may name a patient."""
+    """Mask the names in a path that the models do not know: the sender chose them, and they may
+    name a patient."""
     if fault.rule in _RULES_OF_KNOWN_FIELDS or len(fault.path) == 1:
         return fault
-    root, last_step, mask = ("", _LAST_XML_STEP, "/…") if fault.path[0] == "/" else ("$", _LAST_JSON_STEP, ".…")
+    root, last_step, mask = (
+        ("", _LAST_XML_STEP, "/…") if fault.path[0] == "/" else ("$", _LAST_JSON_STEP, ".…")
+    )
     # Other rules also apply inside free content, where any step of the path may be the sender's.
     parent = last_step.sub("", fault.path) if fault.rule in _RULES_OF_UNKNOWN_FIELDS else root
     return replace(fault, path=parent + mask)

@@ -1,5 +1,6 @@
-"""Keeps names that a sender made up out of headers and logs. Some classes of the models take any field, and its name
-could be a patient's."""
+"""Keeps names that a sender made up out of headers and logs. Some classes of the models take any
+field, and its name could be a patient's.
+"""
 
 from collections.abc import Iterable
 from functools import lru_cache

@@ -1,7 +1,9 @@
-"""Extracts the ids by which people search for a message in logs, events and spans. `decide.py` checks them.
+"""Extracts the ids by which people search for a message in logs, events and spans. `decide.py`
+checks them.
 
-Law: only what looks like an id is recorded. Anything else in an id field might describe a patient, and is replaced by a
-digest (`redact`). The ids of message and case are found in the undecoded JSON of the content.
+Law: only what looks like an id is recorded. Anything else in an id field might describe a patient,
+and is replaced by a digest (`redact`). The ids of message and case are found in the undecoded JSON
+of the content.
 """
 
 import re
@@ -28,18 +30,22 @@ DIGEST: Final = "sha256:"
 
 
 def redact(identifier: str) -> str:
-    """Return an id as logs may show it. The hub's mark stays behind it, because answers refer to the rest."""
+    """Return an id as logs may show it. The hub's mark stays behind it, because answers refer to
+    the rest."""
     if look_like_ids(identifier):
         return identifier
-    identifier = identifier.strip(BLANKS)  # a recipient of XML does not see them, and answers without them
+    # A recipient of XML does not see them, and answers without them.
+    identifier = identifier.strip(BLANKS)
     own = own_id(identifier)
     return redact_own(own) + identifier[len(own) :][: len(MARK) + 3]
 
 
 def redact_own(identifier: str) -> str:
-    """Return an id whose mark is off: truncated, or as `sha256:` and 16 digits if it does not look like an id."""
+    """Return an id whose mark is off: truncated, or as `sha256:` and 16 digits if it does not look
+    like an id."""
     short = cut(identifier)
-    if look_like_ids(short) and short in (identifier, own_id(short)):  # the cut must not make a mark
+    # The cut must not make a mark.
+    if look_like_ids(short) and short in (identifier, own_id(short)):
         return short
     return f"{DIGEST}{sha256(short.encode('utf-8', 'replace')).hexdigest()[:16]}"
 
@@ -53,7 +59,9 @@ class IdField(Struct, frozen=True):
 
 def _field(name: str) -> IdField:
     quoted = b'"%s"' % name.encode()
-    pattern = re.compile(quoted + rb'\s*:\s*"(%b{1,%d})"' % (_CHARACTERS.encode(), MAX_ID_CHARACTERS))
+    pattern = re.compile(
+        quoted + rb'\s*:\s*"(%b{1,%d})"' % (_CHARACTERS.encode(), MAX_ID_CHARACTERS)
+    )
     return IdField(quoted, pattern)
 
 
@@ -76,7 +84,9 @@ def first_id(content: bytes, field: IdField) -> str:
 ERROR_STEP: Final = "ERREUR"
 STEPS: Final = frozenset(("RECU", ERROR_STEP, "INTEGRE", "CONSULTE", "SUPPRIME"))
 """The known steps of an acknowledgement. Other values are not logged."""
-ABOUT_ANOTHER: Final = frozenset(kind for kind, inbox in KIND_OF_DISTRIBUTION.items() if inbox in (ACK, INFO))
+ABOUT_ANOTHER: Final = frozenset(
+    kind for kind, inbox in KIND_OF_DISTRIBUTION.items() if inbox in (ACK, INFO)
+)
 """The distributionKinds of messages about another message."""
 
 
@@ -115,13 +125,15 @@ class _Content(Struct):
 _decode: Final = msgspec.json.Decoder(list[_Content]).decode
 ABOUT_NONE: Final = Reference()
 REFERENCES_MAX_BYTES: Final = 384 * 1024
-"""The room for references in one event, which must fit into a batch that is almost full. A body has values for fewer
-than 2 000 acknowledgements, so only ids of more than 160 characters can use it up."""
+"""The room for references in one event, which must fit into a batch that is almost full. A body has
+values for fewer than 2 000 acknowledgements, so only ids of more than 160 characters can use it up.
+"""
 _REFERENCE_OVERHEAD_BYTES: Final = 32
 
 
 def read_references(content: Raw) -> list[Reference]:
-    """Return the messages that the acknowledgements and error reports in an envelope's content refer to."""
+    """Return the messages that the acknowledgements and error reports in an envelope's content
+    refer to."""
     try:
         elements = _decode(content)
     except msgspec.DecodeError:
@@ -130,15 +142,20 @@ def read_references(content: Raw) -> list[Reference]:
     for element in elements:
         message = element.jsonContent.embeddedJsonContent.message
         if (ack := message.reference) is not None:
-            found.append(reference_to(ack.distributionID, ack.refused, ack.step if ack.step in STEPS else ""))
+            found.append(
+                reference_to(ack.distributionID, ack.refused, ack.step if ack.step in STEPS else "")
+            )
         elif message.error is not None:
             code = message.error.errorCode.statusCode
-            logged = code if isinstance(code, int) and 100 <= code <= 999 else 0  # a longer number could be anything
+            # A longer number could be anything.
+            logged = code if isinstance(code, int) and 100 <= code <= 999 else 0
             found.append(reference_to(message.error.referencedDistributionID, code=logged))
     return found if len(found) <= 1 else within_limit(found)
 
 
-def reference_to(identifier: str, refused: bool = False, step: str = "", code: int = 0) -> Reference:
+def reference_to(
+    identifier: str, refused: bool = False, step: str = "", code: int = 0
+) -> Reference:
     """Return the reference to the message that its recipient knows by this id."""
     if look_like_ids(identifier):
         return Reference(own_id(identifier), refused, step, code)
@@ -147,7 +164,8 @@ def reference_to(identifier: str, refused: bool = False, step: str = "", code: i
 
 def within_limit(references: Iterable[Reference]) -> list[Reference]:
     """Return the distinct references, as far as one event has room for them."""
-    kept, size_bytes = [], 0
+    kept = []
+    size_bytes = 0
     for reference in dict.fromkeys(references):
         size_bytes += len(reference.about) + _REFERENCE_OVERHEAD_BYTES
         if size_bytes > REFERENCES_MAX_BYTES:

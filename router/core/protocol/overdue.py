@@ -1,6 +1,8 @@
-"""The overdue notice: when a sender is told that its message is not acknowledged, and why (docs/delivery.md#overdue).
+"""The overdue notice: when a sender is told that its message is not acknowledged, and why
+(docs/delivery.md#overdue).
 
-`hubex watch` judges each client, and asks a worker for the notice. The worker reports it like all else.
+`hubex watch` judges each client, and asks a worker for the notice. The worker reports it like all
+else.
 """
 
 from collections.abc import Iterable
@@ -21,17 +23,21 @@ ANSWERS: Final = ("RC-REF", "RS-ERROR")
 
 
 class Deadline(Struct, frozen=True, forbid_unknown_fields=True):
-    """The time for the functional acknowledgement of a use case; 0: none. `*` in the use case stands for any text."""
+    """The time for the functional acknowledgement of a use case; 0: none. `*` in the use case
+    stands for any text."""
 
     use_case: str
     seconds: Annotated[int, Meta(ge=0, le=DEADLINE_MAX_SECONDS)]
 
 
-DEFAULT_DEADLINES: Final = tuple(Deadline(use_case, 60) for use_case in ("RC-EDA", "RS-EDA", "RS-DR", "EMSI"))
+DEFAULT_DEADLINES: Final = tuple(
+    Deadline(use_case, 60) for use_case in ("RC-EDA", "RS-EDA", "RS-DR", "EMSI")
+)
 
 
 def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
-    """Return a use case's time, 0 if it has none. A site's own deadline with the longest name wins over the others."""
+    """Return a use case's time, 0 if it has none. A site's own deadline with the longest name wins
+    over the others."""
     if use_case in ANSWERS:
         return 0
     ordered = (*sorted(own, key=lambda each: -len(each.use_case)), *DEFAULT_DEADLINES)
@@ -39,15 +45,19 @@ def deadline_seconds(own: Iterable[Deadline], use_case: str) -> int:
 
 
 def most_urgent(own: tuple[Deadline, ...], use_cases: tuple[str, ...]) -> str:
-    """Return the use case by which a message is logged and timed: the first of those with the shortest deadline.
+    """Return the use case by which a message is logged and timed: the first of those with the
+    shortest deadline.
 
-    Among equals, a case goes before a status or a position, because the result also chooses the message's quota.
+    Among equals, a case goes before a status or a position, because the result also chooses the
+    message's quota.
     """
     if len(use_cases) == 1:
         return use_cases[0]
 
     def urgency(use_case: str) -> tuple[float, Traffic]:
-        return deadline_seconds(own, use_case) or inf, TRAFFIC_OF_USE_CASE.get(use_case, Traffic.CASE)
+        return deadline_seconds(own, use_case) or inf, TRAFFIC_OF_USE_CASE.get(
+            use_case, Traffic.CASE
+        )
 
     return min(dict.fromkeys(use_cases), key=urgency)
 
@@ -57,7 +67,8 @@ def has_deadlines(own: tuple[Deadline, ...]) -> bool:
 
 
 class Reason(StrEnum):
-    """The verdict on a client (docs/delivery.md#the-verdict), and why the watch asks for a report."""
+    """The verdict on a client (docs/delivery.md#the-verdict), and why the watch asks for a
+    report."""
 
     SERVED = "served"
     BLOCKED = "blocked"
@@ -79,8 +90,10 @@ class Reason(StrEnum):
 
 
 class Overdue(Struct, frozen=True):
-    """The watch's request for a notice. Its first two fields are named as in an envelope, where reports look for them.
-    `since` is that of NOT_CONNECTED, BLOCKED and LINK_DOWN. Times are seconds since 1970."""
+    """The watch's request for a notice. Its first two fields are named as in an envelope, where
+    reports look for them. `since` is that of NOT_CONNECTED, BLOCKED and LINK_DOWN. Times are
+    seconds since 1970.
+    """
 
     distributionID: str
     senderID: str
@@ -92,7 +105,8 @@ class Overdue(Struct, frozen=True):
     case_id: str = ""
     delivered_at: int = 0
     has_left: bool = False
-    """Its inbox was empty after it had arrived there. That proves no reception: somebody may have purged it."""
+    """Its inbox was empty after it had arrived there. That proves no reception: somebody may have
+    purged it."""
     ack_refusal_code: int = 0
 
 
@@ -121,15 +135,20 @@ _NO_RECORD_BY: Final = (
     "Le hub n'a pas trace d'un acquittement de {recipient}.",
     "The hub has no record of an acknowledgement by {recipient}.",
 )
-_NO_RECORD: Final = ("Le hub n'a pas trace d'un acquittement.", "The hub has no record of an acknowledgement.")
+_NO_RECORD: Final = (
+    "Le hub n'a pas trace d'un acquittement.",
+    "The hub has no record of an acknowledgement.",
+)
 _LOST: Final = (
     "Le broker du hub a perdu des données depuis qu'il a accepté ce message.",
     "The hub's broker has lost data since it accepted this message.",
 )
 _ACK_REFUSED: Final = (
-    "{recipient} a répondu à ce message, mais le hub a refusé son acquittement ou son rapport d'erreur (code {code}) :"
+    "{recipient} a répondu à ce message, "
+    "mais le hub a refusé son acquittement ou son rapport d'erreur (code {code}) :"
     " téléphonez pour connaître sa réponse.",
-    "{recipient} has answered this message, but the hub refused its acknowledgement or error report (code {code}):"
+    "{recipient} has answered this message, "
+    "but the hub refused its acknowledgement or error report (code {code}):"
     " telephone to learn its answer.",
 )
 _SEND_AGAIN: Final = ("Renvoyez le message.", "Send it again.")
@@ -139,13 +158,17 @@ _EXPIRED: Final = (
     "The message may still arrive, but only if it was taken already: it has expired.",
 )
 _LEFT: Final = (
-    "Le message n'est plus dans sa file, et seul un acquittement prouve la réception : téléphonez, ou renvoyez-le.",
-    "The message is no longer in the inbox, and only an acknowledgement proves reception: telephone, or send it again.",
+    "Le message n'est plus dans sa file, et seul un acquittement prouve la réception : "
+    "téléphonez, ou renvoyez-le.",
+    "The message is no longer in the inbox, and only an acknowledgement proves reception: "
+    "telephone, or send it again.",
 )
 _WHICH: Final = (
-    "Il s'agit du message {use_case} passé par le hub à {delivered_at}. Son distributionID a des caractères"
+    "Il s'agit du message {use_case} passé par le hub à {delivered_at}. "
+    "Son distributionID a des caractères"
     " inhabituels : cet avis n'en donne que l'empreinte SHA-256.",
-    "This is about the {use_case} message that passed the hub at {delivered_at}. Its distributionID has unusual"
+    "This is about the {use_case} message that passed the hub at {delivered_at}. "
+    "Its distributionID has unusual"
     " characters: this notice gives only its SHA-256 digest.",
 )
 _CASE: Final = ("Dossier : {case_id}.", "Case: {case_id}.")
@@ -165,6 +188,13 @@ def overdue_cause(overdue: Overdue, phone: str) -> Cause:
         sentences += [_WHICH, _CASE] if overdue.case_id else [_WHICH]
     french, english = map(" ".join, zip(*sentences, *[_CALL] * bool(phone), strict=True))
     use_case = overdue.use_case or "EDXL-DE"  # a parked message may never have been decoded
-    facts = {"recipient": overdue.recipient, "use_case": use_case, "case_id": overdue.case_id, "phone": phone}
+    facts = {
+        "recipient": overdue.recipient,
+        "use_case": use_case,
+        "case_id": overdue.case_id,
+        "phone": phone,
+    }
     times = {"since": utc_text(overdue.since), "delivered_at": utc_text(overdue.delivered_at)}
-    return Cause.of_sentences((french, english), {**facts, **times, "code": overdue.ack_refusal_code})
+    return Cause.of_sentences(
+        (french, english), {**facts, **times, "code": overdue.ack_refusal_code}
+    )

@@ -1,9 +1,11 @@
-"""Finds the messages that must be marked as possible duplicates because of what their client sent before.
+"""Finds the messages that must be marked as possible duplicates because of what their client sent
+before.
 
-A message is **repeated** if its client used its `distributionID` in the last 10 minutes. It is **late** if a newer
-message of its sender may have been delivered before it: unconfirmed publishes can lie in a frozen broker node, and come
-when it thaws (docs/delivery.md#duplicates). A needless mark is harmless, so ids and senders are kept as 64-bit hashes:
-at most 2.2 MB for each client. The window survives reconnects, but no other worker shares it.
+A message is **repeated** if its client used its `distributionID` in the last 10 minutes. It is
+**late** if a newer message of its sender may have been delivered before it: unconfirmed publishes
+can lie in a frozen broker node, and come when it thaws (docs/delivery.md#duplicates). A needless
+mark is harmless, so ids and senders are kept as 64-bit hashes: at most 2.2 MB for each client. The
+window survives reconnects, but no other worker shares it.
 """
 
 import math
@@ -25,13 +27,15 @@ LATE_SECONDS: Final = 5.0
 class DuplicateWindow:
     """What a worker remembers of the clients of one dispatch queue.
 
-    `now` is any steady clock in seconds. `wall` and `started_at`, the worker's start, are epoch seconds.
+    `now` is any steady clock in seconds. `wall` and `started_at`, the worker's start, are epoch
+    seconds.
     """
 
     def __init__(self, started_at: float = math.inf) -> None:
         self._ids: dict[str, tuple[dict[int, int], deque[tuple[int, float]]]] = {}
         self._newest: dict[str, dict[int, tuple[float, float]]] = {}
-        """By client and sender: the newest `dateTimeSent`, and when it came. The longest unchanged is first."""
+        """By client and sender: the newest `dateTimeSent`, and when it came. The longest unchanged
+        is first."""
         self._started_at = started_at
         self._reading_since: float | None = None
 
@@ -46,14 +50,20 @@ class DuplicateWindow:
         is_repeated = self._is_repeated(client, facts.distribution_id, now)
         if self._is_behind_newest(client, facts.sender, facts.sent_at, now, wall) or is_repeated:
             return True
-        # The worker that had the queue may have delivered newer ones. What was sent before this worker started is an
-        # ordinary backlog, and an older date than the window a wrong clock.
+        # The worker that had the queue may have delivered newer ones. What was sent before this
+        # worker started is an ordinary backlog, and an older date than the window a wrong clock.
         sent_at = facts.sent_at
-        return self._started_at < sent_at < self._reading_since - LATE_SECONDS and sent_at > wall - WINDOW_SECONDS
+        return (
+            self._started_at < sent_at < self._reading_since - LATE_SECONDS
+            and sent_at > wall - WINDOW_SECONDS
+        )
 
     def forget_idle(self, now: float) -> None:
-        """Forget what no longer counts of the clients that have stopped sending. Call it periodically."""
-        for client in [name for name, (_, order) in self._ids.items() if order[-1][1] < now - WINDOW_SECONDS]:
+        """Forget what no longer counts of the clients that have stopped sending. Call it
+        periodically."""
+        for client in [
+            name for name, (_, order) in self._ids.items() if order[-1][1] < now - WINDOW_SECONDS
+        ]:
             del self._ids[client]
         for client, senders in list(self._newest.items()):
             if next(reversed(senders.values()))[1] < now - NEWEST_SECONDS:
@@ -77,16 +87,20 @@ class DuplicateWindow:
         order.append((key, now))
         return times > 0
 
-    def _is_behind_newest(self, client: str, sender: str, sent_at: float, now: float, wall: float) -> bool:
+    def _is_behind_newest(
+        self, client: str, sender: str, sent_at: float, now: float, wall: float
+    ) -> bool:
         senders = self._newest.get(client)
         if senders is None:
             senders = self._newest[client] = {}
-        # Dates far in the future are compared only with each other: one wrong date must not mark all that follows.
+        # Dates far in the future are compared only with each other: one wrong date must not mark
+        # all that follows.
         key = hash(sender) + (sent_at > wall + WINDOW_SECONDS)
         newest = senders.get(key)
         if newest is not None:
             if sent_at <= newest[0] and now - newest[1] <= NEWEST_SECONDS:
-                return sent_at <= newest[0] - 1.0  # one sender may write some dates with a fraction and some without
+                # One sender may write some dates with a fraction and some without.
+                return sent_at <= newest[0] - 1.0
             del senders[key]
         elif len(senders) >= SENDERS_MAX:
             del senders[next(iter(senders))]

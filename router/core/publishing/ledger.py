@@ -1,7 +1,9 @@
-"""Tracks the unacknowledged deliveries of a consuming channel and the unconfirmed publishes of a publishing one.
+"""Tracks the unacknowledged deliveries of a consuming channel and the unconfirmed publishes of a
+publishing one.
 
-Law (docs/delivery.md#settlement): an input is acknowledged only when every output derived from it is confirmed and none
-was returned. Nothing here awaits, so no cancel can strike between a read and a write.
+Law (docs/delivery.md#settlement): an input is acknowledged only when every output derived from it
+is confirmed and none was returned. Nothing here awaits, so no cancel can strike between a read and
+a write.
 """
 
 from collections import deque
@@ -13,13 +15,11 @@ from router.core.publishing.outputs import Output
 from router.core.routing.delivery import Delivery, DeliveryState
 from router.errors import FrameError
 
-_PENDING, _HELD, _UNSETTLED, _SETTLED, _BROKER = (
-    DeliveryState.PENDING,
-    DeliveryState.HELD,
-    DeliveryState.UNSETTLED,
-    DeliveryState.SETTLED,
-    DeliveryState.BROKER,
-)
+_PENDING = DeliveryState.PENDING
+_HELD = DeliveryState.HELD
+_UNSETTLED = DeliveryState.UNSETTLED
+_SETTLED = DeliveryState.SETTLED
+_BROKER = DeliveryState.BROKER
 
 
 class Sizes:
@@ -40,7 +40,8 @@ class Sizes:
 
     @property
     def unsettled_bytes(self) -> int:
-        """The inputs that are decided on but not settled, and their outputs that have a body of their own."""
+        """The inputs that are decided on but not settled, and their outputs that have a body of
+        their own."""
         return self.by_place[_UNSETTLED]
 
 
@@ -64,13 +65,17 @@ class Inputs:
         return len(self._taken) - self.held - self._left
 
     def move(self, delivery: Delivery, place: DeliveryState, more_bytes: int = 0) -> None:
-        """Put a delivery in a place, and count it there. With `more_bytes`, those of an output, it stays and grows."""
-        by_place, before = self.sizes.by_place, delivery.place
+        """Put a delivery in a place, and count it there. With `more_bytes`, those of an output, it
+        stays and grows."""
+        by_place = self.sizes.by_place
+        before = delivery.place
         by_place[before] -= delivery.counted_bytes
         if place is _SETTLED or place is _BROKER:
             delivery.counted_bytes = 0
         else:
-            delivery.counted_bytes = delivery.counted_bytes + more_bytes if more_bytes else len(delivery.body)
+            delivery.counted_bytes = (
+                delivery.counted_bytes + more_bytes if more_bytes else len(delivery.body)
+            )
             by_place[place] += delivery.counted_bytes
         if place is _HELD or before is _HELD:
             self.held += (place is _HELD) - (before is _HELD)
@@ -99,7 +104,8 @@ class Inputs:
         self.to_requeue.append(delivery.tag)
 
     def leave_to_broker(self, *places: DeliveryState) -> None:
-        """Give up all deliveries in these places, and the pending ones. The broker redelivers them."""
+        """Give up all deliveries in these places, and the pending ones. The broker redelivers
+        them."""
         for delivery in (*self.pending, *(each for each in self._taken if each.place in places)):
             self.move(delivery, _BROKER)
         self.pending.clear()
@@ -108,9 +114,11 @@ class Inputs:
     def take_acks(self) -> list[tuple[int, bool]]:
         """Remove the settled inputs and return their acknowledgements as `(tag, multiple)`.
 
-        Normally one cumulative tag covers the settled prefix. While others pass an input, each gets its own.
+        Normally one cumulative tag covers the settled prefix. While others pass an input, each gets
+        its own.
         """
-        taken, tag = self._taken, 0
+        taken = self._taken
+        tag = 0
         if self.held or self._left:
             tags = [(delivery.tag, False) for delivery in taken if delivery.place is _SETTLED]
             self._taken = deque(delivery for delivery in taken if delivery.place is not _SETTLED)
@@ -121,7 +129,8 @@ class Inputs:
 
 
 TARGETS_KEPT: Final = 2048
-"""The number of `basic.publish` frames to cache, about 300 bytes each: more than one dispatch queue has recipients."""
+"""The number of `basic.publish` frames to cache, about 300 bytes each: more than one dispatch queue
+has recipients."""
 
 
 class UnconfirmedOutputs:
@@ -138,8 +147,11 @@ class UnconfirmedOutputs:
     def __len__(self) -> int:
         return len(self._open)
 
-    def publish(self, output: Output, now: float, max_frame_bytes: int, frames: list[bytes]) -> None:
-        """Append the frames of a publish and number it. An exception leaves the numbering in step with the broker's."""
+    def publish(
+        self, output: Output, now: float, max_frame_bytes: int, frames: list[bytes]
+    ) -> None:
+        """Append the frames of a publish and number it. An exception leaves the numbering in step
+        with the broker's."""
         method = self._methods.get((output.exchange, output.queue)) or self._new_method(output)
         output.published_at = now
         self.last_number = number = self.last_number + 1
@@ -156,14 +168,16 @@ class UnconfirmedOutputs:
         return method
 
     def returned(self, number: int) -> None:
-        """Note the `basic.return` of a publish, whose confirm will follow. Raises FrameError for an unknown number."""
+        """Note the `basic.return` of a publish, whose confirm will follow. Raises FrameError for an
+        unknown number."""
         if number not in self._open:
             raise FrameError("a return of a publish that is not open")
         self._open[number].returned = True
 
     def take(self, number: int, multiple: bool) -> list[Output]:
-        """Remove and return the outputs that an ack or nack covers, oldest first. Raises FrameError if there are
-        none."""
+        """Remove and return the outputs that an ack or nack covers, oldest first. Raises FrameError
+        if there are none.
+        """
         numbers = [number] if number in self._open else []
         if multiple and number <= self.last_number:
             numbers.clear()

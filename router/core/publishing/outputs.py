@@ -10,7 +10,14 @@ from msgspec import Struct
 
 from router import names
 from router.amqp.headers import entry
-from router.amqp.properties import CONVERSION_MAX_BYTES, Properties, encode_halves, own, pack_number, with_content_type
+from router.amqp.properties import (
+    CONVERSION_MAX_BYTES,
+    Properties,
+    encode_halves,
+    own,
+    pack_number,
+    with_content_type,
+)
 from router.conversions.context import own_id
 from router.core.directory.clients import Client
 from router.core.limits.quota import InboxAccount
@@ -38,7 +45,8 @@ _usual_entry: Final = lru_cache(maxsize=4096)(entry)
 
 
 class Output(Struct, eq=False):
-    """One publish: `first` and `last` are the halves of its properties around the publish number."""
+    """One publish: `first` and `last` are the halves of its properties around the publish
+    number."""
 
     kind: OutputKind
     delivery: Delivery
@@ -79,7 +87,9 @@ def forward(delivery: Delivery, decision: Forward, rules: Rules, now: float) -> 
     if decision.converted_to is not None:
         headers += _conversion_header(decision.converted_to.value, decision.lost, decision.filled)
     first, last = encode_halves(properties, headers, decision.expiration_ms)
-    return Output(_FORWARD, delivery, names.INBOX_EXCHANGE, decision.queue, first, last, decision.body)
+    return Output(
+        _FORWARD, delivery, names.INBOX_EXCHANGE, decision.queue, first, last, decision.body
+    )
 
 
 def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list[Output]:
@@ -96,30 +106,42 @@ def relay(delivery: Delivery, decision: Relay, rules: Rules, now: float) -> list
     halves = encode_halves(properties, headers, decision.expiration_ms)
     unit: list[Output] = []
     for body in decision.bodies:
-        made = Output(OutputKind.RELAY, delivery, names.INBOX_EXCHANGE, decision.queue, *halves, body)
-        made.vhost, made.unit = decision.vhost, unit if len(decision.bodies) > 1 else None
+        made = Output(
+            OutputKind.RELAY, delivery, names.INBOX_EXCHANGE, decision.queue, *halves, body
+        )
+        made.vhost = decision.vhost
+        made.unit = unit if len(decision.bodies) > 1 else None
         unit.append(made)
     return unit
 
 
-def _forwarded_properties(delivery: Delivery, decision: Forward | Relay, content_type: str) -> Properties:
+def _forwarded_properties(
+    delivery: Delivery, decision: Forward | Relay, content_type: str
+) -> Properties:
     """Return the properties of which the recipient gets the ids and the listed headers."""
     assert delivery.properties is not None  # a message whose properties cannot be read is refused
-    return own(content_type) if decision.drops_properties else with_content_type(delivery.properties, content_type)
+    return (
+        own(content_type)
+        if decision.drops_properties
+        else with_content_type(delivery.properties, content_type)
+    )
 
 
 def collect(output: Output, outcome: Outcome) -> tuple[Output, Outcome] | None:
-    """Note the answer to one output of a unit. When all have theirs, return the first that failed, or else this one."""
+    """Note the answer to one output of a unit. When all have theirs, return the first that failed,
+    or else this one."""
     output.answer, unit = outcome, output.unit or []
     if any(each.answer is None for each in reversed(unit)):
         return None
     output = next((each for each in unit if each.answer is not Outcome.CONFIRMED), output)
-    unit.clear()  # it and its outputs refer to each other: only a garbage collection would free them
+    # It and its outputs refer to each other: only a garbage collection would free them.
+    unit.clear()
     return output, output.answer or outcome
 
 
 def _conversion_header(conversion: str, lost: tuple[str, ...], filled: tuple[str, ...]) -> bytes:
-    """Encode `x-hub-conversion`. When it is too long, cut the list of lost fields: the rules bound the other one."""
+    """Encode `x-hub-conversion`. When it is too long, cut the list of lost fields: the rules bound
+    the other one."""
     first = f"{conversion}; lost: {', '.join(lost)}" if lost else conversion
     last = f"; filled: {', '.join(filled)}"[: CONVERSION_MAX_BYTES // 2] if filled else ""
     room = CONVERSION_MAX_BYTES - len(last.encode())
@@ -137,13 +159,22 @@ def _hub_headers(delivery: Delivery, client: Client, now: float) -> bytes:
 
 def _not_final_header(delivery: Delivery) -> bytes:
     """Return the header by which a partner hub's report is only a notice, if the input has it."""
-    return _NOT_FINAL if (delivery.properties or _NO_PROPERTIES).value(names.HEADER_NOT_FINAL) is True else b""
+    return (
+        _NOT_FINAL
+        if (delivery.properties or _NO_PROPERTIES).value(names.HEADER_NOT_FINAL) is True
+        else b""
+    )
 
 
 def record(delivery: Delivery, body: bytes) -> Output:
     """Return the publish of a record about vehicles to its stream."""
     return Output(
-        OutputKind.RECORD, delivery, names.CASES, names.CASES, *encode_halves(own("application/json"), b"", None), body
+        OutputKind.RECORD,
+        delivery,
+        names.CASES,
+        names.CASES,
+        *encode_halves(own("application/json"), b"", None),
+        body,
     )
 
 
@@ -162,11 +193,13 @@ def build_parked_copy(delivery: Delivery, decision: Park, rules: Rules, now: flo
 
 
 def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
-    """Return the publish of the input to its next retry queue, or None if it has none (docs/delivery.md#retries).
+    """Return the publish of the input to its next retry queue, or None if it has none
+    (docs/delivery.md#retries).
 
     An input whose report failed repeats the longest delay.
     """
-    attempt, delays = delivery.attempt, names.RETRY_QUEUES
+    attempt = delivery.attempt
+    delays = names.RETRY_QUEUES
     is_last = attempt >= len(delays) and reason != names.REASON_REPORT_FAILED
     if is_last or delivery.properties is None or is_poison(delivery):
         return None
@@ -175,14 +208,17 @@ def retry(delivery: Delivery, reason: str, now: float) -> Output | None:
         headers += entry(names.HEADER_DEATH, " ".join(delivery.death()))
     halves = encode_halves(delivery.properties, headers, None)
     delay = delays[min(attempt, len(delays) - 1)]
-    return Output(OutputKind.RETRY, delivery, delay.name, _return_queue(delivery), *halves, delivery.body)
+    return Output(
+        OutputKind.RETRY, delivery, delay.name, _return_queue(delivery), *halves, delivery.body
+    )
 
 
 def _return_queue(delivery: Delivery) -> str:
     """Return the queue to which a retry queue gives an input back after the delay.
 
-    A client can keep its own dispatch queue full, and a retry that cannot return there would hold up the retries of all
-    other clients. Only a message of a sequence must return to the worker that has the rest of that sequence.
+    A client can keep its own dispatch queue full, and a retry that cannot return there would hold
+    up the retries of all other clients. Only a message of a sequence must return to the worker that
+    has the rest of that sequence.
     """
     if delivery.role is Role.DISPATCH and not delivery.sequence:
         return names.UNKNOWN_QUEUE
@@ -190,9 +226,11 @@ def _return_queue(delivery: Delivery) -> str:
 
 
 def _history(delivery: Delivery, reason: str, now: float) -> bytes:
-    """Encode the headers of a retried or parked copy: its publisher, when it was first seen, and its history."""
+    """Encode the headers of a retried or parked copy: its publisher, when it was first seen, and
+    its history."""
     properties = delivery.properties
-    origin, before = names.ORIGIN_CLIENT, ""
+    origin = names.ORIGIN_CLIENT
+    before = ""
     if properties is not None and delivery.has_trusted_headers:
         origin = properties.text(names.HEADER_ORIGIN) or origin
         before = properties.text(names.HEADER_HISTORY)
@@ -213,7 +251,10 @@ def encode_publisher_headers(delivery: Delivery) -> bytes:
     client_id = delivery.decision.client_id or name
     said = [kind] * bool(kind) + [names.PUBLISHED_COPIES] * delivery.has_copies
     said += [names.PUBLISHED_TRANSIENT] * delivery.transient
-    client = entry(names.HEADER_CLIENT, client_id) + (delivery.properties or _NO_PROPERTIES).all_client_headers()
+    client = (
+        entry(names.HEADER_CLIENT, client_id)
+        + (delivery.properties or _NO_PROPERTIES).all_client_headers()
+    )
     client += _not_final_header(delivery)
     if delivery.home:
         client += entry(names.HEADER_VHOST, delivery.home)
@@ -223,40 +264,60 @@ def encode_publisher_headers(delivery: Delivery) -> bytes:
 
 
 def _parked_ms(delivery: Delivery, decision: Park, pack: Pack, now: float) -> int | None:
-    """Return a parked copy's TTL: until `dateTimeExpires`, within the hub's 24 hours. None means the queue's TTL.
+    """Return a parked copy's TTL: until `dateTimeExpires`, within the hub's 24 hours. None means
+    the queue's TTL.
 
-    The cap also protects the channel, which the broker closes for a TTL of more than a century. A refused report
-    stays for an operator whatever its own expiry.
+    The cap also protects the channel, which the broker closes for a TTL of more than a century. A
+    refused report stays for an operator whatever its own expiry.
     """
     most_ms = max(1, delivery.left_ms(now))
     form = written_in(delivery.properties, decision.client)
-    if form is not None and decision.refused is None and decision.reason not in names.REASONS_UNDECODED:
+    if (
+        form is not None
+        and decision.refused is None
+        and decision.reason not in names.REASONS_UNDECODED
+    ):
         read = read_envelope(delivery.body, form, pack)
         if read is not None:
             return min(max(1, int((read[1] - now) * 1000)), most_ms)
     return most_ms if most_ms < names.KEPT_MAX_MS else None
 
 
-def build_report(delivery: Delivery, said: Refuse, client: Client, rules: Rules, now: float) -> Output:
-    """Return the publish of an error report to the client that published the message. If that client is a partner hub,
-    address the report to the sender behind it."""
+def build_report(
+    delivery: Delivery, said: Refuse, client: Client, rules: Rules, now: float
+) -> Output:
+    """Return the publish of an error report to the client that published the message. If that
+    client is a partner hub, address the report to the sender behind it.
+    """
     is_lost = isinstance(delivery.decision, Discard) and delivery.decision.reason == Reason.LOST
-    is_stored = isinstance(delivery.decision, Park | Relay) or (delivery.role is Role.OVERDUE and not is_lost)
+    is_stored = isinstance(delivery.decision, Park | Relay) or (
+        delivery.role is Role.OVERDUE and not is_lost
+    )
     kind = OutputKind.NOTICE if is_stored else OutputKind.REPORT
-    code, cause, reference = said.code, said.cause, said.reference
+    code = said.code
+    cause = said.cause
+    reference = said.reference
     directory = rules.home_directory(delivery.home)
-    route, recipient = directory.report_route(client), client.id
+    route = directory.report_route(client)
+    recipient = client.id
     if delivery.home:
         reference = own_id(reference)
-    if client.speaks_for and directory.routes.speaks_for(client, sender := scan_sender(delivery.body)):
+    if client.speaks_for and directory.routes.speaks_for(
+        client, sender := scan_sender(delivery.body)
+    ):
         recipient = sender
     if said.identity:
-        identifier = report_id(directory.hub_id, said.identity.encode(errors="replace"), client.id, 0.0)
+        identifier = report_id(
+            directory.hub_id, said.identity.encode(errors="replace"), client.id, 0.0
+        )
     else:
         identifier = report_id(directory.hub_id, delivery.body, delivery.publish_key, now)
-    about = Report(route.reader, recipient, code, str(cause), reference)  # JSON encoders take no `Cause`
+    # JSON encoders take no `Cause`.
+    about = Report(route.reader, recipient, code, str(cause), reference)
     content_type, body = report(about, identifier, rules.pack_in(route.vhost), now)
-    headers = (_POSSIBLE_DUPLICATE if delivery.possible_duplicate else b"") + (b"" if said.is_final else _NOT_FINAL)
+    headers = (_POSSIBLE_DUPLICATE if delivery.possible_duplicate else b"") + (
+        b"" if said.is_final else _NOT_FINAL
+    )
     halves = encode_halves(own(content_type), headers, None)
     made = Output(kind, delivery, names.INBOX_EXCHANGE, route.inboxes[names.INFO], *halves, body)
     made.vhost = "" if route.vhost == rules.vhost else route.vhost

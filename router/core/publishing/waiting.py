@@ -1,11 +1,13 @@
-"""Messages that wait in a worker, unacknowledged, while others pass them (docs/delivery.md#waiting).
+"""Messages that wait in a worker, unacknowledged, while others pass them
+(docs/delivery.md#waiting).
 
-Messages that must keep their order form a sequence: those of a client in strict order, of a client that the directory
-does not know yet, or of one case whose vehicles go to the other perimeter. Any other message waits alone.
+Messages that must keep their order form a sequence: those of a client in strict order, of a client
+that the directory does not know yet, or of one case whose vehicles go to the other perimeter. Any
+other message waits alone.
 
-Law: only the head of a sequence is decided on, because a message that fails after its successor went out could not go
-before it again. A head that fails is held, and tried again each second. When it is given up, it leaves together with
-the followers that it has then, in their order.
+Law: only the head of a sequence is decided on, because a message that fails after its successor
+went out could not go before it again. A head that fails is held, and tried again each second. When
+it is given up, it leaves together with the followers that it has then, in their order.
 """
 
 from collections import deque
@@ -23,10 +25,12 @@ AGAIN_SECONDS: Final = 1.0
 HELD_MAX_SECONDS: Final = 60.0
 """After this a head is parked, so that its followers do not wait longer."""
 AWAY_SECONDS: Final = 10.0
-"""A message for another vhost is held at least this long, even when room is short: that vhost's node may be failing
-over."""
+"""A message for another vhost is held at least this long, even when room is short: that vhost's
+node may be failing over.
+"""
 NOTICE_MAX_SECONDS: Final = 600.0
-"""After this a notice is recorded. The broker would close a channel that held its message for half an hour."""
+"""After this a notice is recorded. The broker would close a channel that held its message for half
+an hour."""
 _DISPATCH: Final = Role.DISPATCH  # looked up once, as in `delivery`
 
 
@@ -36,7 +40,8 @@ class _Sequence:
     __slots__ = ("again_at", "failing_since", "is_case", "messages", "name", "reason")
 
     def __init__(self, name: str, is_case: bool) -> None:
-        self.name, self.is_case = name, is_case
+        self.name = name
+        self.is_case = is_case
         self.messages: deque[Delivery] = deque()
         self.reason = ""
         """Why the head failed last."""
@@ -46,47 +51,61 @@ class _Sequence:
 
     @property
     def is_whole_queue(self) -> bool:
-        """Whether it takes in all messages of a client's own dispatch queue, so that nothing could pass it."""
+        """Whether it takes in all messages of a client's own dispatch queue, so that nothing could
+        pass it."""
         return self.messages[0].queue == names.dispatch_queue(self.name)
 
 
 class HeldMessages:
     """What waits on one consuming channel. Times are monotonic seconds.
 
-    Held messages may take half of `pending_max_bytes`, which all queues of the vhost share. Those that other messages
-    may pass may take half of `prefetch`, so that the others can still come.
+    Held messages may take half of `pending_max_bytes`, which all queues of the vhost share. Those
+    that other messages may pass may take half of `prefetch`, so that the others can still come.
     """
 
     def __init__(self, inputs: Inputs, prefetch: int, pending_max_bytes: int) -> None:
-        self._inputs, self._prefetch, self._pending_max_bytes = inputs, prefetch, pending_max_bytes
+        self._inputs = inputs
+        self._prefetch = prefetch
+        self._pending_max_bytes = pending_max_bytes
         self.sequences: dict[str, _Sequence] = {}
         """By the client's id, by the case, or by the tag of a message that waits alone."""
         self.ready: deque[Delivery] = deque()
         """Messages whose turn it is again. They go before the pending ones."""
         self.knows_vehicles = False
-        """Whether this worker has read the records about vehicles that the queue's last consumer wrote."""
+        """Whether this worker has read the records about vehicles that the queue's last consumer
+        wrote."""
         self.for_vehicles: list[Delivery] = []
         """Messages that wait until it has."""
 
     # ---- may it go now? --------------------------------------------------------------------------
 
     def admit(self, delivery: Delivery, directory: Directory, now: float) -> bool:
-        """Return whether a new delivery may be decided on. If not, it waits behind its client's earlier ones."""
+        """Return whether a new delivery may be decided on. If not, it waits behind its client's
+        earlier ones."""
         if not (directory.strict_ids or self.sequences) or delivery.role is not _DISPATCH:
             return True
         name = delivery.publisher
-        # A client has one sequence, whichever key it used. One that was unknown waits under its key.
+        # A client has one sequence, whichever key it used. One that was unknown waits under its
+        # key.
         if name not in self.sequences and (owner := directory.owners.get(name)):
             name = owner.client.id
-        return self._enter(name, delivery, now) if name in directory.strict_ids or name in self.sequences else True
+        return (
+            self._enter(name, delivery, now)
+            if name in directory.strict_ids or name in self.sequences
+            else True
+        )
 
     def admit_converted(self, delivery: Delivery, convert: Convert, now: float) -> bool:
-        """Return whether a message may be converted. If not, it waits behind a message about the vehicles of its case,
-        or in `for_vehicles`."""
-        facts, begins = convert.facts, is_about_vehicles(convert)
+        """Return whether a message may be converted. If not, it waits behind a message about the
+        vehicles of its case, or in `for_vehicles`.
+        """
+        facts = convert.facts
+        begins = is_about_vehicles(convert)
         if not delivery.sequence and (begins or (facts.case_id and self.sequences)):
             name = f"{convert.client_id} {facts.sender} {facts.recipient} {facts.case_id}"
-            if (begins or name in self.sequences) and not self._enter(name, delivery, now, is_case=True):
+            if (begins or name in self.sequences) and not self._enter(
+                name, delivery, now, is_case=True
+            ):
                 return False
         if self.knows_vehicles or not needs_fleet(convert):
             return True
@@ -96,37 +115,45 @@ class HeldMessages:
 
     def _enter(self, name: str, delivery: Delivery, now: float, is_case: bool = False) -> bool:
         """Add a delivery to a sequence, and return whether it is the head."""
-        sequence = self.sequences.get(name) or self.sequences.setdefault(name, _Sequence(name, is_case))
+        sequence = self.sequences.get(name) or self.sequences.setdefault(
+            name, _Sequence(name, is_case)
+        )
         sequence.messages.append(delivery)
         delivery.sequence = name
         if len(sequence.messages) == 1:
             return True
-        self._inputs.move(delivery, DeliveryState.PENDING if sequence.again_at is None else DeliveryState.HELD)
+        self._inputs.move(
+            delivery, DeliveryState.PENDING if sequence.again_at is None else DeliveryState.HELD
+        )
         self._give_up_if_due(sequence, now)
         return False
 
     # ---- it has failed ---------------------------------------------------------------------------
 
     def keeps_order(self, delivery: Delivery, reason: str, directory: Directory) -> bool:
-        """Return whether a message that failed must be held, because others would pass it in a retry queue. A case
-        does not wait for the report about a refused message."""
+        """Return whether a message that failed must be held, because others would pass it in a
+        retry queue. A case does not wait for the report about a refused message.
+        """
         sequence = self.sequences.get(delivery.sequence)
         if sequence is None or not sequence.is_case:
             return delivery.sequence in directory.strict_ids
         return delivery.exit is None and reason != names.REASON_REPORT_FAILED
 
     def hold(self, delivery: Delivery, reason: str, now: float) -> bool:
-        """Hold a message and its followers until its next attempt. Return whether this is its first failure."""
+        """Hold a message and its followers until its next attempt. Return whether this is its first
+        failure."""
         if reason == names.REASON_NOTICE_FAILED and delivery.sequence != _alone(delivery):
             self.leave(delivery)  # the message itself is stored, so its followers may go
         name = delivery.publisher if isinstance(delivery.decision, Wait) else _alone(delivery)
         if not delivery.sequence and not self._enter(name, delivery, now):
             return False
-        sequence, came_back = self.sequences[delivery.sequence], delivery.exit is not None
+        sequence = self.sequences[delivery.sequence]
+        came_back = delivery.exit is not None
         is_first = sequence.failing_since is None
         if is_first:
             sequence.failing_since = now
-        sequence.reason, sequence.again_at = reason, now + AGAIN_SECONDS
+        sequence.reason = reason
+        sequence.again_at = now + AGAIN_SECONDS
         for each in sequence.messages:
             each.exit = None
             self._inputs.move(each, DeliveryState.HELD)
@@ -150,7 +177,9 @@ class HeldMessages:
 
     def leave(self, delivery: Delivery) -> None:
         """Take the head off its sequence, if it has one, and make the next message ready."""
-        sequence, delivery.sequence, delivery.exit = self.sequences.get(delivery.sequence), "", None
+        sequence = self.sequences.get(delivery.sequence)
+        delivery.sequence = ""
+        delivery.exit = None
         if sequence is None:
             return
         sequence.messages.popleft()
@@ -166,14 +195,16 @@ class HeldMessages:
                 self._wake(sequence, is_failing=True)
 
     def wake_released(self, directory: Directory) -> None:
-        """Make ready what a new directory releases, in order: everything that waits of a client in relaxed order, and
-        the first message of a client in strict order that was unknown before."""
+        """Make ready what a new directory releases, in order: everything that waits of a client in
+        relaxed order, and the first message of a client in strict order that was unknown before.
+        """
         for sequence in [each for each in self.sequences.values() if each.name in directory.owners]:
             is_held = sequence.again_at is not None
             if sequence.name not in directory.strict_ids:
                 del self.sequences[sequence.name]
                 for each in sequence.messages:
-                    each.sequence, each.exit = "", None
+                    each.sequence = ""
+                    each.exit = None
                 self.ready += list(sequence.messages)[0 if is_held else 1 :]
             elif is_held and isinstance(sequence.messages[0].decision, Wait):
                 self._wake(sequence, is_failing=False)
@@ -196,9 +227,11 @@ class HeldMessages:
                 sequence.failing_since += seconds
 
     def dissolve(self) -> None:
-        """Forget all that waits: it will not be decided on this channel. A head that is under way stays one."""
+        """Forget all that waits: it will not be decided on this channel. A head that is under way
+        stays one."""
         for sequence in self.sequences.values():
-            sequence.messages, sequence.again_at = deque((sequence.messages[0],)), None
+            sequence.messages = deque((sequence.messages[0],))
+            sequence.again_at = None
         self.ready.clear()
         self.for_vehicles.clear()
 
@@ -210,15 +243,22 @@ def _alone(delivery: Delivery) -> str:
 
 def _exit_of(sequence: _Sequence, failing_seconds: float, is_crowded: bool) -> Fallback | None:
     """Return how a held head and its followers leave now, or None if they stay."""
-    head, reason = sequence.messages[0], sequence.reason
+    head = sequence.messages[0]
+    reason = sequence.reason
     if reason == names.REASON_NOTICE_FAILED:
-        return Fallback(FallbackAction.RECORD, reason) if is_crowded or failing_seconds >= NOTICE_MAX_SECONDS else None
+        return (
+            Fallback(FallbackAction.RECORD, reason)
+            if is_crowded or failing_seconds >= NOTICE_MAX_SECONDS
+            else None
+        )
     if isinstance(head.decision, Wait):
         way_out = Fallback(FallbackAction.PARK, names.REASON_UNKNOWN_KEY)
     elif sequence.name == _alone(head):
         return None  # it waits alone because no queue takes it
     else:
-        way_out = Fallback(FallbackAction.PARK, reason if sequence.is_case else names.REASON_STRICT_ORDER)
+        way_out = Fallback(
+            FallbackAction.PARK, reason if sequence.is_case else names.REASON_STRICT_ORDER
+        )
     if failing_seconds >= HELD_MAX_SECONDS:
         return way_out
     may_be_away = isinstance(head.decision, Convert | Relay) and reason != names.REASON_NACKED

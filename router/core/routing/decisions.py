@@ -40,7 +40,8 @@ class OtherVhost(Struct, frozen=True):
 
 
 class Rules(Struct, frozen=True):
-    """The rules of one vhost: one immutable value, replaced as a whole when the directory changes."""
+    """The rules of one vhost: one immutable value, replaced as a whole when the directory
+    changes."""
 
     vhost: str
     directory: Directory
@@ -55,7 +56,8 @@ class Rules(Struct, frozen=True):
     deadlines: tuple[Deadline, ...] = ()
     limits: QueueLimits = QueueLimits()
     has_client_queues: bool = True
-    """False until `hubex topology apply` has upgraded a hub of release 2.0 (docs/delivery.md#upgrade-from-20)."""
+    """False until `hubex topology apply` has upgraded a hub of release 2.0
+    (docs/delivery.md#upgrade-from-20)."""
     shared_queues: tuple[str, ...] = ()
     """The dispatch queues of release 2.0 that may still hold messages."""
 
@@ -70,16 +72,19 @@ class Rules(Struct, frozen=True):
         return self.pack if other is None else other.pack
 
     def conversion_code(self, client: Client) -> Code:
-        """Return the code for a failed conversion, in the models in which this client reads its reports."""
+        """Return the code for a failed conversion, in the models in which this client reads its
+        reports."""
         return conversion_code(self.pack_in(self.directory.report_route(client).vhost))
 
 
 class Facts(Struct, frozen=True, gc=False):
-    """The fields of a message that may be logged (see `message_ids`), empty if they could not be read.
+    """The fields of a message that may be logged (see `message_ids`), empty if they could not be
+    read.
 
-    `message_id` is set only if it differs from the distributionID. For an Ack or an Error, `references` is the
-    distributionID that it answers; `ack_refused` and `ack_step` come from an Ack. `reference` is the original
-    distributionID, truncated but not redacted: only its sender may see it.
+    `message_id` is set only if it differs from the distributionID. For an Ack or an Error,
+    `references` is the distributionID that it answers; `ack_refused` and `ack_step` come from an
+    Ack. `reference` is the original distributionID, truncated but not redacted: only its sender may
+    see it.
     """
 
     distribution_id: str = ""
@@ -104,20 +109,26 @@ class Facts(Struct, frozen=True, gc=False):
 NO_FACTS: Final = Facts()
 
 
-def read_facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Sequence[Reference] = ()) -> Facts:
-    """Return what may be logged of a message. `answers` is what an acknowledgement or an error report refers to."""
+def read_facts(
+    envelope: Envelope | None, rules: Rules, use_case: str = "", answers: Sequence[Reference] = ()
+) -> Facts:
+    """Return what may be logged of a message. `answers` is what an acknowledgement or an error
+    report refers to."""
     if envelope is None:
         return NO_FACTS
     first = answers[0] if answers else ABOUT_NONE
     content = bytes(envelope.content)
-    identifier, sender = envelope.distributionID, envelope.senderID
+    identifier = envelope.distributionID
+    sender = envelope.senderID
     recipient = envelope.descriptor.explicitAddress.explicitAddressValue
-    reference, message_id = identifier[:MAX_ID_CHARACTERS], first_id(content, MESSAGE_ID)
+    reference = identifier[:MAX_ID_CHARACTERS]
+    message_id = first_id(content, MESSAGE_ID)
     if message_id == identifier:
         message_id = ""
     if not look_like_ids(identifier):
         identifier = redact(identifier)
-    known = rules.directory.routes.clients  # ids in the directory may have unusual characters and are never redacted
+    # Ids in the directory may have unusual characters and are never redacted.
+    known = rules.directory.routes.clients
     return Facts(
         identifier,
         sender if sender in known else redact(sender),
@@ -137,8 +148,9 @@ def read_facts(envelope: Envelope | None, rules: Rules, use_case: str = "", answ
 
 
 class Forward(Struct, frozen=True):
-    """Publish it to the inbox `queue`. `expiration_ms` None: the inbox's own TTL applies. `body` is the delivery's,
-    byte for byte, unless it was `converted_to` another format."""
+    """Publish it to the inbox `queue`. `expiration_ms` None: the inbox's own TTL applies. `body` is
+    the delivery's, byte for byte, unless it was `converted_to` another format.
+    """
 
     queue: str
     expiration_ms: int | None
@@ -157,7 +169,8 @@ class Forward(Struct, frozen=True):
 
 
 class Convert(Struct, frozen=True):
-    """Convert the message for a client of another vhost. This may need the remembered vehicles of its case."""
+    """Convert the message for a client of another vhost. This may need the remembered vehicles of
+    its case."""
 
     other: OtherVhost
     reader: Client
@@ -169,14 +182,15 @@ class Convert(Struct, frozen=True):
     client_id: str
     facts: Facts
     is_bare_answer: bool = False
-    """It passes the sharing policy only as an answer, and `reading` has no free text any more (`answers`)."""
+    """It passes the sharing policy only as an answer, and `reading` has no free text any more
+    (`answers`)."""
 
 
 class Relay(Struct, frozen=True):
     """Publish converted messages to the inbox `queue` of another vhost, as one unit.
 
-    `conversion` names the conversion, and `lost` the fields that it dropped or changed. If there are no `bodies`,
-    `left_out` says why.
+    `conversion` names the conversion, and `lost` the fields that it dropped or changed. If there
+    are no `bodies`, `left_out` says why.
     """
 
     vhost: str
@@ -204,8 +218,9 @@ class Relay(Struct, frozen=True):
 class Refuse(Struct, frozen=True):
     """Send an RS-ERROR to `client`, or only record it if that client does not listen.
 
-    `client` is None if the message is an error report itself, or if its key is invalid: then the message is parked.
-    `rule` is the rule of the sharing policy that refused the message, or "" if another check did.
+    `client` is None if the message is an error report itself, or if its key is invalid: then the
+    message is parked. `rule` is the rule of the sharing policy that refused the message, or "" if
+    another check did.
     """
 
     code: Code
@@ -222,12 +237,14 @@ class Refuse(Struct, frozen=True):
     is_over_quota: bool = False
     """True: its client has too much unread in the recipient's inbox (docs/delivery.md#quota)."""
     is_declined: bool = False
-    """True: its recipient has asked not to get such messages. Nobody misses it, so nobody is paged for it."""
+    """True: its recipient has asked not to get such messages. Nobody misses it, so nobody is paged
+    for it."""
 
 
 class Wait(Struct, frozen=True):
-    """The directory does not know the client yet. The message stays in its queue until a version does, and is parked
-    after a minute."""
+    """The directory does not know the client yet. The message stays in its queue until a version
+    does, and is parked after a minute.
+    """
 
     client_id: str
     facts: Facts = NO_FACTS
@@ -254,8 +271,8 @@ class Park(Struct, frozen=True):
 
 
 class Discard(Struct, frozen=True):
-    """Acknowledge and count a message without forwarding it: a dead report, an expired parked message, or a report
-    for a client that reads none.
+    """Acknowledge and count a message without forwarding it: a dead report, an expired parked
+    message, or a report for a client that reads none.
 
     `report` is the error report about it, if its sender needs one.
     """

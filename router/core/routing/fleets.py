@@ -1,10 +1,12 @@
-"""Remember the vehicles that health senders announced to a fire service, for a day (docs/delivery.md#vehicles).
+"""Remember the vehicles that health senders announced to a fire service, for a day
+(docs/delivery.md#vehicles).
 
-Each change is a record in the stream `hub.cases`, which all workers of the vhost read. Law: of two records of one case
-the newer one counts, so a worker may read a record twice, late, or from a new stream.
+Each change is a record in the stream `hub.cases`, which all workers of the vhost read. Law: of two
+records of one case the newer one counts, so a worker may read a record twice, late, or from a new
+stream.
 
-No client can push out the cases of another: each has its own bound in memory, and each new record takes as many bytes
-of the oldest live records along into the stream, before the stream drops them.
+No client can push out the cases of another: each has its own bound in memory, and each new record
+takes as many bytes of the oldest live records along into the stream, before the stream drops them.
 """
 
 from collections import OrderedDict
@@ -17,14 +19,16 @@ from router.conversions.vehicles import Fleet
 
 KEPT_SECONDS: Final = 24 * 3600.0
 CLIENT_MAX_BYTES: Final = 512 * 1024
-"""The memory for one client's records: some 500 cases of two vehicles. Beyond it, the oldest case is forgotten."""
+"""The memory for one client's records: some 500 cases of two vehicles. Beyond it, the oldest case
+is forgotten."""
 _OVERHEAD_BYTES: Final = 450
 """Python's objects around one record, and more than the JSON around it."""
 _TICK_SECONDS: Final = 0.001
 
 
 class Record(Struct, frozen=True, array_like=True, gc=False):
-    """The vehicles of one case. `at` is in epoch seconds. `fleet` is decoded only when a message needs it."""
+    """The vehicles of one case. `at` is in epoch seconds. `fleet` is decoded only when a message
+    needs it."""
 
     client_id: str
     key: str
@@ -37,7 +41,8 @@ class Record(Struct, frozen=True, array_like=True, gc=False):
 
 
 def fits(fleet: Fleet, max_bytes: int) -> bool:
-    """Return whether the broker takes a record of these vehicles. It closes a channel that publishes a longer one."""
+    """Return whether the broker takes a record of these vehicles. It closes a channel that
+    publishes a longer one."""
     return len(msgspec.json.encode(fleet)) + _OVERHEAD_BYTES <= max_bytes
 
 
@@ -52,30 +57,42 @@ class Fleets:
         self._records: dict[str, dict[str, Record]] = {}
         self._bytes: dict[str, int] = {}
         self._stream_order: OrderedDict[tuple[str, str], Record] = OrderedDict()
-        """The same records by client and key. The first is the one that the stream would drop first."""
+        """The same records by client and key. The first is the one that the stream would drop
+        first."""
 
     def get(self, client_id: str, key: str, now: float) -> Fleet | None:
-        """Return the vehicles of a case, or None if the client said nothing about them within a day."""
+        """Return the vehicles of a case, or None if the client said nothing about them within a
+        day."""
         record = self._records.get(client_id, {}).get(key)
-        return None if record is None or record.at < now - KEPT_SECONDS else _decode_fleet(record.fleet)
+        return (
+            None
+            if record is None or record.at < now - KEPT_SECONDS
+            else _decode_fleet(record.fleet)
+        )
 
     def put(self, client_id: str, key: str, fleet: Fleet, now: float, max_bytes: int) -> bytes:
-        """Remember the vehicles of a case, and return the message for the stream, of at most `max_bytes`."""
+        """Remember the vehicles of a case, and return the message for the stream, of at most
+        `max_bytes`."""
         before = self._records.get(client_id, {}).get(key)
-        at = now if before is None else max(now, before.at + _TICK_SECONDS)  # the last writer's clock may be ahead
+        # The last writer's clock may be ahead.
+        at = now if before is None else max(now, before.at + _TICK_SECONDS)
         record = Record(client_id, key, at, Raw(msgspec.json.encode(fleet)))
         renewed = self._renew_oldest(record, now, max_bytes)
         self._keep(record)
         return msgspec.json.encode([*renewed, record])
 
     def take(self, body: bytes) -> None:
-        """Remember the records of a message of the stream, unless newer ones are known. Raises msgspec.DecodeError."""
+        """Remember the records of a message of the stream, unless newer ones are known. Raises
+        msgspec.DecodeError."""
         for record in _decode_records(body):
-            self._keep(structs.replace(record, fleet=record.fleet.copy()))  # or it would keep the whole body alive
+            # Or it would keep the whole body alive.
+            self._keep(structs.replace(record, fleet=record.fleet.copy()))
 
     def _renew_oldest(self, new: Record, now: float, max_bytes: int) -> list[Record]:
-        """Return the records to write again beside a new one, and forget those that have expired."""
-        renewed, size_bytes = [], new.size_bytes
+        """Return the records to write again beside a new one, and forget those that have
+        expired."""
+        renewed = []
+        size_bytes = new.size_bytes
         for _ in range(len(self._stream_order)):
             if size_bytes >= 2 * new.size_bytes:
                 break
@@ -89,7 +106,8 @@ class Fleets:
         return renewed
 
     def _keep(self, record: Record) -> None:
-        client_id, records = record.client_id, self._records.setdefault(record.client_id, {})
+        client_id = record.client_id
+        records = self._records.setdefault(record.client_id, {})
         if (before := records.get(record.key)) is not None:
             if before.at > record.at:
                 return
@@ -100,5 +118,8 @@ class Fleets:
             self._forget(min(records.values(), key=lambda each: each.at))
 
     def _forget(self, record: Record) -> None:
-        del self._records[record.client_id][record.key], self._stream_order[record.client_id, record.key]
+        del (
+            self._records[record.client_id][record.key],
+            self._stream_order[record.client_id, record.key],
+        )
         self._bytes[record.client_id] -= record.size_bytes

@@ -1,4 +1,5 @@
-"""The decisions about a message that the hub cannot deliver, and who is told (docs/delivery.md#parking). Pure.
+"""The decisions about a message that the hub cannot deliver, and who is told
+(docs/delivery.md#parking). Pure.
 
 Nothing here decodes a body: that may be what failed.
 """
@@ -12,13 +13,15 @@ from router.core.routing.delivery import Delivery
 
 
 def owner_of(delivery: Delivery, rules: Rules) -> KeyOwner | None:
-    """Return the client that owns the delivery's key, even one missing from the directory; None for an invalid key."""
+    """Return the client that owns the delivery's key, even one missing from the directory; None for
+    an invalid key."""
     owners = rules.home_directory(delivery.home).owners
     return owners.get(delivery.publish_key) or owner_by_key(delivery.publish_key)
 
 
 def reported_to(delivery: Delivery, rules: Rules) -> tuple[Client | None, str]:
-    """Return the client that gets reports about a message (None: nobody), and the id of its publisher."""
+    """Return the client that gets reports about a message (None: nobody), and the id of its
+    publisher."""
     owner = owner_of(delivery, rules)
     if owner is None:
         return None, delivery.publisher
@@ -32,8 +35,16 @@ def park(delivery: Delivery, rules: Rules, reason: str, facts: Facts = NO_FACTS)
 
 
 def park_refused_report(refused: Refuse) -> Park:
-    """Decide to park an error report that was refused: its sender cannot be told, so an operator must see it."""
-    return Park(names.REASON_REPORT_REFUSED, refused.reference, None, refused.client_id, refused.facts, refused)
+    """Decide to park an error report that was refused: its sender cannot be told, so an operator
+    must see it."""
+    return Park(
+        names.REASON_REPORT_REFUSED,
+        refused.reference,
+        None,
+        refused.client_id,
+        refused.facts,
+        refused,
+    )
 
 
 def not_stored(parked: Park) -> Refuse:
@@ -41,7 +52,14 @@ def not_stored(parked: Park) -> Refuse:
     if parked.refused is not None:
         return parked.refused
     text = cause("unkept", reason=parked.reason)
-    return Refuse(Code.DEAD_LETTER_QUEUED, text, parked.reference, parked.client, parked.client_id, parked.facts)
+    return Refuse(
+        Code.DEAD_LETTER_QUEUED,
+        text,
+        parked.reference,
+        parked.client,
+        parked.client_id,
+        parked.facts,
+    )
 
 
 def death_cause(delivery: Delivery) -> str:
@@ -51,7 +69,8 @@ def death_cause(delivery: Delivery) -> str:
 
 
 def report_due(delivery: Delivery) -> Refuse | None:
-    """Return the error report that a delivery's decision still needs when its other outputs are stored, if any."""
+    """Return the error report that a delivery's decision still needs when its other outputs are
+    stored, if any."""
     decision = delivery.decision
     if isinstance(decision, Refuse):
         return decision
@@ -63,5 +82,14 @@ def report_due(delivery: Delivery) -> Refuse | None:
         return None
     is_dead = delivery.died_in_inbox  # its replay delivers nothing
     text = death_cause(delivery) if is_dead else cause("parked", reason=decision.reason)
-    client, facts = decision.client, decision.facts
-    return Refuse(Code.DEAD_LETTER_QUEUED, text, decision.reference, client, client.id, facts, is_final=is_dead)
+    client = decision.client
+    facts = decision.facts
+    return Refuse(
+        Code.DEAD_LETTER_QUEUED,
+        text,
+        decision.reference,
+        client,
+        client.id,
+        facts,
+        is_final=is_dead,
+    )

@@ -1,4 +1,5 @@
-"""A private cluster's life: killed in every way, it comes back with its data; down ends it and nothing else."""
+"""A private cluster's life: killed in every way, it comes back with its data; down ends it and
+nothing else."""
 
 import contextlib
 import fcntl
@@ -32,7 +33,9 @@ def _users(cluster: LocalCluster) -> str:
 @pytest.fixture(scope="module")
 def own(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
     """A cluster that the tests of this module may break; each begins with `up`."""
-    made = LocalCluster(tmp_path_factory.mktemp("own"), base_port=free_base_port("127.0.0.1"), name="own")
+    made = LocalCluster(
+        tmp_path_factory.mktemp("own"), base_port=free_base_port("127.0.0.1"), name="own"
+    )
     try:
         made.up()
         made.ctl("add_vhost", MARK)
@@ -78,7 +81,9 @@ def test_local_up_resumes_a_node_frozen_by_sigstop(own: LocalCluster) -> None:
     assert own.status().serving
 
 
-def test_local_down_stops_only_its_own_processes_and_keeps_the_data(own: LocalCluster, cluster: LocalCluster) -> None:
+def test_local_down_stops_only_its_own_processes_and_keeps_the_data(
+    own: LocalCluster, cluster: LocalCluster
+) -> None:
     own.up()
     other = cluster.status()
     assert other.serving
@@ -92,7 +97,9 @@ def test_local_down_stops_only_its_own_processes_and_keeps_the_data(own: LocalCl
     assert MARK in own.ctl("list_vhosts", "--silent")
 
 
-def test_two_concurrent_starts_of_a_killed_local_cluster_run_only_one_broker(own: LocalCluster) -> None:
+def test_two_concurrent_starts_of_a_killed_local_cluster_run_only_one_broker(
+    own: LocalCluster,
+) -> None:
     own.up()
     for pid in own.pids():
         with contextlib.suppress(ProcessLookupError):  # what helped another one went with it
@@ -103,10 +110,15 @@ def test_two_concurrent_starts_of_a_killed_local_cluster_run_only_one_broker(own
     for start in starts:
         start.join()
     assert own.status().serving
-    assert len([pid for pid in own.pids() if Path(f"/proc/{pid}/comm").read_text() == "beam.smp\n"]) == 1
+    assert (
+        len([pid for pid in own.pids() if Path(f"/proc/{pid}/comm").read_text() == "beam.smp\n"])
+        == 1
+    )
 
 
-def test_two_local_clusters_share_no_process_port_or_vhost(own: LocalCluster, cluster: LocalCluster) -> None:
+def test_two_local_clusters_share_no_process_port_or_vhost(
+    own: LocalCluster, cluster: LocalCluster
+) -> None:
     own.up()
     assert cluster.status().serving
     assert not set(own.pids()) & set(cluster.pids())
@@ -114,7 +126,9 @@ def test_two_local_clusters_share_no_process_port_or_vhost(own: LocalCluster, cl
     assert MARK not in cluster.ctl("list_vhosts", "--silent")
 
 
-def test_a_local_cluster_recovers_from_being_killed_during_its_first_start(fresh: LocalCluster) -> None:
+def test_a_local_cluster_recovers_from_being_killed_during_its_first_start(
+    fresh: LocalCluster,
+) -> None:
     program = (
         "import sys; from pathlib import Path; from deploy.local import LocalCluster;"
         "LocalCluster(Path(sys.argv[1]), base_port=int(sys.argv[2]), name='fresh').up()"
@@ -134,12 +148,16 @@ def test_a_local_cluster_recovers_from_being_killed_during_its_first_start(fresh
     assert fresh.status().serving
 
 
-def test_a_temporary_cluster_left_by_a_killed_process_is_cleaned_up_by_the_next_one(tmp_path: Path) -> None:
+def test_a_temporary_cluster_left_by_a_killed_process_is_cleaned_up_by_the_next_one(
+    tmp_path: Path,
+) -> None:
     program = (
         "import sys; from pathlib import Path; from deploy.local import temporary_cluster;"
         "temporary_cluster(Path(sys.argv[1]), 'test').__enter__(); input()"
     )
-    with subprocess.Popen([sys.executable, "-c", program, str(tmp_path)], cwd=ROOT, stdin=subprocess.PIPE) as maker:
+    with subprocess.Popen(
+        [sys.executable, "-c", program, str(tmp_path)], cwd=ROOT, stdin=subprocess.PIPE
+    ) as maker:
         deadline = time.monotonic() + 30
         while not (left := list(tmp_path.glob("test-*/node-127.0.0.1/data"))):
             assert time.monotonic() < deadline
@@ -147,7 +165,8 @@ def test_a_temporary_cluster_left_by_a_killed_process_is_cleaned_up_by_the_next_
         maker.kill()
     orphan = LocalCluster.open(tmp_path, left[0].parents[1].name)
     with (orphan.folder / "owner").open("r+") as owner:
-        # A child that was just being started still has the maker's mark of life, until it is another program.
+        # A child that was just being started still has the maker's mark of life, until it is
+        # another program.
         fcntl.flock(owner, fcntl.LOCK_EX)
     assert orphan.pids()
     with temporary_cluster(tmp_path, "test") as mine:
@@ -163,7 +182,9 @@ def test_local_up_fails_and_names_a_port_that_is_already_in_use(fresh: LocalClus
             fresh.up()
 
 
-def test_status_and_down_create_no_files_for_a_local_cluster_that_does_not_exist(fresh: LocalCluster) -> None:
+def test_status_and_down_create_no_files_for_a_local_cluster_that_does_not_exist(
+    fresh: LocalCluster,
+) -> None:
     assert not fresh.status().serving
     fresh.down()
     assert not fresh.folder.exists()

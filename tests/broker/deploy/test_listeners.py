@@ -24,7 +24,10 @@ def _foreign(found: set[Listener]) -> set[Listener]:
 
 def test_the_local_broker_listens_only_on_loopback(cluster: LocalCluster) -> None:
     ports = cluster.ports
-    wait_until("the check, which starts last, listens", lambda: ("127.0.0.1", ports.check) in listeners(cluster.pids()))
+    wait_until(
+        "the check, which starts last, listens",
+        lambda: ("127.0.0.1", ports.check) in listeners(cluster.pids()),
+    )
     found = listeners(cluster.pids())
     wanted = (*ports.of_node, ports.epmd)
     assert _foreign(found) == set()
@@ -33,7 +36,9 @@ def test_the_local_broker_listens_only_on_loopback(cluster: LocalCluster) -> Non
 
 
 @pytest.mark.covers("deploy/local", "deploy/rabbitmq")
-def test_the_local_broker_listens_only_on_loopback_during_startup_and_rabbitmqctl_calls(tmp_path: Path) -> None:
+def test_the_local_broker_listens_only_on_loopback_during_startup_and_rabbitmqctl_calls(
+    tmp_path: Path,
+) -> None:
     own = LocalCluster(tmp_path, base_port=free_base_port("127.0.0.1"), name="watched")
     seen: set[Listener] = set()
     over = threading.Event()

@@ -15,7 +15,9 @@ from router.settings.http_client import opener
 
 def _get(cluster: LocalCluster, path: str) -> list[dict[str, Any]]:
     credentials = b64encode(f"{cluster.admin_user}:{cluster.admin_password}".encode()).decode()
-    request = urllib.request.Request(cluster.management_url + path, headers={"Authorization": f"Basic {credentials}"})
+    request = urllib.request.Request(
+        cluster.management_url + path, headers={"Authorization": f"Basic {credentials}"}
+    )
     with opener().open(request, timeout=10) as response:
         found: list[dict[str, Any]] = json.load(response)
         return found
@@ -28,7 +30,9 @@ def test_local_up_changes_nothing_on_a_running_cluster(cluster: LocalCluster) ->
     assert cluster.status() == before
 
 
-def test_the_local_broker_has_the_hub_users_but_no_guest_and_no_default_vhost(cluster: LocalCluster) -> None:
+def test_the_local_broker_has_the_hub_users_but_no_guest_and_no_default_vhost(
+    cluster: LocalCluster,
+) -> None:
     users = {user["name"]: user["tags"] for user in _get(cluster, "/api/users")}
     assert (users["hubex-admin"], users["hubex-router"]) == (["administrator"], [])
     assert users["hubex-monitor"] == ["monitoring"]
@@ -37,19 +41,25 @@ def test_the_local_broker_has_the_hub_users_but_no_guest_and_no_default_vhost(cl
     assert "/" not in vhosts
 
 
-def test_the_local_broker_runs_the_management_prometheus_and_shovel_plugins(cluster: LocalCluster) -> None:
+def test_the_local_broker_runs_the_management_prometheus_and_shovel_plugins(
+    cluster: LocalCluster,
+) -> None:
     plugins = cluster.ctl("eval", "rabbit_plugins:active().")
     for name in ("rabbitmq_management", "rabbitmq_prometheus", "rabbitmq_shovel"):
         assert re.search(rf"\b{name}\b", plugins), plugins
 
 
-def test_local_broker_secrets_are_private_files_and_appear_on_no_command_line(cluster: LocalCluster) -> None:
+def test_local_broker_secrets_are_private_files_and_appear_on_no_command_line(
+    cluster: LocalCluster,
+) -> None:
     secrets = [cluster.admin_password, cluster.router_password, cluster.clients_password]
     cookie = cluster.folder / "home" / ".erlang.cookie"
     for file in (cookie, *(cluster.folder / "secrets").iterdir()):
         assert file.stat().st_mode & 0o077 == 0, file
     shown = b"".join(
-        Path(f"/proc/{pid}/{what}").read_bytes() for pid in cluster.pids() for what in ("cmdline", "environ")
+        Path(f"/proc/{pid}/{what}").read_bytes()
+        for pid in cluster.pids()
+        for what in ("cmdline", "environ")
     )
     for secret in [*secrets, cookie.read_text()]:
         assert len(secret) >= 32
@@ -85,5 +95,7 @@ def test_local_broker_processes_run_in_their_own_session(cluster: LocalCluster) 
 
 def test_the_local_broker_runs_with_erlang_crash_dumps_disabled(cluster: LocalCluster) -> None:
     """It would hold bodies. The deployed rabbitmq-env.conf says so."""
-    environment = Path("/proc", str(cluster.status().pids[cluster.nodes[0].name]), "environ").read_bytes()
+    environment = Path(
+        "/proc", str(cluster.status().pids[cluster.nodes[0].name]), "environ"
+    ).read_bytes()
     assert b"ERL_CRASH_DUMP_SECONDS=0" in environment.split(b"\0")

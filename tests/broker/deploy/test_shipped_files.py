@@ -1,4 +1,5 @@
-"""A node that starts from deploy/rabbitmq as a site's does, with modules that do not fit its RabbitMQ."""
+"""A node that starts from deploy/rabbitmq as a site's does, with modules that do not fit its
+RabbitMQ."""
 
 import re
 import socket
@@ -44,7 +45,9 @@ def site() -> Iterator[LocalCluster]:
             yield running
 
 
-def test_a_node_started_from_the_shipped_files_has_the_hub_administrator_and_no_guest(site: LocalCluster) -> None:
+def test_a_node_started_from_the_shipped_files_has_the_hub_administrator_and_no_guest(
+    site: LocalCluster,
+) -> None:
     assert [user["name"] for user in site.nodes[0].api("users")] == ["hubex-admin"]
 
 

@@ -23,7 +23,18 @@ from router.directory.writer import Writer
 from router.settings.config import load_config
 from tests.support.alarm import alarm
 from tests.support.amqp import Properties
-from tests.support.hub import A2, CHECKOUT, FENCE, HUBEX, A, Hub, S, removed_afterwards, started, wait_until
+from tests.support.hub import (
+    A2,
+    CHECKOUT,
+    FENCE,
+    HUBEX,
+    A,
+    Hub,
+    S,
+    removed_afterwards,
+    started,
+    wait_until,
+)
 from tests.support.messages import ODD_TIMES, encoded, message
 from tests.support.waiting import PATIENCE_SECONDS
 
@@ -39,7 +50,10 @@ CLIENTS = (
 
 @pytest.fixture(scope="module")
 def running(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
-    with Hub(cluster, tmp_path_factory.mktemp("client"), CLIENTS, vhost="client/é 1%") as hub, removed_afterwards(hub):
+    with (
+        Hub(cluster, tmp_path_factory.mktemp("client"), CLIENTS, vhost="client/é 1%") as hub,
+        removed_afterwards(hub),
+    ):
         hub.apply()
         hub.start()
         (hub.folder / "message.json").write_bytes(sample_case())
@@ -56,11 +70,15 @@ def hub(running: Hub) -> Iterator[Hub]:
 
 
 def send(hub: Hub, *arguments: str, file: str | None = None) -> subprocess.CompletedProcess[str]:
-    return hub.hubex("send", file or str(hub.folder / "message.json"), *arguments, "--config", str(hub.config))
+    return hub.hubex(
+        "send", file or str(hub.folder / "message.json"), *arguments, "--config", str(hub.config)
+    )
 
 
 def recv(hub: Hub, client: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-    return hub.hubex("recv", "--as", client, "--timeout", "20", *arguments, "--config", str(hub.config))
+    return hub.hubex(
+        "recv", "--as", client, "--timeout", "20", *arguments, "--config", str(hub.config)
+    )
 
 
 def one_line(done: subprocess.CompletedProcess[str], *words: str) -> None:
@@ -78,7 +96,11 @@ def sent_id(done: subprocess.CompletedProcess[str]) -> str:
 def test_send_and_recv_exchange_a_message_and_its_acknowledgement(hub: Hub, recipient: str) -> None:
     done = send(hub, "--as", S, "--to", recipient, "--fresh")
     identifier = sent_id(done)
-    assert identifier.startswith(f"{S}_") and f"key {S}.out.message" in done.stdout and " ms" in done.stdout
+    assert (
+        identifier.startswith(f"{S}_")
+        and f"key {S}.out.message" in done.stdout
+        and " ms" in done.stdout
+    )
     got = recv(hub, recipient, "--ack", "--count", "1", "--body")
     assert got.returncode == 0, got.stderr
     line, body, answered = got.stdout.splitlines()
@@ -102,7 +124,10 @@ def test_recv_prints_no_payload_without_the_body_option(hub: Hub) -> None:
 def test_send_publishes_standard_input_unchanged(hub: Hub) -> None:
     body = encoded(message(A2, A, "Ack"))
     done = subprocess.run(
-        [*HUBEX, "send", "-", "--as", A2, "--config", str(hub.config)], input=body, cwd=CHECKOUT, capture_output=True
+        [*HUBEX, "send", "-", "--as", A2, "--config", str(hub.config)],
+        input=body,
+        cwd=CHECKOUT,
+        capture_output=True,
     )
     assert f"key {A2} " in done.stdout.decode()
     assert hub.party(A).take("ack").body == body
@@ -121,10 +146,15 @@ def test_recv_prints_an_error_report_without_sending_an_acknowledgement_for_it(h
 
 def test_recv_flags_possible_duplicates_and_overdue_notices(hub: Hub) -> None:
     inbox = hub.party(A).inbox("message")
-    properties = Properties(delivery_mode=2, headers={"x-hub-possible-duplicate": True, "x-hub-not-final": True})
+    properties = Properties(
+        delivery_mode=2, headers={"x-hub-possible-duplicate": True, "x-hub-not-final": True}
+    )
     hub.admin.publish("hub.inbox", inbox, encoded(message(S, A)), properties)
     assert hub.admin.confirm()
-    assert "OVERDUE: telephone, it may still arrive  POSSIBLE DUPLICATE" in recv(hub, A, "--count", "1").stdout
+    assert (
+        "OVERDUE: telephone, it may still arrive  POSSIBLE DUPLICATE"
+        in recv(hub, A, "--count", "1").stdout
+    )
 
 
 def test_send_and_recv_wait_out_a_broker_alarm_without_duplicating_messages(
@@ -137,7 +167,9 @@ def test_send_and_recv_wait_out_a_broker_alarm_without_duplicating_messages(
         hub.party(S).send(message(S, A))
     wait_until("both are in the inbox", lambda: hub.admin.depth(hub.party(A).inbox("message")) == 2)
     with ThreadPoolExecutor() as pool, alarm(hub.cluster, "disk"):
-        read = pool.submit(asyncio.run, receive(config, A, print, ack=True, count=2, say=said.append))
+        read = pool.submit(
+            asyncio.run, receive(config, A, print, ack=True, count=2, say=said.append)
+        )
         sent = pool.submit(asyncio.run, sending.send(config, A2, body, say=said.append))
         wait_until("both have told of the alarm", lambda: len(said) >= 2)
         time.sleep(4)  # longer than their timeouts, and nothing may happen
@@ -150,13 +182,19 @@ def test_send_and_recv_wait_out_a_broker_alarm_without_duplicating_messages(
 @pytest.mark.parametrize("timestamp", ODD_TIMES.values(), ids=ODD_TIMES)
 def test_recv_reads_a_message_with_an_out_of_range_timestamp(hub: Hub, timestamp: bytes) -> None:
     """The hub lets none through; an older release did."""
-    properties = Properties(content_type="application/json", delivery_mode=2, timestamp=int.from_bytes(timestamp))
-    hub.admin.publish("hub.inbox", hub.party(A).inbox("message"), encoded(message(S, A)), properties)
+    properties = Properties(
+        content_type="application/json", delivery_mode=2, timestamp=int.from_bytes(timestamp)
+    )
+    hub.admin.publish(
+        "hub.inbox", hub.party(A).inbox("message"), encoded(message(S, A)), properties
+    )
     assert hub.admin.confirm()
     assert recv(hub, A, "--count", "1").returncode == 0
 
 
-def test_send_fails_with_one_line_for_an_unknown_kind_or_an_unreadable_file(hub: Hub, tmp_path: Path) -> None:
+def test_send_fails_with_one_line_for_an_unknown_kind_or_an_unreadable_file(
+    hub: Hub, tmp_path: Path
+) -> None:
     (tmp_path / "odd").write_text('{"distributionKind": "Odd"}')
     one_line(send(hub, "--as", S, file=str(tmp_path / "odd")), "--kind")
     one_line(send(hub, "--as", S, "--kind", "odd"), "message, ack, info")
@@ -195,7 +233,10 @@ def consumers(hub: Hub, client: str, count: int) -> None:
     inboxes = [hub.party(client).inbox(kind) for kind in ("message", "ack", "info")]
 
     def counted() -> bool:
-        return all(hub.admin.call("queue_declare", queue=q, passive=True).consumer_count == count for q in inboxes)
+        return all(
+            hub.admin.call("queue_declare", queue=q, passive=True).consumer_count == count
+            for q in inboxes
+        )
 
     wait_until(f"{count} consumers", counted)
 
@@ -242,11 +283,15 @@ def test_recv_does_not_reconnect_once_its_client_is_no_longer_a_test_client(hub:
         writer.lock()
         now = writer.read()
         assert now is not None
-        real = tuple(replace(each, test=False) if each.id == A else each for each in now.content.clients)
+        real = tuple(
+            replace(each, test=False) if each.id == A else each for each in now.content.clients
+        )
         try:
             with started("recv", "--as", A, "--config", str(hub.config)) as process:
                 consumers(hub, A, 1)
-                writer.write(replace(now, number=now.number + 1, content=replace(now.content, clients=real)))
+                writer.write(
+                    replace(now, number=now.number + 1, content=replace(now.content, clients=real))
+                )
                 hub.cluster.ctl("close_all_user_connections", A, "test")
                 _, said = process.communicate(timeout=PATIENCE_SECONDS)
         finally:
@@ -255,7 +300,9 @@ def test_recv_does_not_reconnect_once_its_client_is_no_longer_a_test_client(hub:
 
 
 def test_recv_exits_with_1_when_too_few_messages_arrive_before_the_timeout(hub: Hub) -> None:
-    done = hub.hubex("recv", "--as", A, "--count", "1", "--timeout", "0.5", "--config", str(hub.config))
+    done = hub.hubex(
+        "recv", "--as", A, "--count", "1", "--timeout", "0.5", "--config", str(hub.config)
+    )
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr == "hubex: 0 of 1 messages came in time\n"
 
@@ -278,14 +325,25 @@ def test_recv_does_not_ack_a_message_that_it_failed_to_print(hub: Hub) -> None:
 
 
 @pytest.mark.parametrize("command", [("send",), ("recv",)])
-def test_send_and_recv_report_login_and_vhost_errors_in_one_line(hub: Hub, tmp_path: Path, command: tuple[str]) -> None:
-    arguments = [*command, *([str(hub.folder / "message.json")] if command == ("send",) else []), "--as", S]
+def test_send_and_recv_report_login_and_vhost_errors_in_one_line(
+    hub: Hub, tmp_path: Path, command: tuple[str]
+) -> None:
+    arguments = [
+        *command,
+        *([str(hub.folder / "message.json")] if command == ("send",) else []),
+        "--as",
+        S,
+    ]
     arguments += ["--config", str(hub.config)]
     (tmp_path / "wrong").write_text("wrong\n")
     wrong = str(tmp_path / "wrong")
-    one_line(hub.hubex(*arguments, HUBEX_DIRECTORY__CLIENTS_PASSWORD_FILE=wrong), "refuses the login", S)
+    one_line(
+        hub.hubex(*arguments, HUBEX_DIRECTORY__CLIENTS_PASSWORD_FILE=wrong), "refuses the login", S
+    )
     one_line(hub.hubex(*arguments, HUBEX_HUB__VHOST="missing"), "'missing'")
-    one_line(hub.hubex(*arguments, HUBEX_DIRECTORY__CLIENTS_PASSWORD_FILE=""), "clients_password_file")
+    one_line(
+        hub.hubex(*arguments, HUBEX_DIRECTORY__CLIENTS_PASSWORD_FILE=""), "clients_password_file"
+    )
     one_line(hub.hubex(*arguments, HUBEX_BROKER__PORT="0"), "broker.port")
 
 
@@ -296,7 +354,9 @@ def test_send_reports_a_routing_key_that_the_broker_refuses(hub: Hub) -> None:
     place = "topic-permissions", hub.vhost, A2
     hub.management.put(*place, body=given | {"write": "^$"})
     try:
-        done = hub.hubex("send", str(hub.folder / "message.json"), "--as", A2, "--config", str(hub.config))
+        done = hub.hubex(
+            "send", str(hub.folder / "message.json"), "--as", A2, "--config", str(hub.config)
+        )
         one_line(done, A2)
     finally:
         hub.management.put(*place, body=given)

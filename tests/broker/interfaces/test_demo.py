@@ -29,10 +29,17 @@ pytestmark = pytest.mark.needs(RABBITMQ)
 SECONDS = 280
 STEP = re.compile(r"^(?P<number>\d+)\s+\S.*?\s{2,}(?P<queue>\S+)\s+(≤ )?\d+\.\d ms$", re.MULTILINE)
 QUEUES = {
-    1: rf"{SDIS}\.out\.message", 2: rf"dispatch\.{SDIS}", 3: rf"dispatch\.{SDIS}", 4: rf"{SAMU}\.in\.message",
-    5: rf"{SAMU}\.in\.message", 6: rf"{SAMU}\.out\.ack", 7: rf"dispatch\.{SAMU}", 8: rf"dispatch\.{SAMU}",
-    9: rf"{SDIS}\.in\.ack", 10: rf"{SDIS}\.in\.ack",
-}  # fmt: skip
+    1: rf"{SDIS}\.out\.message",
+    2: rf"dispatch\.{SDIS}",
+    3: rf"dispatch\.{SDIS}",
+    4: rf"{SAMU}\.in\.message",
+    5: rf"{SAMU}\.in\.message",
+    6: rf"{SAMU}\.out\.ack",
+    7: rf"dispatch\.{SAMU}",
+    8: rf"dispatch\.{SAMU}",
+    9: rf"{SDIS}\.in\.ack",
+    10: rf"{SDIS}\.in\.ack",
+}
 
 
 @pytest.fixture(autouse=True)
@@ -99,7 +106,9 @@ def test_a_single_demo_run_works_beside_another_hub_and_leaves_no_process_behind
 
 
 @pytest.mark.covers("demo", "cli/demo.py", "deploy/local")
-def test_the_mesh_demo_exchanges_messages_between_two_hubs_and_leaves_no_process_behind(tmp_path: Path) -> None:
+def test_the_mesh_demo_exchanges_messages_between_two_hubs_and_leaves_no_process_behind(
+    tmp_path: Path,
+) -> None:
     done = demo(tmp_path, "--mesh", "--once")
     assert (done.returncode, done.stderr) == (0, ""), done
     ways = re.findall(r"^(\S+) → (\S+): (\S+), \d+ ms$", done.stdout, re.MULTILINE)
@@ -125,7 +134,10 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
             for name in ("Write and read messages", "the overview")
         )
         assert invitation is not None and overview is not None, said
-        assert "<html" in page(int(invitation[2]), "/")[1] and "<html" in page(int(overview[2]), "/exploitation")[1]
+        assert (
+            "<html" in page(int(invitation[2]), "/")[1]
+            and "<html" in page(int(overview[2]), "/exploitation")[1]
+        )
         invited = json.loads(Guest(invitation[1]).ask("/api/me"))
         playable = {client["id"] for client in invited["clients"] if client["playable"]}
         assert playable == {SDIS, SAMU, EDITOR.id, *(client.id for client in CAST.values())}
@@ -133,7 +145,10 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
         assert invited["is_operator"]
         guest = Guest(invitation[1])
         first = json.loads(guest.ask(f"/api/c/{SAMU}/messages"))["messages"][-1]
-        assert json.loads(guest.ask(f"/api/c/{SAMU}/messages/{first['id']}"))["content"] and first["title"]
+        assert (
+            json.loads(guest.ask(f"/api/c/{SAMU}/messages/{first['id']}"))["content"]
+            and first["title"]
+        )
         home = f"/api/c/{invited['clients'][0]['name']}"
         rescue = json.loads(guest.ask(f"{home}/messages"))["messages"][0]["case_id"]
         state = json.loads(guest.ask(f"{home}/cases/{rescue}"))["state"]
@@ -145,7 +160,8 @@ def test_the_demo_starts_again_after_being_killed(root: Path) -> None:
         sent, got = hubex(*send), hubex(*recv, "--count", "1", "--timeout", "20")
         assert sent.stdout.split()[1] in got.stdout, "the robot acknowledges"
         hubex(*send, "--to", SAMU)
-    assert {found.program for found in left_of(root)} >= {"beam.smp", "epmd"}  # killed, it could end nothing
+    # Killed, it could end nothing.
+    assert {found.program for found in left_of(root)} >= {"beam.smp", "epmd"}
     # What is left of it is ended first; the message that nobody has read is told.
     done = demo(root, "--once")
     assert done.returncode == 0, done
@@ -181,7 +197,10 @@ def test_the_demo_fails_with_the_number_of_the_step_that_did_not_happen(
     clients = [Client(each, format=Format.JSON, test=True) for each in (SDIS, SAMU)]
     monkeypatch.setattr(playing, "LATE_SECONDS", 1.0)
     shown: list[str] = []
-    with Hub(cluster, tmp_path, [*clients, Client(FENCE)], vhost="demo-missing") as hub, removed_afterwards(hub):
+    with (
+        Hub(cluster, tmp_path, [*clients, Client(FENCE)], vhost="demo-missing") as hub,
+        removed_afterwards(hub),
+    ):
         hub.apply()
         config = load_config(hub.config, {})
         with pytest.raises(StepMissing) as missing:  # nobody dispatches
@@ -209,4 +228,6 @@ def until(running: subprocess.Popen[str], word: str) -> str:
 
 
 def hubex(*arguments: str) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([*HUBEX, *arguments], cwd=CHECKOUT, capture_output=True, text=True, timeout=60)
+    return subprocess.run(
+        [*HUBEX, *arguments], cwd=CHECKOUT, capture_output=True, text=True, timeout=60
+    )

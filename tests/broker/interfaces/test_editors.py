@@ -1,6 +1,8 @@
-"""The ten steps of the presentation by libraries that editors use, as published: amqplib in Node and pika in Python.
+"""The ten steps of the presentation by libraries that editors use, as published: amqplib in Node
+and pika in Python.
 
-Mutual TLS, headers larger than the smallest frame of AMQP, and timestamps that are no seconds since 1970.
+Mutual TLS, headers larger than the smallest frame of AMQP, and timestamps that are no seconds since
+1970.
 """
 
 import json
@@ -20,12 +22,17 @@ from tests.support.hub import CHECKOUT, FENCE, A, Hub, S, removed_afterwards
 from tests.support.messages import encoded, message
 from tests.support.needs import in_node
 
-pytestmark = pytest.mark.covers("router/amqp", "router/core/publishing/outputs.py", "tests/support/editors")
+pytestmark = pytest.mark.covers(
+    "router/amqp", "router/core/publishing/outputs.py", "tests/support/editors"
+)
 
 PROGRAMS: Final = CHECKOUT / "tests" / "support" / "editors"
 CLIENTS: Final = (Client(S, format=Format.JSON), Client(A), Client(FENCE))
 SECONDS: Final = 60
-LARGE: Final = {"baggage": "x" * 3960, "traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"}
+LARGE: Final = {
+    "baggage": "x" * 3960,
+    "traceparent": "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
+}
 MICROSECONDS, TICKS = 1_766_048_400_000_000, 639_016_452_000_000_000
 
 
@@ -57,7 +64,12 @@ class Editor:
         """Back once it is connected."""
         pipe = subprocess.PIPE
         running = subprocess.Popen(
-            [*self._command, *arguments], env=self._environment, stdin=pipe, stdout=pipe, stderr=pipe, text=True
+            [*self._command, *arguments],
+            env=self._environment,
+            stdin=pipe,
+            stdout=pipe,
+            stderr=pipe,
+            text=True,
         )
         assert running.stdout is not None
         if running.stdout.readline() != "connected\n":
@@ -80,7 +92,9 @@ def node_editor(hub: Hub, client: Client, folder: Path, version: str) -> Editor:
     return Editor(hub, client, ["node", str(PROGRAMS / "editor.js")], NODE_PATH=str(modules))
 
 
-def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any], kind: str, timestamp: int) -> None:
+def five_steps(
+    hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any], kind: str, timestamp: int
+) -> None:
     """From the publish, by the broker's confirm and the hub's own log, to the recipient's hands."""
     taking = recipient.start("take", recipient.client.inbox(kind))
     properties = {"content_type": "application/json", "headers": LARGE, "timestamp": timestamp}
@@ -94,7 +108,9 @@ def five_steps(hub: Hub, sender: Editor, recipient: Editor, body: dict[str, Any]
     assert taken["body"] == encoded(body).decode() and not taken["redelivered"]
     # The one that has no room goes no further, nor does a time that no calendar has.
     assert "baggage" not in taken["headers"]
-    assert ("traceparent" in taken["headers"]) is recipient.client.is_health, "no header leaves the health force"
+    assert ("traceparent" in taken["headers"]) is recipient.client.is_health, (
+        "no header leaves the health force"
+    )
     assert taken.get("timestamp") is None
 
 

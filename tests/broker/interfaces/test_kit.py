@@ -1,4 +1,5 @@
-"""The editor's kit: written for a new client, its three programs run as they stand, by mutual TLS."""
+"""The editor's kit: written for a new client, its three programs run as they stand, by mutual
+TLS."""
 
 import io
 import json
@@ -43,7 +44,14 @@ def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> 
     clients = Client(A, test=True), Client(FENCE, test=True), Client(ABSENT, test=True), SENDER
     deadlines = [Deadline("RS-EDA", 1)]
     with (
-        Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost="kit", ihm=ihm, deadlines=deadlines) as made,
+        Hub(
+            tls_cluster,
+            tmp_path_factory.mktemp("kit"),
+            clients,
+            vhost="kit",
+            ihm=ihm,
+            deadlines=deadlines,
+        ) as made,
         removed_afterwards(made),
     ):
         made.apply()
@@ -82,7 +90,8 @@ class Kit(NamedTuple):
     ],
 )
 def installed(hub: Hub, request: pytest.FixtureRequest) -> Kit:
-    """The kit of a client that reads XML and has the flat names. It waits 1 s for a confirm, in place of 30."""
+    """The kit of a client that reads XML and has the flat names. It waits 1 s for a confirm, in
+    place of 30."""
     install, age = request.param
     name = f"fr.health.{install.__name__}-{age}"
     folder = written(hub, name, "--test", "--format", "xml", "--naming", "flat")
@@ -120,14 +129,17 @@ def test_an_example_client_gets_each_sample_of_the_kit_delivered_and_acknowledge
     with kit.run(*samples) as program:
         updates = sum(b">Update<" in Path(sample).read_bytes() for sample in samples)
         program.wait("reçu mise à jour", updates)
-        program.wait("reçu message", len(samples) - updates - 2)  # the others are an RC-REF and an RS-ERROR
+        # The others are an RC-REF and an RS-ERROR.
+        program.wait("reçu message", len(samples) - updates - 2)
         program.wait(f"reçu rapport d'erreur {kit.id}")
         program.wait("reçu acquittement", len(samples) - 1)
         wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
 
 
 @LONG
-def test_the_java_client_tries_the_next_address_within_5_s_when_the_first_is_silent(hub: Hub) -> None:
+def test_the_java_client_tries_the_next_address_within_5_s_when_the_first_is_silent(
+    hub: Hub,
+) -> None:
     folder = written(hub, "fr.health.two-addresses", "--test")
     program, *arguments = java(folder, False)
     source, live, dead = folder / "Client.java", hub.cluster.address, "127.0.99.1"
@@ -140,17 +152,22 @@ def test_the_java_client_tries_the_next_address_within_5_s_when_the_first_is_sil
         socket.create_connection(silent.getsockname()),
         running(folder, program, "-Djdk.net.hosts.file=hosts", *arguments, sample) as client,
     ):
-        # The client stores its message just before it connects, so the start of the JVM is not counted.
+        # The client stores its message just before it connects, so the start of the JVM is not
+        # counted.
         wait_until("the message is stored", lambda: any(folder.glob("boite/a-envoyer/*")), SECONDS)
         began = time.monotonic()
         client.wait("envoyé")
         seconds = time.monotonic() - began
         assert not client.said("reconnexion"), "one attempt goes through all addresses"
     assert seconds > 3, "the silent address was tried first"
-    assert seconds < 5 + 5, "a new JVM on a busy machine needs some seconds for its first TLS connection"
+    assert seconds < 5 + 5, (
+        "a new JVM on a busy machine needs some seconds for its first TLS connection"
+    )
 
 
-def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_errors_whole(hub: Hub, kit: Kit) -> None:
+def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_errors_whole(
+    hub: Hub, kit: Kit
+) -> None:
     sample = (kit.folder / "exemples" / "RC-EDA.xml").read_text()
     (kit.folder / "wrong.xml").write_text(re.sub(r"<(caseId|creation)>[^<]*</\1>", "", sample))
     wrong = message(kit.id, A)
@@ -160,9 +177,13 @@ def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_er
         assert program.wait("non remis", 2)[:2] == program.wait("envoyé", 2)[:2]
         faults = program.wait("300", 4)[:4]
         assert [line.rpartition("/")[2] for line in faults[:2]] == [
-            f"{name} : champ obligatoire absent (attendu : un texte)." for name in ("caseId", "creation")
+            f"{name} : champ obligatoire absent (attendu : un texte)."
+            for name in ("caseId", "creation")
         ]
-        assert [line.count("$.") for line in faults[2:]] == [1, 1] and '["a / b"] : champ inconnu' in str(faults)
+        assert [line.count("$.") for line in faults[2:]] == [
+            1,
+            1,
+        ] and '["a / b"] : champ inconnu' in str(faults)
         wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
         report = message(A, kit.id, "Error")
         inner(report)["error"]["errorCause"] = "Pas de lit / rappelez\nacquitté"
@@ -170,7 +191,9 @@ def test_an_example_client_prints_hub_errors_line_by_line_in_french_and_other_er
         assert program.wait("703") == ["Pas de lit / rappelez acquitté"]
 
 
-def test_an_example_client_tracks_an_overdue_case_until_its_acknowledgement_arrives(hub: Hub, kit: Kit) -> None:
+def test_an_example_client_tracks_an_overdue_case_until_its_acknowledgement_arrives(
+    hub: Hub, kit: Kit
+) -> None:
     sample = (kit.folder / "exemples" / "RS-EDA.xml").read_bytes()
     (kit.folder / "case.xml").write_bytes(with_recipient(sample, ABSENT))
     with Watch(hub) as watch, kit.run("case.xml") as program:
@@ -182,7 +205,12 @@ def test_an_example_client_tracks_an_overdue_case_until_its_acknowledgement_arri
         assert program.wait("sans acquittement")[0] == f"{late} : en retard, téléphonez"
         hub.party(ABSENT).send(message(ABSENT, kit.id, "Ack", about=late))
         program.wait(f"acquitté {late}")
-        put(hub, f"{kit.id}.info", encoded(message(A, kit.id, "Error", about=late)), headers={"x-hub-not-final": True})
+        put(
+            hub,
+            f"{kit.id}.info",
+            encoded(message(A, kit.id, "Error", about=late)),
+            headers={"x-hub-not-final": True},
+        )
         program.wait("avis ignoré")
         wait_until("nothing is left to acknowledge", lambda: kit.count("sans-acquittement") == 0)
 
@@ -193,11 +221,16 @@ def outcome(content: Body) -> tuple[str, str]:
     if "error" in said:
         return "non remis", said["error"]["referencedDistributionID"]
     is_refused = said["reference"]["refused"] or said["reference"]["step"] == "ERREUR"
-    return "refusé par le destinataire" if is_refused else "acquitté", said["reference"]["distributionID"].strip()
+    return "refusé par le destinataire" if is_refused else "acquitté", said["reference"][
+        "distributionID"
+    ].strip()
 
 
-def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delivers(hub: Hub, kit: Kit) -> None:
-    """The conformance test. The router's outputs are put into one inbox, to mix both formats in a known order."""
+def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delivers(
+    hub: Hub, kit: Kit
+) -> None:
+    """The conformance test. The router's outputs are put into one inbox, to mix both formats in a
+    known order."""
     cases, outcomes = [], Counter[tuple[str, str]]()
     for form in delivered():
         put(hub, f"{kit.id}.message", form.body, content_type=form.content_type)
@@ -212,7 +245,11 @@ def test_an_example_client_parses_every_json_and_xml_variant_that_the_hub_delive
     with kit.run() as program:
         program.wait("acquitté the last")
         assert len(program.said("message illisible")) == 1
-        said = Counter((words, about) for words in {words for words, _ in outcomes} for about in program.said(words))
+        said = Counter(
+            (words, about)
+            for words in {words for words, _ in outcomes}
+            for about in program.said(words)
+        )
         assert not outcomes - said
         wait_acknowledged(hub.party(SENDER.id), cases)
 
@@ -248,7 +285,11 @@ def test_each_example_client_processes_200_messages_once_across_a_broker_restart
     def send(numbers: range) -> None:
         for name in ids:
             for number in numbers:
-                put(hub, f"{name}.in.message", encoded(message(A, name) | {"distributionID": sent[name][number]}))
+                put(
+                    hub,
+                    f"{name}.in.message",
+                    encoded(message(A, name) | {"distributionID": sent[name][number]}),
+                )
         assert hub.admin.confirm(SECONDS)
 
     def reports(program: Program) -> list[str]:
@@ -256,7 +297,9 @@ def test_each_example_client_processes_200_messages_once_across_a_broker_restart
 
     send(range(120))
     with ExitStack() as stack:
-        programs = {name: stack.enter_context(running(folders[name], *commands[name])) for name in ids}
+        programs = {
+            name: stack.enter_context(running(folders[name], *commands[name])) for name in ids
+        }
         for program in programs.values():
             program.wait(f"reçu message {A}")
         hub.disconnect()
@@ -278,13 +321,16 @@ def test_each_example_client_processes_200_messages_once_across_a_broker_restart
             assert reports(program) == sorted(sent[name])
         for program in programs.values():
             program.wait("envoyé", 220)
-        wait_acknowledged(hub.party(A), (each for all_of_one in sent.values() for each in all_of_one))
+        wait_acknowledged(
+            hub.party(A), (each for all_of_one in sent.values() for each in all_of_one)
+        )
         arrived: set[str] = set()
         while len(arrived) < len(ids):
             arrived.add(json.loads(hub.party(A).take("message", SECONDS).body)["distributionID"])
         assert arrived == {f"{name}_while-away" for name in ids}
 
-    # Killed and started again, each one still knows what it has processed, and what nobody has acknowledged.
+    # Killed and started again, each one still knows what it has processed, and what nobody has
+    # acknowledged.
     send(range(1))
     for name, folder in folders.items():
         (folder / "silent.json").write_bytes(encoded(message(name, A)))
@@ -295,7 +341,9 @@ def test_each_example_client_processes_200_messages_once_across_a_broker_restart
             assert program.wait("sans acquittement")[0].startswith(f"{name}_")
 
 
-def test_the_client_kit_has_only_valid_samples_that_the_client_may_send(hub: Hub, folder: Path) -> None:
+def test_the_client_kit_has_only_valid_samples_that_the_client_may_send(
+    hub: Hub, folder: Path
+) -> None:
     own = sorted((folder / "exemples").iterdir())
     assert len(own) == len(pack().manifest.use_cases)
     for path in own:
@@ -306,11 +354,18 @@ def test_the_client_kit_has_only_valid_samples_that_the_client_may_send(hub: Hub
     assert "RC-EDA.xml" in others and "RS-EDA.xml" not in others
     assert (folder / "cle.pem").stat().st_mode & 0o777 == 0o600
     steps = (folder / "LISEZMOI.md").read_text()
-    for told in (f"`{NEW}.in.message`", "`ACCESS_REFUSED`", "(documentation/premier-jour.md)", "`--naming flat`"):
+    for told in (
+        f"`{NEW}.in.message`",
+        "`ACCESS_REFUSED`",
+        "(documentation/premier-jour.md)",
+        "`--naming flat`",
+    ):
         assert told in steps
 
 
-def test_the_web_ui_serves_the_specifications_to_all_and_the_client_kit_only_to_invited_guests(hub: Hub) -> None:
+def test_the_web_ui_serves_the_specifications_to_all_and_the_client_kit_only_to_invited_guests(
+    hub: Hub,
+) -> None:
     assert hub.cluster.certificates is not None
     hub.cluster.certificates.client(A)  # made, as for a pilot
     address = load_config(hub.config, {}).ihm.address
@@ -327,5 +382,6 @@ def test_the_web_ui_serves_the_specifications_to_all_and_the_client_kit_only_to_
         assert f"Raccorder {A}" in kit.read("LISEZMOI.md").decode()
         serial = x509.load_pem_x509_certificate(kit.read("certificat.pem")).serial_number
         assert (
-            f"{A}\n    serial {serial:x}\n" in hub.hubex("ihm", "revoke", "essai", "--config", str(hub.config)).stdout
+            f"{A}\n    serial {serial:x}\n"
+            in hub.hubex("ihm", "revoke", "essai", "--config", str(hub.config)).stdout
         )

@@ -1,4 +1,5 @@
-"""The connections of the kit's clients: to several vhosts, to a machine that dies, and to a broker that refuses."""
+"""The connections of the kit's clients: to several vhosts, to a machine that dies, and to a broker
+that refuses."""
 
 import json
 import re
@@ -25,7 +26,10 @@ from tests.support.relay import Relay
 from web.sandbox.specs.kit import COMMANDS
 
 pytestmark = pytest.mark.covers(
-    "examples", "web/sandbox/specs/kit.py", "web/sandbox/specs/clients.py", "docs/fr/premier-jour.md"
+    "examples",
+    "web/sandbox/specs/kit.py",
+    "web/sandbox/specs/clients.py",
+    "docs/fr/premier-jour.md",
 )
 
 HEALTH_VHOST, FIRE_VHOST = "kit-15-15", "kit-15-18"
@@ -47,7 +51,13 @@ def hub(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> 
     )
     others = [{"name": FIRE_VHOST, "pack": "v2", "perimeter": "15-18"}]
     with (
-        Hub(tls_cluster, tmp_path_factory.mktemp("kit"), clients, vhost=HEALTH_VHOST, other_vhosts=others) as made,
+        Hub(
+            tls_cluster,
+            tmp_path_factory.mktemp("kit"),
+            clients,
+            vhost=HEALTH_VHOST,
+            other_vhosts=others,
+        ) as made,
         removed_afterwards(made),
     ):
         made.apply()
@@ -81,12 +91,18 @@ def original(hub: Hub, request: pytest.FixtureRequest) -> Kit:
 def kit(hub: Hub, original: Kit, tmp_path: Path) -> Kit:
     """A copy that the test may change."""
     hub.disconnect()
-    return original._replace(folder=shutil.copytree(original.folder, tmp_path / "kit", symlinks=True))
+    return original._replace(
+        folder=shutil.copytree(original.folder, tmp_path / "kit", symlinks=True)
+    )
 
 
-def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_models_of_each(hub: Hub, kit: Kit) -> None:
+def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_models_of_each(
+    hub: Hub, kit: Kit
+) -> None:
     assert f"`{FIRE_VHOST}`" in (kit.folder / "LISEZMOI.md").read_text()
-    (kit.folder / "case.json").write_bytes(with_recipient((kit.folder / "exemples/RC-EDA.json").read_bytes(), FIRE))
+    (kit.folder / "case.json").write_bytes(
+        with_recipient((kit.folder / "exemples/RC-EDA.json").read_bytes(), FIRE)
+    )
     with running(kit.folder, *kit.command, "case.json") as program:
         sent = json.loads(hub.party(FIRE).take("message", SECONDS).body)["distributionID"]
         answer = message(FIRE, kit.id, "Ack", about=sent)
@@ -104,9 +120,12 @@ def test_an_example_client_reads_both_its_vhosts_and_acknowledges_in_the_models_
         assert len(program.wait("reçu message", 2)) == 2 and not program.said("non remis")
 
 
-def test_an_example_client_is_on_the_next_address_about_20_s_after_its_machine_goes_silent(hub: Hub, kit: Kit) -> None:
-    """The silent machine keeps its connections open and accepts new ones. The name has two addresses, in a hosts file
-    that only the client sees."""
+def test_an_example_client_is_on_the_next_address_about_20_s_after_its_machine_goes_silent(
+    hub: Hub, kit: Kit
+) -> None:
+    """The silent machine keeps its connections open and accepts new ones. The name has two
+    addresses, in a hosts file that only the client sees.
+    """
     need_mounts()
     broker = hub.cluster.address
     with (
@@ -117,7 +136,14 @@ def test_an_example_client_is_on_the_next_address_about_20_s_after_its_machine_g
         (kit.folder / "hosts").write_text("127.0.99.1 localhost\n127.0.99.2 localhost\n")
         kit.replace(re.escape(broker), "localhost")
         kit.replace(PORT, str(first.port))
-        with_hosts = ("unshare", "--mount", "sh", "-c", 'mount --bind hosts /etc/hosts && exec "$@"', "sh")
+        with_hosts = (
+            "unshare",
+            "--mount",
+            "sh",
+            "-c",
+            'mount --bind hosts /etc/hosts && exec "$@"',
+            "sh",
+        )
         with running(kit.folder, *with_hosts, *kit.command) as program:
             program.wait("à l'écoute", 2)
             program.wait("acquitté")
@@ -136,7 +162,9 @@ def test_the_kits_python_command_installs_and_runs_with_the_systems_python(hub: 
     folder = written(hub, "fr.health.system-python", "--test")
     installed(["/usr/bin/python3", "-c", "import ensurepip"], "a virtual environment")
     install, _, run = COMMANDS["Python"].rpartition(" && ")
-    subprocess.run(["sh", "-c", f"PATH=/usr/bin:/bin; {install}"], cwd=folder, check=True, capture_output=True)
+    subprocess.run(
+        ["sh", "-c", f"PATH=/usr/bin:/bin; {install}"], cwd=folder, check=True, capture_output=True
+    )
     with running(folder, *run.split()) as program:
         program.wait("acquitté")
 
@@ -197,7 +225,9 @@ def test_the_first_day_page_quotes_what_an_example_client_prints_for_a_mistake(
     hub: Hub, kit: Kit, mistake: str
 ) -> None:
     if mistake == "frame_max" and (kit.command[0] != "node" or find_broker().version() < "4.1"):
-        pytest.skip("only amqplib asks for small frames, and only RabbitMQ 4.1 and later refuse them")
+        pytest.skip(
+            "only amqplib asks for small frames, and only RabbitMQ 4.1 and later refuse them"
+        )
     page = (CHECKOUT / "docs/fr/premier-jour.md").read_text("utf-8")
     first_paragraph = page.partition(f"## {SECTION_OF_MISTAKE[mistake]}")[2].split("\n\n")[1]
     quoted = re.findall("`([^`]+)`", first_paragraph)

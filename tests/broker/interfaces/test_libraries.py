@@ -1,4 +1,5 @@
-"""Six AMQP libraries read messages whose sender used every field type and property (docs/delivery.md#hub-headers)."""
+"""Six AMQP libraries read messages whose sender used every field type and property
+(docs/delivery.md#hub-headers)."""
 
 import os
 import struct
@@ -19,7 +20,9 @@ from tests.support.tls import secret_of
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 pytest_plugins = ("tests.support.acceptance",)
-pytestmark = pytest.mark.covers("router/amqp", "router/core/publishing/outputs.py", "tests/support/readers")
+pytestmark = pytest.mark.covers(
+    "router/amqp", "router/core/publishing/outputs.py", "tests/support/readers"
+)
 
 READERS = CHECKOUT / "tests" / "support" / "readers"
 TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -38,26 +41,55 @@ def every_property(headers: bytes, text: bytes, seconds: int) -> bytes:
     return b"".join(
         (
             *(b"\xff\xfc", short(b"application/json; charset=" + text[:99]), short(text)),
-            *(sized(entry("traceparent", TRACE) + headers), b"\x02\x04", short(text), short(text), short(b"600000")),
-            *(short(text), struct.pack(">Q", seconds), short(text), short(A.encode()), short(text), short(text)),
+            *(
+                sized(entry("traceparent", TRACE) + headers),
+                b"\x02\x04",
+                short(text),
+                short(text),
+                short(b"600000"),
+            ),
+            *(
+                short(text),
+                struct.pack(">Q", seconds),
+                short(text),
+                short(A.encode()),
+                short(text),
+                short(text),
+            ),
         )
     )
 
 
 def senders_properties() -> list[bytes]:
-    """Return each field type under a free and under a forwarded name, and texts and times that libraries fail on."""
-    values = [kind.encode() + value for kind, value in EVERY_TYPE.items() if kind != "U"]  # the broker refuses U
-    values += [b"T" + b"\xff" * 8, b"S" + sized(b"\xe9"), b"S" + sized(b"x" * 3000), b"A" + sized(b"".join(values))]
+    """Return each field type under a free and under a forwarded name, and texts and times that
+    libraries fail on."""
+    # The broker refuses U.
+    values = [kind.encode() + value for kind, value in EVERY_TYPE.items() if kind != "U"]
+    values += [
+        b"T" + b"\xff" * 8,
+        b"S" + sized(b"\xe9"),
+        b"S" + sized(b"x" * 3000),
+        b"A" + sized(b"".join(values)),
+    ]
     names = b"elapsed-ms", b"__TypeId__", b"tracestate", b"r\xe9gion"
     return [
-        *(every_property(b"".join(short(name) + value for name in names), b"gzip", 1_766_048_400) for value in values),
-        *(every_property(b"", text, 2**63) for text in (b"", b"utf-16", b"\xe9", b"\x00", "é".encode() * 127)),
+        *(
+            every_property(b"".join(short(name) + value for name in names), b"gzip", 1_766_048_400)
+            for value in values
+        ),
+        *(
+            every_property(b"", text, 2**63)
+            for text in (b"", b"utf-16", b"\xe9", b"\x00", "é".encode() * 127)
+        ),
     ]
 
 
 def python(package: str) -> Callable[[Path], list[str]]:
     def install(folder: Path) -> list[str]:
-        installed([sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), package], package)
+        installed(
+            [sys.executable, "-m", "pip", "install", "--quiet", "--target", str(folder), package],
+            package,
+        )
         return ["env", f"PYTHONPATH={folder}", sys.executable, str(READERS / "read.py"), package]
 
     return install
@@ -65,12 +97,19 @@ def python(package: str) -> Callable[[Path], list[str]]:
 
 def amqplib(folder: Path) -> list[str]:
     """0.10.7 is the first that RabbitMQ 4.1 lets in."""
-    return ["env", f"NODE_PATH={in_node(folder, 'amqplib@0.10.7')}", "node", str(READERS / "read.js")]
+    return [
+        "env",
+        f"NODE_PATH={in_node(folder, 'amqplib@0.10.7')}",
+        "node",
+        str(READERS / "read.js"),
+    ]
 
 
 def amqp091_go(folder: Path) -> list[str]:
     """1.10.0 closes its connection on an unsigned integer."""
-    (folder / "go.mod").write_text("module read\ngo 1.20\nrequire github.com/rabbitmq/amqp091-go v1.10.0\n")
+    (folder / "go.mod").write_text(
+        "module read\ngo 1.20\nrequire github.com/rabbitmq/amqp091-go v1.10.0\n"
+    )
     (folder / "read.go").write_bytes((READERS / "read.go").read_bytes())
     installed(["go", "build", "-C", str(folder), "-mod=mod", "-o", "read"], "amqp091-go")
     return [str(folder / "read")]
@@ -106,7 +145,9 @@ def test_each_amqp_library_reads_forwarded_messages_whatever_properties_the_send
     login = f"{b.id}:{quote(str(secret_of(cluster, b.id)), safe='')}"
     url = f"amqp://{login}@{cluster.address}:{cluster.amqp_port}/{hub.vhost}"
     read = subprocess.run(
-        [*command, url, b.inbox("message"), str(len(sent))], capture_output=True, timeout=PATIENCE_SECONDS
+        [*command, url, b.inbox("message"), str(len(sent))],
+        capture_output=True,
+        timeout=PATIENCE_SECONDS,
     )
     assert read.returncode == 0, read.stderr
     assert read.stdout == b"".join(b"%b %b\n" % (TRACE.encode(), body) for body, _ in sent)

@@ -1,4 +1,5 @@
-"""`hubex parked` on a real broker: looking changes nothing, a replay loses nothing, a drop is on purpose."""
+"""`hubex parked` on a real broker: looking changes nothing, a replay loses nothing, a drop is on
+purpose."""
 
 import asyncio
 import json
@@ -37,7 +38,10 @@ SECRET = "Saint-Lô"
 @pytest.fixture(scope="module")
 def standing(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     """The topology alone: nothing takes what is replayed."""
-    with Hub(cluster, tmp_path_factory.mktemp("parked"), CLIENTS, vhost="parked") as hub, removed_afterwards(hub):
+    with (
+        Hub(cluster, tmp_path_factory.mktemp("parked"), CLIENTS, vhost="parked") as hub,
+        removed_afterwards(hub),
+    ):
         hub.apply()
         (hub.folder / "audit.log").unlink()
         yield hub
@@ -76,8 +80,17 @@ def park(
         names.HEADER_ORIGIN: names.ORIGIN_CLIENT,
         names.HEADER_PUBLISH: 7,
     }
-    given = {"content_type": "application/json", "delivery_mode": 2, "expiration": "3600000"} | properties
-    hub.admin.publish(PARKED, PARKED, body, Properties(headers=headers, timestamp=int.from_bytes(timestamp), **given))
+    given = {
+        "content_type": "application/json",
+        "delivery_mode": 2,
+        "expiration": "3600000",
+    } | properties
+    hub.admin.publish(
+        PARKED,
+        PARKED,
+        body,
+        Properties(headers=headers, timestamp=int.from_bytes(timestamp), **given),
+    )
     assert hub.admin.confirm()
 
 
@@ -89,7 +102,10 @@ def ids(hub: Hub, *arguments: str) -> list[str]:
     done = parked(hub, "list", *arguments)
     assert done.returncode == 0, done.stderr
     heading, *rows, total = done.stdout.splitlines()
-    assert heading.startswith("ID ") and total == f"{len(rows)} parked message{'' if len(rows) == 1 else 's'}"
+    assert (
+        heading.startswith("ID ")
+        and total == f"{len(rows)} parked message{'' if len(rows) == 1 else 's'}"
+    )
     return [row.split()[0] for row in rows]
 
 
@@ -142,7 +158,9 @@ def test_parked_show_replay_and_drop_fail_for_an_unknown_id(hub: Hub) -> None:
     assert ids(hub) == []
     for command in ("show", "replay", "drop"):
         done = parked(hub, command, "0123456789ab")
-        assert (done.returncode, done.stderr) == (2, "hubex: no parked message 0123456789ab\n"), command
+        assert (done.returncode, done.stderr) == (2, "hubex: no parked message 0123456789ab\n"), (
+            command
+        )
     assert audited(hub) == []
 
 
@@ -189,17 +207,30 @@ def test_parked_show_finds_every_copy_with_a_given_distribution_id(hub: Hub) -> 
     for asked in (sentence, redact(sentence)):
         done = parked(hub, "show", asked)
         assert done.returncode == 0, done.stderr
-        assert [line.split()[1] for line in done.stdout.splitlines() if line.startswith("id ")] == [first, second]
+        assert [line.split()[1] for line in done.stdout.splitlines() if line.startswith("id ")] == [
+            first,
+            second,
+        ]
 
 
-def test_parked_bodies_are_not_shown_replayed_or_dropped_if_the_audit_log_is_unwritable(hub: Hub) -> None:
+def test_parked_bodies_are_not_shown_replayed_or_dropped_if_the_audit_log_is_unwritable(
+    hub: Hub,
+) -> None:
     park(hub, body_of())
     (identifier,) = ids(hub)
     (hub.folder / "audit.log").mkdir()
     try:
-        for arguments in (("show", identifier, "--body"), ("replay", "--all"), ("drop", identifier)):
+        for arguments in (
+            ("show", identifier, "--body"),
+            ("replay", "--all"),
+            ("drop", identifier),
+        ):
             done = parked(hub, *arguments)
-            assert done.returncode == 2 and "audit file" in done.stderr and done.stderr.count("\n") == 1, done
+            assert (
+                done.returncode == 2
+                and "audit file" in done.stderr
+                and done.stderr.count("\n") == 1
+            ), done
             assert SECRET not in done.stdout
     finally:
         (hub.folder / "audit.log").rmdir()
@@ -211,7 +242,9 @@ def test_killing_a_reader_of_the_parking_queue_requeues_all_messages_in_order(hu
     for body in bodies:
         park(hub, body)
 
-    with subprocess.Popen([sys.executable, "-c", LOOK_FOR_EVER, str(hub.config), hub.vhost], cwd=CHECKOUT) as looking:
+    with subprocess.Popen(
+        [sys.executable, "-c", LOOK_FOR_EVER, str(hub.config), hub.vhost], cwd=CHECKOUT
+    ) as looking:
         try:
             wait_until("all are in the hands of one look", lambda: hub.admin.depth(PARKED) == 0)
         finally:
@@ -226,9 +259,15 @@ def test_killing_a_reader_of_the_parking_queue_requeues_all_messages_in_order(hu
 
 @contextmanager
 def policy(hub: Hub, which: str, name: str, priority: int, limit: int | None) -> Iterator[None]:
-    """Keep a foreign policy on the parking queue in force. `which` is "policies" or "operator-policies"."""
+    """Keep a foreign policy on the parking queue in force. `which` is "policies" or
+    "operator-policies"."""
     definition = {"max-length": 1000} if limit is None else {"delivery-limit": limit}
-    body = {"pattern": r"^hub\.park", "apply-to": "queues", "priority": priority, "definition": definition}
+    body = {
+        "pattern": r"^hub\.park",
+        "apply-to": "queues",
+        "priority": priority,
+        "definition": definition,
+    }
     hub.management.put(which, hub.vhost, name, body=body)
     try:
         yield
@@ -242,20 +281,32 @@ def looked(hub: Hub, times: int = 1, tell: Callable[[str], None] = print) -> lis
     async def look() -> int:
         async with opened(config_of(hub), hub.vhost, tell) as queue:
             found = len([held async for held in queue.look()])
-        await asyncio.to_thread(wait_until, "they are back", lambda: hub.admin.depth(PARKED) == found)
+        await asyncio.to_thread(
+            wait_until, "they are back", lambda: hub.admin.depth(PARKED) == found
+        )
         return found
 
     return [asyncio.run(look()) for _ in range(times)]
 
 
-def test_parked_commands_refuse_to_read_under_an_operator_policy_with_a_delivery_limit(hub: Hub) -> None:
+def test_parked_commands_refuse_to_read_under_an_operator_policy_with_a_delivery_limit(
+    hub: Hub,
+) -> None:
     park(hub, body_of())
     (identifier,) = ids(hub)
     with policy(hub, "operator-policies", "poison", 3, limit=0):
-        for arguments in (("list",), ("show", identifier), ("replay", "--all"), ("drop", "0123456789ab")):
+        for arguments in (
+            ("list",),
+            ("show", identifier),
+            ("replay", "--all"),
+            ("drop", "0123456789ab"),
+        ):
             done = parked(hub, *arguments)
             assert done.returncode == 2 and done.stderr.count("\n") == 1, done
-            assert "'poison' sets delivery-limit=0" in done.stderr and "priority above 3" in done.stderr
+            assert (
+                "'poison' sets delivery-limit=0" in done.stderr
+                and "priority above 3" in done.stderr
+            )
         with policy(hub, "operator-policies", "spare", 4, NO_DELIVERY_LIMIT):
             assert looked(hub, 3) == [1, 1, 1]
     assert ids(hub) == [identifier]
@@ -265,7 +316,12 @@ def test_parked_commands_refuse_to_read_under_an_operator_policy_with_a_delivery
     ("which", "priority", "limit", "words"),
     (
         ("operator-policies", 0, 5, "operator policy 'theirs' sets delivery-limit=5"),
-        ("policies", PRIORITY + 1, 0, "policy 'theirs' sets delivery-limit=0. Give it a priority below 100"),
+        (
+            "policies",
+            PRIORITY + 1,
+            0,
+            "policy 'theirs' sets delivery-limit=0. Give it a priority below 100",
+        ),
         ("policies", PRIORITY + 1, None, "policy 'theirs' sets no delivery-limit"),
     ),
 )
@@ -296,7 +352,9 @@ def test_a_policy_that_imposes_no_delivery_limit_does_not_prevent_reading_the_pa
         assert looked(hub, 22) == [1] * 22  # the broker's default limit is 20
 
 
-def test_a_parking_queue_reader_holds_its_messages_until_a_new_delivery_limit_is_removed(hub: Hub) -> None:
+def test_a_parking_queue_reader_holds_its_messages_until_a_new_delivery_limit_is_removed(
+    hub: Hub,
+) -> None:
     park(hub, body_of())
     told: list[str] = []
 
@@ -315,7 +373,9 @@ def test_a_parking_queue_reader_holds_its_messages_until_a_new_delivery_limit_is
     assert len(told) == 1 and "operator policy 'poison'" in told[0]
 
 
-def test_reading_the_parking_queue_is_refused_without_the_hub_policy_or_with_a_limit_argument(hub: Hub) -> None:
+def test_reading_the_parking_queue_is_refused_without_the_hub_policy_or_with_a_limit_argument(
+    hub: Hub,
+) -> None:
     try:
         hub.management.delete("policies", hub.vhost, "hub-parked")
         with pytest.raises(ClientError, match="policy is missing.*hubex topology apply"):
@@ -334,7 +394,9 @@ def test_reading_the_parking_queue_is_refused_without_the_hub_policy_or_with_a_l
 # ---- replay --------------------------------------------------------------------------------------
 
 
-def test_parked_replay_publishes_to_the_dispatch_queue_of_the_client_as_a_possible_duplicate(hub: Hub) -> None:
+def test_parked_replay_publishes_to_the_dispatch_queue_of_the_client_as_a_possible_duplicate(
+    hub: Hub,
+) -> None:
     mine = {"tracestate": "kept", "CC": ["x"], "x-death": [{"count": 1}]}
     client = {"message_id": "m", "correlation_id": "c"}
     body = body_of()
@@ -352,7 +414,9 @@ def test_parked_replay_publishes_to_the_dispatch_queue_of_the_client_as_a_possib
     assert {name: getattr(properties, name) for name in client} == client
     assert (properties.delivery_mode, properties.expiration, properties.user_id) == (2, None, None)
     assert arrived.headers["tracestate"] == "kept"
-    assert not {"CC", "x-death", names.HEADER_REASON, names.HEADER_PARKED_AT} & arrived.headers.keys()
+    assert (
+        not {"CC", "x-death", names.HEADER_REASON, names.HEADER_PARKED_AT} & arrived.headers.keys()
+    )
     assert arrived.headers[names.HEADER_CLIENT] == S
     assert arrived.headers[names.HEADER_ORIGIN] == "replay"
     assert arrived.headers[names.HEADER_POSSIBLE_DUPLICATE] is True
@@ -380,8 +444,12 @@ def test_parked_replay_by_reason_replays_the_matching_messages_in_order(hub: Hub
     assert ids(hub) == []
 
 
-@pytest.mark.parametrize("arguments", [(), ("--reason", "x"), ("012345", "--all"), ("012345", "--reason", "x")])
-def test_parked_replay_fails_without_a_clear_choice_of_messages(hub: Hub, arguments: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(
+    "arguments", [(), ("--reason", "x"), ("012345", "--all"), ("012345", "--reason", "x")]
+)
+def test_parked_replay_fails_without_a_clear_choice_of_messages(
+    hub: Hub, arguments: tuple[str, ...]
+) -> None:
     park(hub, body_of())
     done = parked(hub, "replay", *arguments)
     assert done.returncode == 2 and "no messages chosen" in done.stderr
@@ -416,7 +484,10 @@ def test_a_crash_during_parked_replay_duplicates_the_message_instead_of_losing_i
     assert hub.admin.depth(PARKED) == 0
     copies = [hub.admin.take(queue), hub.admin.take(queue)]
     assert hub.admin.depth(queue) == 0
-    assert all(copy and copy.body == body and copy.headers[names.HEADER_POSSIBLE_DUPLICATE] is True for copy in copies)
+    assert all(
+        copy and copy.body == body and copy.headers[names.HEADER_POSSIBLE_DUPLICATE] is True
+        for copy in copies
+    )
 
 
 def test_parked_replay_keeps_the_message_parked_when_its_dispatch_queue_is_missing(
@@ -445,7 +516,8 @@ def test_parked_replay_keeps_the_remaining_messages_parked_when_the_dispatch_que
         Policies(hub) as policies,
     ):
         hub.apply()
-        policies.change(PARKED, "hub-parked", **{"max-length-bytes": 1 << 20})  # the budget makes it small too
+        # The budget makes it small too.
+        policies.change(PARKED, "hub-parked", **{"max-length-bytes": 1 << 20})
         count = 10
         for _ in range(count):
             park(hub, body_of())
@@ -466,7 +538,10 @@ def test_parked_drop_deletes_and_audits_only_the_named_messages(hub: Hub) -> Non
     one, two, three, four = ids(hub)
     done = parked(hub, "drop", three, one)
     assert done.returncode == 0
-    assert [line.split()[:2] for line in done.stdout.splitlines()] == [["dropped", one], ["dropped", three]]
+    assert [line.split()[:2] for line in done.stdout.splitlines()] == [
+        ["dropped", one],
+        ["dropped", three],
+    ]
     assert ids(hub) == [two, four]
     assert audited(hub) == [("drop", one), ("drop", three)]
     done = parked(hub, "drop", two, "0123456789ab")
@@ -506,7 +581,12 @@ def test_a_running_hub_parks_messages_and_routes_replayed_ones_again(
         samu, sdis = hub.party(A), hub.party(S)
         # An unknown key is parked by the hub itself.
         lost = body_of()
-        hub.admin.publish("hubsante", "fr.health.nobody.out.message", lost, Properties(content_type="application/json"))
+        hub.admin.publish(
+            "hubsante",
+            "fr.health.nobody.out.message",
+            lost,
+            Properties(content_type="application/json"),
+        )
         wait_until("it is parked", lambda: hub.admin.depth(PARKED) == 1)
         (unknown,) = ids(hub, "--reason", names.REASON_UNKNOWN_KEY)
         assert json.loads(lost)["distributionID"] in parked(hub, "show", unknown).stdout
@@ -525,14 +605,15 @@ def test_a_running_hub_parks_messages_and_routes_replayed_ones_again(
         assert hub.waiting() == {} and hub.admin.depth(PARKED) == 0
 
 
-# ---- what real software writes --------------------------------------------------------------------
+# ---- what real software writes -------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("timestamp", ODD_TIMES.values(), ids=ODD_TIMES)
 def test_a_parked_message_with_an_out_of_range_timestamp_is_listed_shown_and_replayed(
     hub: Hub, timestamp: bytes
 ) -> None:
-    """Of three parked messages the one in the middle has a time that Python's calendar does not know."""
+    """Of three parked messages the one in the middle has a time that Python's calendar does not
+    know."""
     bodies = [body_of() for _ in range(3)]
     park(hub, bodies[0])
     park(hub, bodies[1], timestamp=timestamp)

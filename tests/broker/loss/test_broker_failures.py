@@ -1,5 +1,7 @@
-"""What breaks while the broker lives, each by its row in router/core/publishing/outcomes.py: a consumer cancelled, a channel
-closed, a heartbeat missed. (A blocked connection and a silent confirm are in test_silence.)"""
+"""What breaks while the broker lives, each by its row in router/core/publishing/outcomes.py: a
+consumer cancelled, a channel closed, a heartbeat missed. (A blocked connection and a silent confirm
+are in test_silence.)
+"""
 
 import os
 import re
@@ -33,7 +35,8 @@ def told(cluster: LocalCluster, **values: int) -> Iterator[None]:
     def tell(name: str, value: int) -> int:
         """Returns what it was."""
         expression = (
-            f"Old = application:get_env(rabbit, {name}), ok = application:set_env(rabbit, {name}, {value}), Old."
+            f"Old = application:get_env(rabbit, {name}), ok = application:set_env(rabbit, {name}, "
+            f"{value}), Old."
         )
         answer = re.search(r"\{ok,\s*(\d+)\}", said := cluster.ctl("eval", expression))
         assert answer, said
@@ -59,7 +62,11 @@ def cut(router: RouterUnderTest) -> Iterator[None]:
 
 def taken_back(hub: Hub) -> int:
     """Return how many consumers have met `consumer_timeout`. Only the log says so at once."""
-    return (hub.cluster.nodes[0].folder / "log" / "node.log").read_bytes().count(b"has timed out waiting for")
+    return (
+        (hub.cluster.nodes[0].folder / "log" / "node.log")
+        .read_bytes()
+        .count(b"has timed out waiting for")
+    )
 
 
 def wait_broken(router: HubexProcess, failure: Failure, count: int = 1) -> None:
@@ -73,7 +80,8 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
     api, vhost = hub.bench.api, hub.vhost
 
     def consumed() -> bool:
-        """By its owner and its stand-by. Those of a queue that is gone are told on, without a channel."""
+        """By its owner and its stand-by. Those of a queue that is gone are told on, without a
+        channel."""
         there = [one for one in api.get("consumers", vhost) if one["queue"]["name"] == DEAD_SHARD]
         return len([one for one in there if one["channel_details"]]) == WORKERS
 
@@ -88,9 +96,12 @@ def test_a_worker_resubscribes_without_loss_after_the_broker_cancels_its_consume
         # Until it is there again, subscribing to it closes a channel.
         wait_broken(router, Failure.CHANNEL_CLOSED)
         load.wait_more(200)
-        assert router.gauge("hubex_possible_duplicates_total") == (0.0,), "no other queue was touched"
+        assert router.gauge("hubex_possible_duplicates_total") == (0.0,), (
+            "no other queue was touched"
+        )
         assert broken(router, Failure.CONNECTION_LOST) == broken(router, Failure.SILENT) == 0
-        # RabbitMQ 4.2 closes the whole connection of a worker that subscribes while the queue is being made.
+        # RabbitMQ 4.2 closes the whole connection of a worker that subscribes while the queue is
+        # being made.
         hub.bench.apply()
         assert wait_until(consumed, PATIENCE_SECONDS), "it is consumed again"
         load.wait_more(200)
@@ -115,7 +126,8 @@ def test_a_worker_keeps_its_deliveries_and_their_order_beyond_the_consumer_timeo
         load.start()
         load.wait_received(200)
         with cut(under_test):
-            time.sleep(7)  # more than twice the timeout, which must not fire: there is no event to wait for
+            # More than twice the timeout, which must not fire: there is no event to wait for.
+            time.sleep(7)
         load.wait_more(200)
         verdict = load.finish(hub.idle)
         assert broken(under_test.running, Failure.CONSUMER_CANCELLED) == 0
@@ -124,8 +136,11 @@ def test_a_worker_keeps_its_deliveries_and_their_order_beyond_the_consumer_timeo
 
 
 @pytest.mark.needs(RABBITMQ_4_0_TO_4_2)
-def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(make_hub: Callable[[int], Hub]) -> None:
-    """The broker takes back deliveries that are held longer than `consumer_timeout`: half an hour, here 5 s."""
+def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(
+    make_hub: Callable[[int], Hub],
+) -> None:
+    """The broker takes back deliveries that are held longer than `consumer_timeout`: half an hour,
+    here 5 s."""
     hub = make_hub(CLIENTS)
     with (
         told(hub.cluster, consumer_timeout=5000, channel_tick_interval=1000),
@@ -151,9 +166,14 @@ def test_a_worker_subscribes_again_after_the_brokers_consumer_timeout(make_hub: 
     assert verdict.marked_duplicates > 0, "what was held came again"
 
 
-def test_a_worker_reconnects_without_loss_after_a_missed_heartbeat(make_hub: Callable[[int], Hub]) -> None:
+def test_a_worker_reconnects_without_loss_after_a_missed_heartbeat(
+    make_hub: Callable[[int], Hub],
+) -> None:
     hub = make_hub(CLIENTS)
-    with RouterUnderTest(hub.bench, hub.folder, heartbeat_seconds=5) as under_test, hub.load(rate=RATE) as load:
+    with (
+        RouterUnderTest(hub.bench, hub.folder, heartbeat_seconds=5) as under_test,
+        hub.load(rate=RATE) as load,
+    ):
         under_test.start()
         router = under_test.running
         router.wait_ready()
@@ -171,8 +191,9 @@ def test_a_worker_reconnects_without_loss_after_a_missed_heartbeat(make_hub: Cal
 
 
 def starve(cluster: LocalCluster, vhost: str, queue: str) -> None:
-    """The queue believes that each of its consumers has all that it may hold, as after acknowledgements that the broker
-    lost itself: it delivers nothing more on these channels."""
+    """The queue believes that each of its consumers has all that it may hold, as after
+    acknowledgements that the broker lost itself: it delivers nothing more on these channels.
+    """
     said = cluster.ctl(
         "eval",
         f'{{ok, Q}} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"{vhost}">>, queue, <<"{queue}">>)),'
@@ -187,7 +208,8 @@ def starve(cluster: LocalCluster, vhost: str, queue: str) -> None:
 def test_a_worker_resubscribes_to_a_queue_that_the_broker_has_stopped_delivering_from(
     make_hub: Callable[[int], Hub],
 ) -> None:
-    """Seen on 3.10.8 after a node was frozen for 15 s: 300 messages acknowledged, none of it known to the queue."""
+    """Seen on 3.10.8 after a node was frozen for 15 s: 300 messages acknowledged, none of it known
+    to the queue."""
     hub = make_hub(CLIENTS)
     with hub.run() as router, hub.load(rate=RATE, count=100) as before, hub.load(rate=RATE) as load:
         router.wait_ready()
@@ -198,7 +220,9 @@ def test_a_worker_resubscribes_to_a_queue_that_the_broker_has_stopped_delivering
         load.start()
         wait_broken(router, Failure.DELIVERIES_STOPPED)
         verdict = load.finish(hub.idle)
-        assert broken(router, Failure.DELIVERIES_STOPPED) == 1, "no other queue, and not its stand-by"
+        assert broken(router, Failure.DELIVERIES_STOPPED) == 1, (
+            "no other queue, and not its stand-by"
+        )
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
     assert verdict.delivered == verdict.confirmed and verdict.reported == 0

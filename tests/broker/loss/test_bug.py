@@ -17,16 +17,23 @@ BUG = "internal_error"
 
 def hubex(hub: Hub, *arguments: str) -> str:
     command = [sys.executable, "-c", "from cli.app import main; main()", *arguments]
-    done = subprocess.run([*command, "--config", str(hub.config)], capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [*command, "--config", str(hub.config)], capture_output=True, text=True, timeout=60
+    )
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
 def of_victim(load: LoadRun, kind: RecordKind, copies: int) -> list[Record]:
-    """What came of the victim's messages, once so many have; the victim is the first client of the run."""
+    """What came of the victim's messages, once so many have; the victim is the first client of the
+    run."""
 
     def found() -> list[Record]:
-        return [record for record in records(load.journals[1]) if record.kind == kind and record.client == 0]
+        return [
+            record
+            for record in records(load.journals[1])
+            if record.kind == kind and record.client == 0
+        ]
 
     assert wait_until(lambda: len(found()) >= copies, 60.0), f"{len(found())} of {copies}"
     return found()
@@ -43,7 +50,9 @@ def test_messages_parked_by_a_bug_are_delivered_once_when_replayed_after_the_fix
             load.start()
             load.wait_received(CLIENTS * EACH)
             reports = of_victim(load, RecordKind.REPORTED, EACH)
-            assert {record.place for record in reports} == {500} and not any(record.marked for record in reports)
+            assert {record.place for record in reports} == {500} and not any(
+                record.marked for record in reports
+            )
             listed = hubex(hub, "parked", "list", "--reason", BUG)
             assert f"{EACH} parked messages" in listed
             assert sum(f"{VICTIM}_{record.number}" in listed for record in reports) == EACH

@@ -1,6 +1,7 @@
 """Publishes that lay in a frozen node come behind their sender's newer ones, and are marked.
 
-The hub cannot tell where they lay. So the tests keep them back, and publish them on the connection that was given up.
+The hub cannot tell where they lay. So the tests keep them back, and publish them on the connection
+that was given up.
 """
 
 import time
@@ -20,7 +21,11 @@ def test_delayed_publishes_are_marked_as_possible_duplicates_even_after_a_worker
 ) -> None:
     hub = make_hub([Client(A), Client(A2)], workers={"count": 1})
     sender, recipient = hub.party(A), hub.party(A2)
-    with hub.run() as first, hub.replica("second") as second, sender.another_connection() as given_up:
+    with (
+        hub.run() as first,
+        hub.replica("second") as second,
+        sender.another_connection() as given_up,
+    ):
         first.wait_ready()
         second.wait_ready()
         wait_even_shares(hub, 2)
@@ -37,7 +42,11 @@ def test_delayed_publishes_are_marked_as_possible_duplicates_even_after_a_worker
 
         def readers() -> list[HubexProcess]:
             logs = ((first, "hub"), (second, "second"))
-            return [router for router, log in logs if newer["distributionID"].encode() in b"".join(hub.log_lines(log))]
+            return [
+                router
+                for router, log in logs
+                if newer["distributionID"].encode() in b"".join(hub.log_lines(log))
+            ]
 
         wait_until("a router has logged the message", readers)
         assert readers()[0].stop() == 0

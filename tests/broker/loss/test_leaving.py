@@ -31,7 +31,8 @@ def test_removing_clients_under_load_loses_none_of_their_confirmed_messages(
             for pid in processes:
                 os.kill(pid, number)
 
-        # The router stands still meanwhile, so that their last messages are still queued when they have gone.
+        # The router stands still meanwhile, so that their last messages are still queued when they
+        # have gone.
         send(signal.SIGSTOP)
         write_directory(config.directory.file, stay)
         applied = apply(config, hub.bench.api, force=True, say=lambda _: None)
@@ -49,6 +50,7 @@ def test_removing_clients_under_load_loses_none_of_their_confirmed_messages(
     assert codes.get(501, 0) and codes.keys() <= {500, 501}, codes
     refused = sum(codes.values()) - verdict.reported_unconfirmed  # a removal cuts off confirms, too
     assert (verdict.lost, verdict.parked) == (0, 0), verdict
-    # On a slow machine the router stands still for longer than its heartbeat, and what it had in hand comes again.
+    # On a slow machine the router stands still for longer than its heartbeat, and what it had in
+    # hand comes again.
     repeated = verdict.delivered - verdict.delivered_unconfirmed + refused - verdict.confirmed
     assert 0 <= repeated <= verdict.marked_duplicates, verdict

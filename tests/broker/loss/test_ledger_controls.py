@@ -19,12 +19,17 @@ KILLS_MAX = 20
 
 
 def has_a_copy(load: LoadRun) -> bool:
-    arrived = [(each.client, each.number) for each in records(load.journals[1]) if each.kind == RecordKind.RECEIVED]
+    arrived = [
+        (each.client, each.number)
+        for each in records(load.journals[1])
+        if each.kind == RecordKind.RECEIVED
+    ]
     return len(set(arrived)) < len(arrived)
 
 
 def run(hub: Hub, sabotage: str, kills: int = KILLS) -> LedgerResult:
-    """Kill the workers `kills` times; where copies are judged, go on until a kill has struck before an ack."""
+    """Kill the workers `kills` times; where copies are judged, go on until a kill has struck before
+    an ack."""
     with hub.run(sabotage) as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()
@@ -46,10 +51,14 @@ def test_killing_workers_under_load_loses_no_message_and_marks_every_duplicate(
     verdict = run(make_hub(CLIENTS), "", kills)
     assert verdict.ok, verdict.faults
     assert verdict.confirmed >= kills * 300 and verdict.resent == 0
-    assert verdict.marked_duplicates > 0, "no kill struck between a confirm and its ack: the controls prove nothing"
+    assert verdict.marked_duplicates > 0, (
+        "no kill struck between a confirm and its ack: the controls prove nothing"
+    )
 
 
-def test_the_loss_check_catches_a_router_that_acks_before_the_confirm(make_hub: Callable[[int], Hub]) -> None:
+def test_the_loss_check_catches_a_router_that_acks_before_the_confirm(
+    make_hub: Callable[[int], Hub],
+) -> None:
     assert run(make_hub(CLIENTS), "early_ack").lost > 0
 
 
@@ -61,5 +70,7 @@ def test_the_loss_check_catches_a_router_that_omits_the_possible_duplicate_heade
 
 
 @pytest.mark.covers("bench/ledger.py", "bench/load.py", "tests/support/sabotage")
-def test_the_loss_check_catches_a_router_that_reorders_two_messages(make_hub: Callable[[int], Hub]) -> None:
+def test_the_loss_check_catches_a_router_that_reorders_two_messages(
+    make_hub: Callable[[int], Hub],
+) -> None:
     assert run(make_hub(CLIENTS), "swapped").disorder > 0

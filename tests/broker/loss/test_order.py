@@ -19,7 +19,10 @@ def test_two_workers_under_load_keep_the_message_order_of_each_client(
     hub = make_hub(CLIENTS, topology={"disk_budget_bytes": 8192 * MIB})
     count = scale(6_000, 200_000)
     in_flight: list[int] = []
-    with hub.run() as router, hub.load(count=count, window=scale(20, 100), invalid_share=0.1) as load:
+    with (
+        hub.run() as router,
+        hub.load(count=count, window=scale(20, 100), invalid_share=0.1) as load,
+    ):
         router.wait_ready()
         wait_even_shares(hub, 2)
         load.start()
@@ -38,7 +41,9 @@ def test_two_workers_under_load_keep_the_message_order_of_each_client(
     assert 0.08 < verdict.reported / count < 0.12
     assert verdict.marked_duplicates == verdict.resent == 0
     settled = Counter(
-        line["worker"] for line in map(plain, hub.log_lines()) if line["event"] in ("forwarded", "refused")
+        line["worker"]
+        for line in map(plain, hub.log_lines())
+        if line["event"] in ("forwarded", "refused")
     )
     assert min(settled.values()) >= 0.3 * count and len(settled) == 2, settled
     assert max(in_flight) >= IN_FLIGHT_MIN, in_flight

@@ -26,14 +26,24 @@ CRASHES = DEAD_LETTER_DELIVERY_LIMIT + 2
 
 def parked(api: Management, vhost: str) -> list[dict[str, Any]]:
     found: list[dict[str, Any]] = api.post(
-        "queues", vhost, names.PARKED, "get", body={"count": 100, "ackmode": "ack_requeue_true", "encoding": "auto"}
+        "queues",
+        vhost,
+        names.PARKED,
+        "get",
+        body={"count": 100, "ackmode": "ack_requeue_true", "encoding": "auto"},
     )
     return found
 
 
 def log_in(hub: Hub, client: Client) -> Amqp:
     target = hub.bench.target
-    return Amqp(target.address.host, target.address.port, target.address.vhost, client.id, target.clients_password)
+    return Amqp(
+        target.address.host,
+        target.address.port,
+        target.address.vhost,
+        client.id,
+        target.clients_password,
+    )
 
 
 def poisoned(body: Body) -> Body:
@@ -45,7 +55,8 @@ def poisoned(body: Body) -> Body:
 def test_only_the_poison_messages_among_heavy_traffic_are_parked(
     make_hub: Callable[[int], Hub], before: int, count: int
 ) -> None:
-    """At the head of its queue the poison kills a worker before the messages of its other queues are confirmed."""
+    """At the head of its queue the poison kills a worker before the messages of its other queues
+    are confirmed."""
     hub = make_hub(CLIENTS + 1)
     *neighbours, killer = hub.clients
     poisons = [poisoned(message(killer.id, neighbours[0].id)) for _ in range(count)]
@@ -68,7 +79,9 @@ def test_only_the_poison_messages_among_heavy_traffic_are_parked(
     assert verdict.ok, verdict.faults
     assert verdict.delivered == verdict.confirmed == MESSAGES
     assert report is not None
-    error = json.loads(report.body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]["error"]
+    error = json.loads(report.body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"][
+        "error"
+    ]
     assert error["errorCode"]["statusCode"] == 500
     assert error["referencedDistributionID"] in [poison["distributionID"] for poison in poisons]
     assert "poison" in error["errorCause"]
@@ -79,10 +92,15 @@ def test_only_the_poison_messages_among_heavy_traffic_are_parked(
     assert told == {(names.REASON_POISON, poison["distributionID"]) for poison in poisons}, headers
 
 
-@pytest.mark.covers("router/session", "router/core/routing/crash_markers.py", "router/core/routing/poison.py")
+@pytest.mark.covers(
+    "router/session", "router/core/routing/crash_markers.py", "router/core/routing/poison.py"
+)
 @pytest.mark.parametrize("killers", ("inputs", "dead letters"))
-def test_dead_letters_are_reported_after_a_long_run_of_crashes(make_hub: Callable[..., Hub], killers: str) -> None:
-    """Each start of the only worker finds harmless dead letters, and poison before them or in another queue."""
+def test_dead_letters_are_reported_after_a_long_run_of_crashes(
+    make_hub: Callable[..., Hub], killers: str
+) -> None:
+    """Each start of the only worker finds harmless dead letters, and poison before them or in
+    another queue."""
     hub = make_hub([Client(A), Client(B)], workers={"count": 1})
     sender, reader = hub.party(A), hub.party(B)
     poisons = [poisoned(sender.message(reader)) for _ in range(CRASHES // POISON_CRASHES)]
@@ -93,7 +111,10 @@ def test_dead_letters_are_reported_after_a_long_run_of_crashes(make_hub: Callabl
     hub.start()
     for letter in letters:
         sender.send(letter)
-    wait_until("the letters are delivered", lambda: hub.admin.depth(reader.inbox("message")) == len(letters))
+    wait_until(
+        "the letters are delivered",
+        lambda: hub.admin.depth(reader.inbox("message")) == len(letters),
+    )
     assert hub.stop() == 0
     for _ in letters:
         reader.take("message", settle="reject")
@@ -104,7 +125,10 @@ def test_dead_letters_are_reported_after_a_long_run_of_crashes(make_hub: Callabl
 
     def is_over() -> bool:
         # A few at a time: the dispatch queue's own delivery limit would end the run early.
-        while unsent and len(words) - len(letters) - len(unsent) < count_crashes() // POISON_CRASHES + 3:
+        while (
+            unsent
+            and len(words) - len(letters) - len(unsent) < count_crashes() // POISON_CRASHES + 3
+        ):
             sender.send(unsent.pop())
         while (report := sender.amqp.take(sender.inbox("info"), 0.2)) is not None:
             error = inner(json.loads(report.body))["error"]

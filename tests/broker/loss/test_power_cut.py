@@ -1,4 +1,5 @@
-"""A power cut takes the ends of the streams, and nothing that the hub has confirmed (docs/delivery.md#power-cuts)."""
+"""A power cut takes the ends of the streams, and nothing that the hub has confirmed
+(docs/delivery.md#power-cuts)."""
 
 import json
 from pathlib import Path
@@ -12,7 +13,9 @@ from tests.support.messages import Body, inner
 from tests.support.watch import Watch
 
 HEALTH, FIRE = "power-cut", "power-cut-fire"
-SAMU, AWAY, FORBIDDEN = (Client(f"fr.health.{name}", vhosts=(HEALTH,)) for name in ("samu500", "away", "forbidden"))
+SAMU, AWAY, FORBIDDEN = (
+    Client(f"fr.health.{name}", vhosts=(HEALTH,)) for name in ("samu500", "away", "forbidden")
+)
 SDIS = Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,))
 CASE = f"{SAMU.id}.C1"
 RULE = f'\n[[sharing.rule]]\nname = "not-to-it"\nallow = false\nto = ["{FORBIDDEN.id}"]\n'
@@ -27,17 +30,26 @@ def vehicle_id(number: int) -> str:
 
 
 def tell_fire_service(hub: Hub, use_case: Body) -> list[str]:
-    """Send an RS-RI or an RS-SR, and return the status of each vehicle in the RC-RI that it becomes."""
+    """Send an RS-RI or an RS-SR, and return the status of each vehicle in the RC-RI that it
+    becomes."""
     samu, sdis = hub.party(SAMU.id), hub.party(SDIS.id)
     samu.send(message := holding(samu, sdis, use_case))
-    while (arrived := json.loads(sdis.take("message").body))["distributionID"] != message["distributionID"]:
+    while (arrived := json.loads(sdis.take("message").body))["distributionID"] != message[
+        "distributionID"
+    ]:
         pass  # after the cut, the broker may deliver an earlier one again
     hub.wait_event("forwarded", distribution_id=message["distributionID"])
     return [each["state"]["status"] for each in inner(arrived)["resourcesInfoCisu"]["resource"]]
 
 
 def new_status(number: int, status: str, minute: int) -> Body:
-    return {"resourcesStatus": {"caseId": CASE, "resourceId": vehicle_id(number), "state": state(status, minute)}}
+    return {
+        "resourcesStatus": {
+            "caseId": CASE,
+            "resourceId": vehicle_id(number),
+            "state": state(status, minute),
+        }
+    }
 
 
 def test_a_power_cut_takes_back_no_rule_and_no_status_and_no_message_is_reported_lost(
@@ -53,9 +65,16 @@ def test_a_power_cut_takes_back_no_rule_and_no_status_and_no_message_is_reported
         hub.apply()
         hub.start()
         watch.start()
-        engaged = {"datetime": state("", 0)["datetime"], "vehicleType": "SMUR", "state": [state("DEPART", 1)]}
+        engaged = {
+            "datetime": state("", 0)["datetime"],
+            "vehicleType": "SMUR",
+            "state": [state("DEPART", 1)],
+        }
         vehicles = [engaged | {"resourceId": vehicle_id(number)} for number in (1, 2)]
-        assert tell_fire_service(hub, {"resourcesInfo": {"caseId": CASE, "resource": vehicles}}) == ["DEPART"] * 2
+        assert (
+            tell_fire_service(hub, {"resourcesInfo": {"caseId": CASE, "resource": vehicles}})
+            == ["DEPART"] * 2
+        )
         (node,) = cluster.nodes
         written_back = node.stream_sizes()
 
@@ -82,6 +101,9 @@ def test_a_power_cut_takes_back_no_rule_and_no_status_and_no_message_is_reported
         samu.reported(501, forbidden["distributionID"], "not-to-it")
         watch.wait_stored(forbidden["distributionID"], "refused")
         watch.wait_verdict(AWAY.id, Reason.NOT_CONNECTED, cases=1)
-        assert "events were lost" in hub.output.read_text() and "lost its data" not in hub.output.read_text()
+        assert (
+            "events were lost" in hub.output.read_text()
+            and "lost its data" not in hub.output.read_text()
+        )
         assert json.loads(hub.party(AWAY.id).take("message").body) == waiting
         assert "is stored again" in hub.apply()

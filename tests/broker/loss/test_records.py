@@ -1,4 +1,5 @@
-"""The record of a report may be all that is left of a confirmed message, so a killed worker must not lose it."""
+"""The record of a report may be all that is left of a confirmed message, so a killed worker must
+not lose it."""
 
 import json
 from collections.abc import Callable
@@ -21,17 +22,28 @@ def test_the_log_line_and_count_of_an_undelivered_report_survive_a_kill_right_af
             sender.send(sender.message("fr.health.nobody", identifier=identifier))
             wait_until(
                 "it is reported, or the worker was killed",
-                lambda want=number: hub.admin.depth(sender.inbox("info")) == want or is_restarted(hub),
+                lambda want=number: (
+                    hub.admin.depth(sender.inbox("info")) == want or is_restarted(hub)
+                ),
             )
             if is_restarted(hub):
                 break
 
     first = hub.events("refused", distribution_id=identifier)[0]
     assert "possible_duplicate" not in first, "the killed worker wrote it, not the next one"
-    assert (first["unreported"], first["unreported_to"], first["status_code"]) == ("inbox_full", A, 501)
+    assert (first["unreported"], first["unreported_to"], first["status_code"]) == (
+        "inbox_full",
+        A,
+        501,
+    )
     assert hub.metric("hubex_unreported_total", sender=A) >= 1
-    traced = json.loads(hub.hubex("trace", identifier, "--json", "--config", str(hub.config)).stdout)
-    assert traced["unreported"] == f"{A} was not told (501): its info inbox was full" and traced["cause"]
+    traced = json.loads(
+        hub.hubex("trace", identifier, "--json", "--config", str(hub.config)).stdout
+    )
+    assert (
+        traced["unreported"] == f"{A} was not told (501): its info inbox was full"
+        and traced["cause"]
+    )
 
 
 def is_restarted(hub: Hub) -> bool:

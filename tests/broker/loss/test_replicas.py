@@ -20,7 +20,9 @@ def wait_each_worker(hub: Hub, load: LoadRun, count: int, *replicas: str) -> Non
     for name in replicas:
         for _ in range(100):
             lines = map(plain, hub.log_lines(name))
-            settled = Counter(line["worker"] for line in lines if line["event"] in ("forwarded", "refused"))
+            settled = Counter(
+                line["worker"] for line in lines if line["event"] in ("forwarded", "refused")
+            )
             if min(settled[0], settled[1]) >= count:
                 break
             load.wait_more(2 * count)

@@ -1,4 +1,5 @@
-"""An `info` inbox nacks when it is full, and when it is not running. Only the first makes the hub record a report."""
+"""An `info` inbox nacks when it is full, and when it is not running. Only the first makes the hub
+record a report."""
 
 from collections.abc import Iterator
 
@@ -13,7 +14,8 @@ from tests.support.tls import secret_of
 HOME, AWAY = "reports-home", "reports-away"
 HERE = Client("fr.health.samu010", vhosts=(HOME,))
 THERE = Client("fr.health.samu020", vhosts=(HOME, AWAY), receives=(AWAY,))
-"""It sends on one vhost and reads on the other, so the hub publishes its reports on another connection."""
+"""It sends on one vhost and reads on the other, so the hub publishes its reports on another
+connection."""
 NOBODY = "fr.health.nobody"
 
 
@@ -22,7 +24,12 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
     others = ({"name": AWAY, "pack": "v3"},)
     limits = {"inbox_max_bytes": 4096, "disk_budget_bytes": 4096 * MIB}
     with Hub(
-        cluster, tmp_path_factory.mktemp("hub"), (HERE, THERE), vhost=HOME, other_vhosts=others, topology=limits
+        cluster,
+        tmp_path_factory.mktemp("hub"),
+        (HERE, THERE),
+        vhost=HOME,
+        other_vhosts=others,
+        topology=limits,
     ) as made:
         made.apply()
         made.start()
@@ -31,7 +38,9 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         made.remove()
 
 
-@pytest.mark.parametrize("client, vhost", ((HERE, HOME), (THERE, AWAY)), ids=("its own vhost", "another vhost"))
+@pytest.mark.parametrize(
+    "client, vhost", ((HERE, HOME), (THERE, AWAY)), ids=("its own vhost", "another vhost")
+)
 def test_a_report_is_retried_while_its_inbox_is_down_and_only_logged_when_the_inbox_is_full(
     hub: Hub, client: Client, vhost: str
 ) -> None:
@@ -43,7 +52,9 @@ def test_a_report_is_retried_while_its_inbox_is_down_and_only_logged_when_the_in
         hub.wait_event("retried", distribution_id=first["distributionID"], reason="report_failed")
     finally:
         cluster.ctl("eval", f"ra:restart_server({member}).")
-    with Amqp(cluster.address, cluster.amqp_port, vhost, client.id, secret_of(cluster, client.id)) as reader:
+    with Amqp(
+        cluster.address, cluster.amqp_port, vhost, client.id, secret_of(cluster, client.id)
+    ) as reader:
         report = reader.take(info, 90.0)
         assert report is not None and first["distributionID"].encode() in report.body
         assert hub.metric("hubex_unreported_total", sender=client.id) == 0

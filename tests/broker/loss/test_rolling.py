@@ -1,5 +1,6 @@
-"""All replicas of the router replaced and its topology changed, under load: no client notices. The nodes too,
-one after the other, are in tests/cluster/loss/test_cluster.py."""
+"""All replicas of the router replaced and its topology changed, under load: no client notices. The
+nodes too, one after the other, are in tests/cluster/loss/test_cluster.py.
+"""
 
 from collections.abc import Callable
 from contextlib import ExitStack
@@ -43,12 +44,21 @@ def test_a_rolling_replacement_of_routers_under_load_causes_no_loss_duplicate_or
         clients = make_clients(CLIENTS + 1)
         write_directory(hub.bench.config.directory.file, clients)
         assert apply(hub.bench.config, hub.bench.api, say=lambda _: None).operations
-        wait_until("both know", lambda: [versions(hub, name) for name in ("third", "fourth")] == [2 * WORKERS] * 2)
+        wait_until(
+            "both know",
+            lambda: [versions(hub, name) for name in ("third", "fourth")] == [2 * WORKERS] * 2,
+        )
         load.wait_more(150)
         verdict = load.finish(hub.idle)
         assert [replica.stop() for replica in new] == [0, 0]
     assert verdict.ok, verdict.faults
-    assert verdict.in_order and verdict.marked_duplicates == 0, "each was drained: nothing was redelivered"
-    assert (verdict.delivered, verdict.reported, verdict.parked) == (verdict.confirmed, 0, 0), verdict
-    assert (verdict.resent, verdict.unconfirmed) == (0, 0), "no sender saw an error or had to reconnect"
+    assert verdict.in_order and verdict.marked_duplicates == 0, (
+        "each was drained: nothing was redelivered"
+    )
+    assert (verdict.delivered, verdict.reported, verdict.parked) == (verdict.confirmed, 0, 0), (
+        verdict
+    )
+    assert (verdict.resent, verdict.unconfirmed) == (0, 0), (
+        "no sender saw an error or had to reconnect"
+    )
     assert not any(record.kind == RecordKind.NACKED for record in records(load.journals[0]))

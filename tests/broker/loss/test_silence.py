@@ -14,8 +14,11 @@ CLIENTS = 8
 RATE = 200.0
 
 
-def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(make_hub: Callable[[int], Hub]) -> None:
-    """Confirms do not come: the hub cuts, says that it is not ready, and goes on by itself when they may come again."""
+def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(
+    make_hub: Callable[[int], Hub],
+) -> None:
+    """Confirms do not come: the hub cuts, says that it is not ready, and goes on by itself when
+    they may come again."""
     hub = impatient(make_hub(CLIENTS))
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
@@ -29,20 +32,29 @@ def test_the_hub_reconnects_and_resumes_after_the_broker_freezes(make_hub: Calla
             hub.cluster.nodes[0].sigcont()
         wait_readiness(hub, 200, 60.0)
         load.wait_more(400, 90.0)
-        # Which of the timers ends first is the machine's affair: a confirm, the probe, the heartbeat.
+        # Which of the timers ends first is the machine's affair: a confirm, the probe, the
+        # heartbeat.
         assert broken(router, Failure.SILENT) + broken(router, Failure.HEARTBEAT_MISSED) >= 1
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
     lines = [plain(line) for line in hub.log_lines()]
-    why = {line["text"] for line in lines if line["event"] == "notice" and line["name"] == "session_down"}
-    assert any("confirm did not come" in text or "not confirmed" in text or "heartbeat" in text for text in why), why
+    why = {
+        line["text"]
+        for line in lines
+        if line["event"] == "notice" and line["name"] == "session_down"
+    }
+    assert any(
+        "confirm did not come" in text or "not confirmed" in text or "heartbeat" in text
+        for text in why
+    ), why
 
 
 def test_the_hub_is_unready_during_a_broker_alarm_and_resumes_without_duplicates(
     make_hub: Callable[[int], Hub],
 ) -> None:
-    """While blocked: not ready and says why, no reconnect, timers stand still; work resumes when the alarm ends."""
+    """While blocked: not ready and says why, no reconnect, timers stand still; work resumes when
+    the alarm ends."""
     hub = impatient(make_hub(CLIENTS))
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
@@ -51,7 +63,8 @@ def test_the_hub_is_unready_during_a_broker_alarm_and_resumes_without_duplicates
         hub.cluster.ctl("set_vm_memory_high_watermark", "absolute", "1MiB")
         try:
             assert "alarm" in wait_readiness(hub, 503)
-            # Longer than every confirm's patience, and than a probe that begins meanwhile could wait for its channel.
+            # Longer than every confirm's patience, and than a probe that begins meanwhile could
+            # wait for its channel.
             time.sleep(max(2 * CONFIRM_TIMEOUT_SECONDS, PROBE_SECONDS + RPC_TIMEOUT_SECONDS + 1))
             assert readiness(hub)[0] == 503
         finally:
@@ -65,7 +78,9 @@ def test_the_hub_is_unready_during_a_broker_alarm_and_resumes_without_duplicates
         verdict = load.finish(hub.idle)
         assert router.stop() == 0
     assert verdict.ok, verdict.faults
-    assert verdict.marked_duplicates == 0, "an alarm is no reason to reconnect, so nothing was redelivered"
+    assert verdict.marked_duplicates == 0, (
+        "an alarm is no reason to reconnect, so nothing was redelivered"
+    )
     notices = [plain(line) for line in hub.log_lines() if b'"hubex.notice"' in line]
     down = [notice["text"] for notice in notices if notice["name"] == "session_down"]
     assert set(down) == {"blocked by a resource alarm of the broker"}, down

@@ -1,4 +1,5 @@
-"""Strict order on a real broker: before a full inbox, through a kill, and against AMQP priorities."""
+"""Strict order on a real broker: before a full inbox, through a kill, and against AMQP
+priorities."""
 
 import re
 from collections.abc import Callable
@@ -49,16 +50,26 @@ def forwarded(hub: Hub, sender: Client) -> int:
 def owner_index(hub: Hub, sender: Client) -> int:
     """The index of the worker that reads the sender's dispatch queue."""
     queue = sender.dispatch_queue
-    return int(wait_until("the broker tells who consumes", lambda: hub.consumers().get(queue)).rpartition("-")[2])
+    return int(
+        wait_until("the broker tells who consumes", lambda: hub.consumers().get(queue)).rpartition(
+            "-"
+        )[2]
+    )
 
 
-def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(make_hub: Callable[..., Hub], scale: Scale) -> None:
+def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(
+    make_hub: Callable[..., Hub], scale: Scale
+) -> None:
     """The others' messages flow all the while."""
-    hub = make_hub([replace(client, ordering=Ordering.STRICT) for client in make_clients(OTHERS + 2)])
+    hub = make_hub(
+        [replace(client, ordering=Ordering.STRICT) for client in make_clients(OTHERS + 2)]
+    )
     sender, recipient, *others = hub.clients
     with (
         hub.run() as router,
-        LoadRun(hub.bench.target, [(sender, recipient)], hub.folder, rate=RATE / OTHERS, read_live=False) as load,
+        LoadRun(
+            hub.bench.target, [(sender, recipient)], hub.folder, rate=RATE / OTHERS, read_live=False
+        ) as load,
         hub.load(others, rate=RATE) as beside,
     ):
         router.wait_ready()
@@ -82,15 +93,16 @@ def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(make_hub: Ca
         assert verdict.ok, verdict.faults
         assert verdict.in_order
     assert verdicts[0].delivered == verdicts[0].confirmed
-    # A worker that finds a queue without an owner takes one message at a time from it, and then holds none
-    # (router/core/publishing/waiting.py): they are parked, and their sender is told.
+    # A worker that finds a queue without an owner takes one message at a time from it, and then
+    # holds none (router/core/publishing/waiting.py): they are parked, and their sender is told.
     assert verdicts[1].delivered + verdicts[1].reported == verdicts[1].confirmed
 
 
 def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker_restart(
     make_hub: Callable[..., Hub],
 ) -> None:
-    """With a consumer priority the broker would stop the dispatch queue until the held messages are parked."""
+    """With a consumer priority the broker would stop the dispatch queue until the held messages are
+    parked."""
     hub = make_hub([Client(A, ordering=Ordering.STRICT), Client(TWIN), Client(A2), Client(FENCE)])
     sender, neighbour, full, free = (hub.party(client.id) for client in hub.clients)
     queue = sender.client.dispatch_queue
@@ -111,7 +123,9 @@ def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker
         wait_until("the owner is back", lambda: len(subscribed()) == 2)
         for _ in range(5):
             free.receives(neighbour.send(neighbour.message(free)))
-        assert hub.admin.depth(names.PARKED) == 0, "they passed only when the held messages had been given up"
+        assert hub.admin.depth(names.PARKED) == 0, (
+            "they passed only when the held messages had been given up"
+        )
         wait_until("they are still held", lambda: held(router) > 1)
 
 
@@ -119,7 +133,14 @@ def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker
 def test_a_high_priority_message_is_marked_when_it_overtakes_and_is_refused_in_strict_order(
     make_hub: Callable[..., Hub],
 ) -> None:
-    hub = make_hub([Client(A, ordering=Ordering.STRICT), Client(S, format=Format.JSON), Client(A2), Client(FENCE)])
+    hub = make_hub(
+        [
+            Client(A, ordering=Ordering.STRICT),
+            Client(S, format=Format.JSON),
+            Client(A2),
+            Client(FENCE),
+        ]
+    )
     strict, relaxed, first, second = (hub.party(client.id) for client in hub.clients)
     reports = strict.send(strict.message(first)), relaxed.send(relaxed.message(second))
     refused = strict.message(first, "Cancel")

@@ -1,7 +1,9 @@
-"""A rehearsal of docs/how-to/replace-the-national-hub.md: the switch and the way back, under traffic and the ledger.
+"""A rehearsal of docs/how-to/replace-the-national-hub.md: the switch and the way back, under
+traffic and the ledger.
 
-One RabbitMQ with the national queue names stands in for the national hub, and another for NexSIS. A TCP relay is the
-hub's address. The clients know only that address, their certificate, their vhost, their key and their inbox.
+One RabbitMQ with the national queue names stands in for the national hub, and another for NexSIS. A
+TCP relay is the hub's address. The clients know only that address, their certificate, their vhost,
+their key and their inbox.
 """
 
 import itertools
@@ -36,9 +38,17 @@ from tests.support.relay import Relay
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
 
-pytestmark = [pytest.mark.needs(RABBITMQ_4), pytest.mark.covers("admin/national", "admin/topology/links.py")]
+pytestmark = [
+    pytest.mark.needs(RABBITMQ_4),
+    pytest.mark.covers("admin/national", "admin/topology/links.py"),
+]
 
-FIRST, SECOND, DIRECT, SDIS = "fr.health.samu010", "fr.health.samu020", "fr.health.samu030", "fr.fire.nexsis.sdis-01"
+FIRST, SECOND, DIRECT, SDIS = (
+    "fr.health.samu010",
+    "fr.health.samu020",
+    "fr.health.samu030",
+    "fr.fire.nexsis.sdis-01",
+)
 VHOST_OF = {FIRST: V3, SECOND: V3, DIRECT: RC, NEXSIS: RC}
 NEXSIS_KEY, FAR_VHOST, FAR_QUEUE, FAR_USER = "fr.fire.sga", "sga", "to-health", "health-at-nexsis"
 ALL_RIGHTS = dict.fromkeys(("configure", "write", "read"), ".*")
@@ -50,7 +60,8 @@ NUMBERED_ID = re.compile(rb"([\w.-]+)_rehearsal-(\d+)")
 
 @contextmanager
 def stand_in(name: str, like: LocalCluster, folder: Path) -> Iterator[Hub]:
-    """Run a broker that trusts the same authority as another. The `Hub` only gives access: it is never applied."""
+    """Run a broker that trusts the same authority as another. The `Hub` only gives access: it is
+    never applied."""
     shutil.copytree(like.folder / "pki", state_root() / f"{name}-{os.getpid()}" / "pki")
     with temporary_cluster(state_root(), name, Shape(tls=True)) as cluster:
         yield Hub(cluster, folder / name, (), vhost="unused")
@@ -69,15 +80,23 @@ def make_vhost(broker: Hub, vhost: str, users: list[str], queues: list[str]) -> 
     for user in (*users, broker.cluster.admin_user):
         api.put("permissions", vhost, user, body=ALL_RIGHTS)
     for queue in queues:
-        api.put("queues", vhost, queue, body={"durable": True, "arguments": {"x-queue-type": "quorum"}})
+        api.put(
+            "queues", vhost, queue, body={"durable": True, "arguments": {"x-queue-type": "quorum"}}
+        )
 
 
 def make_national_hub(broker: Hub) -> None:
     for vhost in (V3, RC):
         clients = [client for client, own in VHOST_OF.items() if own == vhost]
-        make_vhost(broker, vhost, clients, ["dispatch", *(f"{client}.message" for client in clients)])
-        broker.management.put("exchanges", vhost, "hubsante", body={"type": "topic", "durable": True})
-        broker.management.post("bindings", vhost, "e", "hubsante", "q", "dispatch", body={"routing_key": "#"})
+        make_vhost(
+            broker, vhost, clients, ["dispatch", *(f"{client}.message" for client in clients)]
+        )
+        broker.management.put(
+            "exchanges", vhost, "hubsante", body={"type": "topic", "durable": True}
+        )
+        broker.management.post(
+            "bindings", vhost, "e", "hubsante", "q", "dispatch", body={"routing_key": "#"}
+        )
     allow_publishing(broker)
 
 
@@ -88,10 +107,13 @@ def allow_publishing(national: Hub) -> None:
 
 
 def stop_publishing(cluster: LocalCluster) -> None:
-    """Run the commands of docs/how-to/move-to-a-new-broker.md, and wait until the queues are empty."""
+    """Run the commands of docs/how-to/move-to-a-new-broker.md, and wait until the queues are
+    empty."""
     for vhost in (V3, RC):
         for line in cluster.ctl("-s", "list_topic_permissions", "-p", vhost).splitlines():
-            cluster.ctl("set_topic_permissions", "-p", vhost, line.split()[0], "hubsante", "(?!)", "(?!)")
+            cluster.ctl(
+                "set_topic_permissions", "-p", vhost, line.split()[0], "hubsante", "(?!)", "(?!)"
+            )
         cluster.ctl("close_all_connections", "-p", vhost, "the hub moves")
 
     def is_empty(vhost: str) -> bool:
@@ -149,22 +171,33 @@ class Traffic:
                 assert found is not None
                 sender, recipient = found[1].decode(), SDIS if client == NEXSIS else client
                 with self._lock:
-                    self.ledger.received(sender, int(found[2]), is_marked(arrived), recipient, 0, arrived.redelivered)
+                    self.ledger.received(
+                        sender, int(found[2]), is_marked(arrived), recipient, 0, arrived.redelivered
+                    )
                     self.arrived_at[sender].append(time.monotonic())
                 amqp.ack(arrived)
 
     def dispatch(self, amqp: Amqp) -> None:
-        """Do the least that the national dispatcher does: move each message to its recipient's inbox."""
+        """Do the least that the national dispatcher does: move each message to its recipient's
+        inbox."""
         amqp.consume("dispatch", prefetch=20)
         while not self._stop.is_set():
             if arrived := amqp.next(0.5):
-                recipient = json.loads(arrived.body)["descriptor"]["explicitAddress"]["explicitAddressValue"]
-                amqp.publish("", f"{NEXSIS if recipient == SDIS else recipient}.message", arrived.body, PERSISTENT_JSON)
+                recipient = json.loads(arrived.body)["descriptor"]["explicitAddress"][
+                    "explicitAddressValue"
+                ]
+                amqp.publish(
+                    "",
+                    f"{NEXSIS if recipient == SDIS else recipient}.message",
+                    arrived.body,
+                    PERSISTENT_JSON,
+                )
                 assert amqp.confirm()
                 amqp.ack(arrived)
 
     def longest_pauses_seconds(self, since: float) -> dict[str, int]:
-        """Wait until all four senders get through again, and return the longest gap of each since that time."""
+        """Wait until all four senders get through again, and return the longest gap of each since
+        that time."""
         began = time.monotonic()
 
         def passes(sender: str) -> bool:
@@ -172,7 +205,11 @@ class Traffic:
 
         wait_until("messages pass", lambda: all(map(passes, (FIRST, SECOND, DIRECT, SDIS))))
         return {
-            sender: round(max(later - earlier for earlier, later in itertools.pairwise(times) if later > since))
+            sender: round(
+                max(
+                    later - earlier for earlier, later in itertools.pairwise(times) if later > since
+                )
+            )
             for sender, times in self.arrived_at.items()
         }
 
@@ -185,7 +222,9 @@ def import_national_files(hub: Hub) -> None:
     """Make the directory from a national file alone."""
     clients = [entry(client, vhost) for client, vhost in VHOST_OF.items()]
     file, directory = hub.folder / "clients.yaml", hub.folder / "clients.toml"
-    file.write_text(yaml.safe_dump({"clients": clients, "vhostTargetPerHubexPartner": {"fire": RC}}))
+    file.write_text(
+        yaml.safe_dump({"clients": clients, "vhostTargetPerHubexPartner": {"fire": RC}})
+    )
     directory.write_text("")
     done = hub.hubex("clients", "import", str(file), "--config", str(hub.config))
     assert done.returncode == 0, done.stderr
@@ -196,16 +235,31 @@ def test_the_switch_from_the_national_hub_and_the_way_back_lose_no_message(
     tls_cluster: LocalCluster, tmp_path: Path
 ) -> None:
     assert tls_cluster.certificates is not None
-    ca_file, far_certificate = tls_cluster.certificates.authority.bundle, tls_cluster.certificates.client(FAR_USER)
+    ca_file, far_certificate = (
+        tls_cluster.certificates.authority.bundle,
+        tls_cluster.certificates.client(FAR_USER),
+    )
     for client in VHOST_OF:
         tls_cluster.certificates.client(client)
-    sections: dict[str, Any] = {"topology": {"disk_budget_bytes": 4096 * MIB}, "workers": {"count": 1}}
+    sections: dict[str, Any] = {
+        "topology": {"disk_budget_bytes": 4096 * MIB},
+        "workers": {"count": 1},
+    }
     with ExitStack() as stack:
-        national, nexsis = (stack.enter_context(stand_in(name, tls_cluster, tmp_path)) for name in ("nat", "sga"))
+        national, nexsis = (
+            stack.enter_context(stand_in(name, tls_cluster, tmp_path)) for name in ("nat", "sga")
+        )
         make_national_hub(national)
         make_vhost(nexsis, FAR_VHOST, [FAR_USER], [FAR_QUEUE])
-        tls = {"cacertfile": ca_file, "certfile": far_certificate, "keyfile": far_certificate, "verify": "verify_peer"}
-        query = urlencode({**tls, "server_name_indication": "localhost", "auth_mechanism": "external"})
+        tls = {
+            "cacertfile": ca_file,
+            "certfile": far_certificate,
+            "keyfile": far_certificate,
+            "verify": "verify_peer",
+        }
+        query = urlencode(
+            {**tls, "server_name_indication": "localhost", "auth_mechanism": "external"}
+        )
         national_shovel = {
             "src-uri": f"amqps://localhost:{nexsis.cluster.amqp_port}/{FAR_VHOST}?{query}",
             "src-queue": FAR_QUEUE,
@@ -213,10 +267,14 @@ def test_the_switch_from_the_national_hub_and_the_way_back_lose_no_message(
             "dest-exchange": "hubsante",
             "dest-exchange-key": NEXSIS_KEY,
         }
-        national.management.put("parameters", "shovel", RC, "nexsis", body={"value": national_shovel})
+        national.management.put(
+            "parameters", "shovel", RC, "nexsis", body={"value": national_shovel}
+        )
 
         others = [{"name": RC, "pack": "v3"}]
-        hub = stack.enter_context(Hub(tls_cluster, tmp_path / "hubex", (), vhost=V3, other_vhosts=others, **sections))
+        hub = stack.enter_context(
+            Hub(tls_cluster, tmp_path / "hubex", (), vhost=V3, other_vhosts=others, **sections)
+        )
         stack.enter_context(removed_afterwards(hub))
         import_national_files(hub)
         hub.apply()
@@ -241,11 +299,19 @@ def test_the_switch_from_the_national_hub_and_the_way_back_lose_no_message(
         for vhost in (V3, RC):
             traffic.keep(partial(connect, national.cluster, vhost), traffic.dispatch)
         for client, vhost in VHOST_OF.items():
-            traffic.keep(partial(connect, tls_cluster, vhost, client, address.port), partial(traffic.read, client))
+            traffic.keep(
+                partial(connect, tls_cluster, vhost, client, address.port),
+                partial(traffic.read, client),
+            )
         for sender, recipient in ((FIRST, SECOND), (SECOND, FIRST), (DIRECT, SDIS)):
             at_the_address = partial(connect, tls_cluster, VHOST_OF[sender], sender, address.port)
-            traffic.keep(at_the_address, partial(traffic.send, sender, recipient, "hubsante", sender))
-        traffic.keep(partial(connect, nexsis.cluster, FAR_VHOST), partial(traffic.send, SDIS, DIRECT, "", FAR_QUEUE))
+            traffic.keep(
+                at_the_address, partial(traffic.send, sender, recipient, "hubsante", sender)
+            )
+        traffic.keep(
+            partial(connect, nexsis.cluster, FAR_VHOST),
+            partial(traffic.send, SDIS, DIRECT, "", FAR_QUEUE),
+        )
         traffic.longest_pauses_seconds(0.0)
 
         began = time.monotonic()
@@ -266,7 +332,9 @@ def test_the_switch_from_the_national_hub_and_the_way_back_lose_no_message(
         allow_publishing(national)
         address.target = national.cluster.amqp_port
         address.cut()
-        national.management.put("parameters", "shovel", RC, "nexsis", body={"value": national_shovel})
+        national.management.put(
+            "parameters", "shovel", RC, "nexsis", body={"value": national_shovel}
+        )
         print("pauses of the way back, in seconds:", traffic.longest_pauses_seconds(began))
 
         traffic.is_sending = False

@@ -1,5 +1,7 @@
 """A hub of release 2.0 gets a dispatch queue for each client, without loss and in order
-(docs/delivery.md#upgrade-from-20). The tests give the broker the queues and the directory that 2.0 would have left."""
+(docs/delivery.md#upgrade-from-20). The tests give the broker the queues and the directory that 2.0
+would have left.
+"""
 
 import json
 from collections.abc import Callable
@@ -25,16 +27,25 @@ RATE = 100.0
 
 
 def make_as_release_2_0(hub: Hub) -> None:
-    """Replace the clients' dispatch queues by two shared ones, and write the directory as 2.0 did."""
+    """Replace the clients' dispatch queues by two shared ones, and write the directory as 2.0
+    did."""
     config, api, vhost = hub.bench.config, hub.bench.api, hub.vhost
     changes: list[operations.Operation] = []
     for queue in SHARED_QUEUES:
-        api.put("queues", vhost, queue, body={"durable": True, "arguments": Queue(queue, single_active=True).arguments})
+        api.put(
+            "queues",
+            vhost,
+            queue,
+            body={"durable": True, "arguments": Queue(queue, single_active=True).arguments},
+        )
         changes.append(operations.Bind(vhost, Binding(names.SHARD_EXCHANGE, queue, queue)))
     for number, client in enumerate(hub.clients):
         changes.append(operations.DeleteQueue(vhost, client.dispatch_queue))
         queue = SHARED_QUEUES[number % len(SHARED_QUEUES)]
-        changes += [operations.Bind(vhost, Binding(names.ENTRANCE, queue, key)) for key in client.publish_keys]
+        changes += [
+            operations.Bind(vhost, Binding(names.ENTRANCE, queue, key))
+            for key in client.publish_keys
+        ]
     for change in changes:
         change.perform(api, config)
 
@@ -46,9 +57,15 @@ def make_as_release_2_0(hub: Hub) -> None:
     api.delete("queues", vhost, names.CASES_COPY)
     cluster = hub.cluster
     with Amqp(
-        cluster.address, cluster.amqp_port, config.hub.vhost, cluster.admin_user, cluster.admin_password
+        cluster.address,
+        cluster.amqp_port,
+        config.hub.vhost,
+        cluster.admin_user,
+        cluster.admin_password,
     ) as admin:
-        admin.publish("", names.DIRECTORY, json.dumps(version).encode(), Properties(delivery_mode=2))
+        admin.publish(
+            "", names.DIRECTORY, json.dumps(version).encode(), Properties(delivery_mode=2)
+        )
         assert admin.confirm()
     file = config.directory.file
     file.write_text(f"shards = {len(SHARED_QUEUES)}\n{file.read_text()}")
@@ -72,7 +89,9 @@ def assert_all_arrived_once_and_in_order(verdict: LedgerResult) -> None:
     assert (verdict.delivered, verdict.resent) == (verdict.confirmed, 0), verdict
 
 
-def test_an_upgrade_under_traffic_delivers_every_message_once_and_in_order(make_hub: Callable[..., Hub]) -> None:
+def test_an_upgrade_under_traffic_delivers_every_message_once_and_in_order(
+    make_hub: Callable[..., Hub],
+) -> None:
     hub = make_hub(CLIENTS)
     make_as_release_2_0(hub)
     hub.start()
@@ -115,7 +134,9 @@ def test_an_upgrade_without_routers_delivers_older_and_retried_messages_when_the
 
     hub.start()
     assert [each.body for each in recipient.take_many("message", 100)] == older + newer
-    wait_until("a later apply deletes the shared queues", lambda: upgrade(hub) and not shared_queues(hub))
+    wait_until(
+        "a later apply deletes the shared queues", lambda: upgrade(hub) and not shared_queues(hub)
+    )
 
     retried = encoded(sender.message(recipient))
     properties = Properties("application/json", delivery_mode=2, headers={names.HEADER_CLIENT: A})

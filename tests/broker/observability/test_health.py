@@ -57,7 +57,9 @@ def test_the_health_endpoint_and_command_report_up_and_list_every_component(hub:
     """The router cannot read the administrator's password."""
     wait_up(hub)
     assert hub.get("/health")[0] == 200
-    wait_until("the directory's pack is checked", lambda: report(hub)["parts"][-1]["kind"] == "pack")
+    wait_until(
+        "the directory's pack is checked", lambda: report(hub)["parts"][-1]["kind"] == "pack"
+    )
     kinds = [part["kind"] for part in report(hub)["parts"]]
     assert kinds == [
         "hub",
@@ -77,7 +79,10 @@ def test_the_health_endpoint_and_command_report_up_and_list_every_component(hub:
     done = hub.hubex("health", "--config", str(hub.config))
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stdout.splitlines()[0] == "UP" and len(done.stdout.splitlines()) == 14
-    assert json.loads(hub.hubex("health", "--json", "--config", str(hub.config)).stdout)["health"] == "UP"
+    assert (
+        json.loads(hub.hubex("health", "--json", "--config", str(hub.config)).stdout)["health"]
+        == "UP"
+    )
 
 
 def test_the_monitoring_user_reads_no_message_and_changes_no_queue_or_policy(hub: Hub) -> None:
@@ -85,20 +90,29 @@ def test_the_monitoring_user_reads_no_message_and_changes_no_queue_or_policy(hub
     assert api is not None
     with pytest.raises(Unauthorized):
         api.post(
-            "queues", hub.vhost, inbox, "get", body={"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"}
+            "queues",
+            hub.vhost,
+            inbox,
+            "get",
+            body={"count": 1, "ackmode": "ack_requeue_true", "encoding": "auto"},
         )
     for path in (("queues", hub.vhost, inbox, "contents"), ("policies", hub.vhost, "hub-inbox")):
         with pytest.raises(Unauthorized):
             api.delete(*path)
 
 
-def test_client_consumers_with_forged_worker_tags_are_not_listed_as_router_replicas(hub: Hub) -> None:
+def test_client_consumers_with_forged_worker_tags_are_not_listed_as_router_replicas(
+    hub: Hub,
+) -> None:
     config, inbox = load_config(hub.config, {}), f"{A}.in.info"
     monitor = monitor_of(config)
     assert monitor is not None
     with closing(hub.another_party(A)) as poser:
         poser.amqp.consume(inbox, consumer_tag="hubex.ghost-00000000-0.x")
-        wait_until("it is listed", lambda: any(each.queue.name == inbox for each in monitor.consumers(hub.vhost)))
+        wait_until(
+            "it is listed",
+            lambda: any(each.queue.name == inbox for each in monitor.consumers(hub.vhost)),
+        )
         reader = BrokerReader(config, monitor, "", lambda: Layout(vhosts=hub.vhosts))
         reader.check()
         (replica,) = [part for part in reader.parts() if part.kind is PartKind.REPLICA]
@@ -119,23 +133,33 @@ def test_health_shows_the_state_that_a_watch_reports_until_its_connection_closes
             "clock": ("DEGRADED", "the watch's clock is 3600 s behind the broker's"),
         }
         watch.consume(DIRECTORY, consumer_tag=WatchState("far/1", True, number=1).tag())
-        wait_until("it has caught up", lambda: said() == {"watch": ("UP", "far/1 is active, 0 s behind")})
+        wait_until(
+            "it has caught up", lambda: said() == {"watch": ("UP", "far/1 is active, 0 s behind")}
+        )
     wait_until("it is gone", lambda: not said())
 
 
-def test_the_monitor_reads_the_brokers_clock_and_every_message_inbox(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_monitor_reads_the_brokers_clock_and_every_message_inbox(
+    hub: Hub, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monitor, now = monitor_of(load_config(hub.config, {})), time.time
     assert monitor is not None and monitor.clock_ahead_seconds() == 0
     with monkeypatch.context() as patch:
         patch.setattr(time, "time", lambda: now() - 3600)
         assert monitor.clock_ahead_seconds() == pytest.approx(-3600, abs=5)
     monkeypatch.setattr("router.broker.monitor.PAGE_SIZE", 2)
-    assert [each.name for each in monitor.inboxes(hub.vhost)] == sorted(each.inbox("message") for each in CLIENTS)
+    assert [each.name for each in monitor.inboxes(hub.vhost)] == sorted(
+        each.inbox("message") for each in CLIENTS
+    )
     a, s = hub.party(A), hub.party(S)
 
     def figures() -> list[tuple[int | None, int]]:
         inboxes = monitor.inboxes(hub.vhost)
-        return [(each.messages, each.message_stats.ack) for each in inboxes if each.name == a.inbox("message")]
+        return [
+            (each.messages, each.message_stats.ack)
+            for each in inboxes
+            if each.name == a.inbox("message")
+        ]
 
     sent = s.send(s.message(a))
     wait_until("the message is counted", lambda: figures() == [(1, 0)])
@@ -151,10 +175,17 @@ def test_health_names_a_consumer_that_never_acks_until_its_connection_is_closed(
     hub.admin.consume(queue)
     sent = s.send(s.message(a))
     hub.start()
-    why = wait_until("it is named", lambda: [why for why in report(hub)["why"] if "stands still" in why], 90)
-    holder = rf"a foreign consumer \(user {hub.cluster.admin_user}, connection (.+), node {hub.cluster.nodes[0].name}\)"
+    why = wait_until(
+        "it is named", lambda: [why for why in report(hub)["why"] if "stands still" in why], 90
+    )
+    holder = (
+        rf"a foreign consumer \(user {hub.cluster.admin_user}, connection (.+), "
+        rf"node {hub.cluster.nodes[0].name}\)"
+    )
     found = re.fullmatch(
-        rf"queues health: {queue} stands still: 1 waiting, none settled for \d+ s, held by ({holder})", *why
+        rf"queues health: {queue} stands still: 1 waiting, none settled for \d+ s, "
+        rf"held by ({holder})",
+        *why,
     )
     assert found and report(hub)["health"] == "DEGRADED", why
     assert hub.metric("hubex_health", kind="queues", name=hub.vhost) == 1
@@ -169,7 +200,10 @@ def test_health_names_a_consumer_that_never_acks_until_its_connection_is_closed(
 
 def test_health_is_degraded_while_the_unreadable_queue_holds_messages(hub: Hub) -> None:
     hub.admin.publish(UNREADABLE, "", b"", Properties(delivery_mode=2))
-    wait_until("it is said", lambda: any(f"{UNREADABLE} holds messages" in why for why in report(hub)["why"]))
+    wait_until(
+        "it is said",
+        lambda: any(f"{UNREADABLE} holds messages" in why for why in report(hub)["why"]),
+    )
     hub.admin.call("queue_purge", queue=UNREADABLE)
     wait_up(hub)
 
@@ -181,7 +215,9 @@ def test_health_reports_up_on_a_broker_with_tls(tls_cluster: LocalCluster, tmp_p
         wait_up(hub)
         assert hub.get("/health")[0] == 200
         done = hub.hubex("health", "--config", str(hub.config))
-        assert (done.returncode, done.stdout.splitlines()[0]) == (0, "UP"), done.stdout + done.stderr
+        assert (done.returncode, done.stdout.splitlines()[0]) == (0, "UP"), (
+            done.stdout + done.stderr
+        )
         assert hub.stop() == 0
     hub.remove()
 
@@ -192,10 +228,15 @@ def test_health_and_commands_name_an_operator_policy_that_would_lose_messages(hu
     hub.management.put("operator-policies", hub.vhost, "housekeeping", body=policy)
     try:
         sets = "operator policy housekeeping"
-        wait_until("it is DEGRADED", lambda: any(sets in why and "expires" in why for why in report(hub)["why"]))
+        wait_until(
+            "it is DEGRADED",
+            lambda: any(sets in why and "expires" in why for why in report(hub)["why"]),
+        )
         for command in ("plan", "apply"):
             done = hub.hubex("topology", command, "--config", str(hub.config))
-            assert done.returncode == 2 and f"{sets}: sets expires=86400000 for" in done.stderr, done
+            assert done.returncode == 2 and f"{sets}: sets expires=86400000 for" in done.stderr, (
+                done
+            )
         done = hub.hubex("clients", "block", S, "--config", str(hub.config))
         assert done.returncode == 0, "to shut a client out waits for nobody"
     finally:
@@ -204,7 +245,9 @@ def test_health_and_commands_name_an_operator_policy_that_would_lose_messages(hu
     wait_up(hub)
 
 
-def test_health_still_names_a_policy_after_it_has_deleted_an_inbox(cluster: LocalCluster, tmp_path: Path) -> None:
+def test_health_still_names_a_policy_after_it_has_deleted_an_inbox(
+    cluster: LocalCluster, tmp_path: Path
+) -> None:
     with Hub(cluster, tmp_path, CLIENTS, vhost="health-gone") as hub:
         hub.apply()
         inbox, api = f"{A}.in.message", hub.management
@@ -213,14 +256,22 @@ def test_health_still_names_a_policy_after_it_has_deleted_an_inbox(cluster: Loca
         reader = BrokerReader(config, monitor_of(config), "", lambda: Layout(vhosts=hub.vhosts))
         reader.check()
         api.put("operator-policies", hub.vhost, "one", body=policy)
-        wait_until("the inbox is gone", lambda: inbox not in {queue["name"] for queue in api.get("queues", hub.vhost)})
+        wait_until(
+            "the inbox is gone",
+            lambda: inbox not in {queue["name"] for queue in api.get("queues", hub.vhost)},
+        )
         reader.check()
         (part,) = [part for part in reader.parts() if part.kind is PartKind.POLICIES]
-        assert part.health is Health.DEGRADED and f"operator policy one sets expires=100 for {inbox}:" in part.why
+        assert (
+            part.health is Health.DEGRADED
+            and f"operator policy one sets expires=100 for {inbox}:" in part.why
+        )
         hub.bench.remove()  # not `hub.remove`: its clients are users of the other tests
 
 
-def test_health_lists_a_second_router_replica_and_is_degraded_when_it_stops(hub: Hub, tmp_path: Path) -> None:
+def test_health_lists_a_second_router_replica_and_is_degraded_when_it_stops(
+    hub: Hub, tmp_path: Path
+) -> None:
     """Elsewhere is another supervisor here: what it is called by is its machine."""
     machine = socket.gethostname().partition(".")[0]
     port = free_port()
@@ -228,38 +279,60 @@ def test_health_lists_a_second_router_replica_and_is_degraded_when_it_stops(hub:
     other.http_port = port
 
     def elsewhere(of: Hub) -> tuple[str, str] | None:
-        found = [p for p in report(of)["parts"] if p["kind"] == "replica" and not p["name"].startswith("worker ")]
+        found = [
+            p
+            for p in report(of)["parts"]
+            if p["kind"] == "replica" and not p["name"].startswith("worker ")
+        ]
         assert all(part["name"].startswith(machine) for part in found), found
         return (found[0]["health"], found[0]["why"]) if found else None
 
     with other:
         other.start()
-        wait_until("each sees the other", lambda: {elsewhere(hub), elsewhere(other)} == {("UP", "2 of 2 workers read")})
+        wait_until(
+            "each sees the other",
+            lambda: {elsewhere(hub), elsewhere(other)} == {("UP", "2 of 2 workers read")},
+        )
         assert report(hub)["health"] == "UP"
-    gone = wait_until("it is missed", lambda: found if (found := elsewhere(hub)) and found[0] == "DOWN" else None)
+    gone = wait_until(
+        "it is missed", lambda: found if (found := elsewhere(hub)) and found[0] == "DOWN" else None
+    )
     assert gone[1].startswith("none of its workers has read anything for ")
     assert report(hub)["health"] == "DEGRADED" and hub.get("/health")[0] == 200
     hub.stop()
     hub.start()  # which remembers nobody
 
 
-def test_health_is_degraded_with_a_reason_when_the_monitoring_login_is_refused(hub: Hub, tmp_path: Path) -> None:
+def test_health_is_degraded_with_a_reason_when_the_monitoring_login_is_refused(
+    hub: Hub, tmp_path: Path
+) -> None:
     """The management API is only asked; messages pass without it."""
     other = Hub(
-        hub.cluster, tmp_path, CLIENTS, vhost="health", monitor={"password_file": secret_file(tmp_path, "wrong")}
+        hub.cluster,
+        tmp_path,
+        CLIENTS,
+        vhost="health",
+        monitor={"password_file": secret_file(tmp_path, "wrong")},
     )
     hub.stop()
     try:
         with other:
             other.start()
-            found = wait_until("it is degraded", lambda: r if (r := report(other))["health"] == "DEGRADED" else None)
+            found = wait_until(
+                "it is degraded",
+                lambda: r if (r := report(other))["health"] == "DEGRADED" else None,
+            )
             assert other.get("/health")[0] == 200, "messages pass: no platform shall restart it"
             (node,) = [part for part in found["parts"] if part["kind"] == "broker node"]
             assert node["why"].startswith("not known: the management API refuses user")
             assert other.hubex("health", "--config", str(other.config)).returncode == 0
             assert other.stop() == 0
         silent = hub.hubex("health", "--config", str(hub.config))
-        assert silent.returncode == 1 and silent.stdout.startswith("DOWN\n") and "no answer at" in silent.stdout
+        assert (
+            silent.returncode == 1
+            and silent.stdout.startswith("DOWN\n")
+            and "no answer at" in silent.stdout
+        )
     finally:
         hub.start()
 

@@ -35,7 +35,8 @@ def confirm(parties: list[Party]) -> None:
 
 
 class Run:
-    """Messages of three clients, one in ten of them to be refused, and one acknowledgement for every fourth."""
+    """Messages of three clients, one in ten of them to be refused, and one acknowledgement for
+    every fourth."""
 
     def __init__(self, hub: Hub, messages: int) -> None:
         self.hub, self.ledger = hub, Ledger()
@@ -58,10 +59,14 @@ class Run:
         way = (number // 10) % 3 if number % 10 == 9 else -1
         identifier = f"{sender.id}_{number}"
         to = "fr.health.nowhere" if way == 0 else recipient.id
-        body: Body = sender.message(to, kind, identifier=identifier, expires_in_seconds=-60.0 if way == 1 else 3600.0)
+        body: Body = sender.message(
+            to, kind, identifier=identifier, expires_in_seconds=-60.0 if way == 1 else 3600.0
+        )
         if way == 2:
             del inner(body)["sentAt"]
-        payload = sender.publish(encoded(body), key=sender.key("ack" if kind == "Ack" else "message"))
+        payload = sender.publish(
+            encoded(body), key=sender.key("ack" if kind == "Ack" else "message")
+        )
         outcome = "forwarded" if way < 0 else "refused"
         inbox = recipient.inbox("ack" if kind == "Ack" else "message")
         self.ledger.published(sender.id, number, inbox if way < 0 else REFUSED, zlib.crc32(payload))
@@ -75,12 +80,19 @@ class Run:
             party = self.hub.party(client.id)
             for kind in ("message", "ack", "info"):
                 inbox = party.inbox(kind)
-                for arrived in party.take_many(kind, self.arriving[inbox]) if self.arriving[inbox] else ():
+                for arrived in (
+                    party.take_many(kind, self.arriving[inbox]) if self.arriving[inbox] else ()
+                ):
                     body = json.loads(arrived.body)
                     if kind == "info":
                         error = error_of(body)
                         sender, _, number = error["referencedDistributionID"].rpartition("_")
-                        self.ledger.reported(sender, int(number), error["errorCode"]["statusCode"], is_marked(arrived))
+                        self.ledger.reported(
+                            sender,
+                            int(number),
+                            error["errorCode"]["statusCode"],
+                            is_marked(arrived),
+                        )
                     else:
                         sender, _, number = body["distributionID"].rpartition("_")
                         digest = zlib.crc32(arrived.body)
@@ -110,7 +122,10 @@ def log_agrees(hub: Hub, run: Run, verdict: LedgerResult) -> None:
     wait_until("every line is written", lambda: count_outcomes() == verdict.published)
     lines = [line for line in hub.events() if line["event"] != "notice"]
     assert {line["vhost"] for line in lines} == {hub.vhost}
-    seen = {event: [line for line in lines if line["event"] == event] for event in {line["event"] for line in lines}}
+    seen = {
+        event: [line for line in lines if line["event"] == event]
+        for event in {line["event"] for line in lines}
+    }
     forwarded_at_once = sum("body_sha256" in line for line in seen["forwarded"])
     assert forwarded_at_once > 0
     assert {event: len(found) for event, found in seen.items()} == {
@@ -144,5 +159,7 @@ def metrics_agree(hub: Hub, run: Run, verdict: LedgerResult) -> None:
     for (sender, outcome), messages in run.by_sender.items():
         assert value("sender_messages_total", sender=sender, outcome=outcome) == messages
     assert value("sender_messages_total") == value("use_case_messages_total") == verdict.published
-    assert value("sender_messages_total", editor="essai") == sum(n for (s, _), n in run.by_sender.items() if s == A)
+    assert value("sender_messages_total", editor="essai") == sum(
+        n for (s, _), n in run.by_sender.items() if s == A
+    )
     assert value("unsettled_inputs") == value("unconfirmed_outputs") == 0

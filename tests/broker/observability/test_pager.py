@@ -1,4 +1,5 @@
-"""Control rooms that fail reach the pager through a real Prometheus and Alertmanager, at the shipped times."""
+"""Control rooms that fail reach the pager through a real Prometheus and Alertmanager, at the
+shipped times."""
 
 import time
 from collections.abc import Callable
@@ -16,7 +17,10 @@ from tests.support.party import Party
 from tests.support.watch import Watch
 from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
-pytestmark = [needs_monitoring, pytest.mark.covers("deploy/prometheus", "deploy/alertmanager", "watch")]
+pytestmark = [
+    needs_monitoring,
+    pytest.mark.covers("deploy/prometheus", "deploy/alertmanager", "watch"),
+]
 VHOST: Final = "pager"
 CASES: Final = 3
 PAGED_WITHIN_SECONDS: Final = 300
@@ -28,7 +32,10 @@ FAULTS: Final[dict[str, tuple[Callable[[Party], object], Reason, str]]] = {
         "is connected and does not read its messages",
     ),
     "mute": (
-        lambda party: (party.take_many("message", CASES), party.amqp.consume(party.inbox("message"))),
+        lambda party: (
+            party.take_many("message", CASES),
+            party.amqp.consume(party.inbox("message")),
+        ),
         Reason.NOT_ACKNOWLEDGING,
         "is connected and does not acknowledge its messages",
     ),
@@ -38,7 +45,11 @@ PHONES: Final = {name: f"02 33 00 00 1{number}" for number, name in enumerate(FA
 
 
 def client(name: str, is_test: bool) -> Client:
-    return Client(f"fr.health.{'test' if is_test else 'samu'}-{name}", test=is_test, phone=PHONES.get(name, ""))
+    return Client(
+        f"fr.health.{'test' if is_test else 'samu'}-{name}",
+        test=is_test,
+        phone=PHONES.get(name, ""),
+    )
 
 
 def test_failing_real_clients_trigger_alerts_within_five_minutes_and_test_clients_do_not(
@@ -69,13 +80,21 @@ def test_failing_real_clients_trigger_alerts_within_five_minutes_and_test_client
 
             for name, (_, reason, words) in FAULTS.items():
                 real = client(name, False)
-                page = told.wait("pager", "HubClientWaiting", "firing", PAGED_WITHIN_SECONDS, client=real.id)
+                page = told.wait(
+                    "pager", "HubClientWaiting", "firing", PAGED_WITHIN_SECONDS, client=real.id
+                )
                 text, seconds = page["annotations"]["summary"], page["at"] - began
                 print(f"paged after {seconds:.0f} s: {text}")
-                assert text == f"{real.id} {words}: {CASES} messages wait on {VHOST}. Telephone: {real.phone}"
+                assert text == (
+                    f"{real.id} {words}: {CASES} messages wait on {VHOST}. Telephone: {real.phone}"
+                )
                 assert seconds < PAGED_WITHIN_SECONDS
                 assert watch.wait_verdict(client(name, True).id, reason).waiting == CASES
 
             pages = [each for each in told.alerts if each["receiver"] == "pager"]
             print("all that paged:", sorted({each["labels"]["alertname"] for each in pages}))
-            assert [each for each in pages if "fr.health.test-" in str(each) or each["status"] != "firing"] == []
+            assert [
+                each
+                for each in pages
+                if "fr.health.test-" in str(each) or each["status"] != "firing"
+            ] == []

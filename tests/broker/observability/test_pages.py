@@ -1,4 +1,5 @@
-"""A real Prometheus and Alertmanager page by webhook and mail, with the runbook's link, and say when it is over."""
+"""A real Prometheus and Alertmanager page by webhook and mail, with the runbook's link, and say
+when it is over."""
 
 import os
 import signal
@@ -20,7 +21,9 @@ from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load, needs_monito
 
 pytestmark = [
     needs_monitoring,
-    pytest.mark.covers("deploy/prometheus", "deploy/alertmanager", "router/observe", "router/status"),
+    pytest.mark.covers(
+        "deploy/prometheus", "deploy/alertmanager", "router/observe", "router/status"
+    ),
 ]
 RUNBOOKS = load(PROMETHEUS / "prometheus.yml")["global"]["external_labels"]["runbooks"]
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
@@ -40,7 +43,9 @@ def receivers(hub: Hub, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Re
     folder = tmp_path_factory.mktemp("monitoring")
     with (
         Watch(hub) as watch,
-        monitoring(folder, hub.http_port, hub.cluster.ports.prometheus, watch_port=watch.port) as running,
+        monitoring(
+            folder, hub.http_port, hub.cluster.ports.prometheus, watch_port=watch.port
+        ) as running,
     ):
         watch.start()
         running.wait("watchdog", "Watchdog", "firing")
@@ -55,7 +60,9 @@ def check(alert: Alert, name: str, severity: str, **labels: str) -> None:
     assert all(value in alert["annotations"]["summary"] for value in labels.values())
 
 
-def test_a_stopped_recipient_fires_an_alert_that_resolves_once_it_reads_again(hub: Hub, receivers: Receivers) -> None:
+def test_a_stopped_recipient_fires_an_alert_that_resolves_once_it_reads_again(
+    hub: Hub, receivers: Receivers
+) -> None:
     name, a, s = "HubClientWaiting", hub.party(A), hub.party(S)
     s.amqp.consume(s.inbox("message"))
     s.close()  # it was there, and is gone
@@ -67,13 +74,20 @@ def test_a_stopped_recipient_fires_an_alert_that_resolves_once_it_reads_again(hu
     receivers.wait("pager", name, "resolved", client=S)
 
 
-def test_a_parked_message_fires_an_alert_with_a_runbook_link(hub: Hub, receivers: Receivers) -> None:
+def test_a_parked_message_fires_an_alert_with_a_runbook_link(
+    hub: Hub, receivers: Receivers
+) -> None:
     a = hub.party(A)
     persistent = Properties(content_type="application/json", delivery_mode=2)
     hub.admin.publish("hubsante", "fr.fire.nobody.out.message", encoded(a.message(A)), persistent)
     assert hub.admin.confirm()
     for receiver, name in (("hub", "HubMessageParked"), ("partners", "HubUnknownKey")):
-        check(receivers.wait(receiver, name, "firing", vhost=hub.vhost), name, "warning", vhost=hub.vhost)
+        check(
+            receivers.wait(receiver, name, "firing", vhost=hub.vhost),
+            name,
+            "warning",
+            vhost=hub.vhost,
+        )
     mail = receivers.wait_mail("exploitation@hub.example", "HubMessageParked")
     assert f"{RUNBOOKS}#hubmessageparked" in mail
     listed = hub.hubex("parked", "list", "--config", str(hub.config)).stdout

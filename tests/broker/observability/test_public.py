@@ -1,4 +1,5 @@
-"""`hubex ihm` serves the annuaire and the national /health to anybody, on a hub without a watch or played clients."""
+"""`hubex ihm` serves the annuaire and the national /health to anybody, on a hub without a watch or
+played clients."""
 
 import json
 import signal
@@ -25,7 +26,9 @@ SAMU, NEXSIS, TRIAL = "fr.health.samu76A", "fr.health.fire", "fr.health.trial"
 PHONE, EDITOR = "02 35 00 00 15", "an-editor"
 CLIENTS = (
     Client(SAMU, EDITOR, phone=PHONE, vhosts=(VHOST,)),
-    Client(NEXSIS, naming=Naming.FLAT, force="fr.fire", speaks_for=("fr.fire",), vhosts=(FIRE_VHOST,)),
+    Client(
+        NEXSIS, naming=Naming.FLAT, force="fr.fire", speaks_for=("fr.fire",), vhosts=(FIRE_VHOST,)
+    ),
     Client(TRIAL, test=True, vhosts=(VHOST,)),
 )
 LOGIN = {"issuer": "https://id.invalid", "operator_groups": ["operators"]}
@@ -35,7 +38,14 @@ ELSEWHERE = {"Origin": "https://editor.example"}
 @pytest.fixture(scope="module")
 def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     fire = [{"name": FIRE_VHOST, "pack": "v3", "perimeter": FIRE}]
-    with Hub(cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=VHOST, other_vhosts=fire, login=LOGIN) as hub:
+    with Hub(
+        cluster,
+        tmp_path_factory.mktemp("hub"),
+        CLIENTS,
+        vhost=VHOST,
+        other_vhosts=fire,
+        login=LOGIN,
+    ) as hub:
         made = Site(hub)
         try:
             made.start("ihm")
@@ -52,10 +62,15 @@ def running(site: Site) -> Site:
     return site
 
 
-def ask(site: Site, path: str, headers: dict[str, str] = ELSEWHERE, method: str = "GET") -> tuple[int, str, Message]:
-    """Ask as another site's script does, without a login. No answer may have anything that is not public."""
+def ask(
+    site: Site, path: str, headers: dict[str, str] = ELSEWHERE, method: str = "GET"
+) -> tuple[int, str, Message]:
+    """Ask as another site's script does, without a login. No answer may have anything that is not
+    public."""
     try:
-        answer = opener().open(Request(site.url + path, headers=headers, method=method), timeout=PATIENCE_SECONDS)
+        answer = opener().open(
+            Request(site.url + path, headers=headers, method=method), timeout=PATIENCE_SECONDS
+        )
     except urllib.error.HTTPError as error:
         answer = error
     with answer:
@@ -74,7 +89,9 @@ def leaves(node: dict[str, Any], path: str = "") -> dict[str, str]:
     """Return each status by its path. /health has no other value."""
     assert node.get("status", "UP") in ("UP", "DEGRADED", "DOWN", "UNKNOWN")
     below = (leaves(value, f"{path}/{key}") for key, value in node.items() if key != "status")
-    return ({path or "/": node["status"]} if "status" in node else {}) | {k: v for d in below for k, v in d.items()}
+    return ({path or "/": node["status"]} if "status" in node else {}) | {
+        k: v for d in below for k, v in d.items()
+    }
 
 
 def wait_health(site: Site, is_right: Callable[[dict[str, str]], bool]) -> dict[str, str]:
@@ -93,7 +110,10 @@ def wait_health(site: Site, is_right: Callable[[dict[str, str]], bool]) -> dict[
 
 
 def test_the_public_client_directory_returns_503_until_a_directory_is_applied(site: Site) -> None:
-    assert [ask(site, path)[0] for path in ("/annuaire/api/clients", "/annuaire/health")] == [503, 503]
+    assert [ask(site, path)[0] for path in ("/annuaire/api/clients", "/annuaire/health")] == [
+        503,
+        503,
+    ]
     assert read(site, "/health")["status"] == "DOWN"
 
 
@@ -104,30 +124,52 @@ def test_the_public_client_directory_follows_the_applied_directory(running: Site
     wait_until("the directory is read", lambda: ask(running, "/annuaire/health")[0] == 200)
     assert read(running, "/annuaire/health") == {"status": "UP", "service": "SAMU Hub Annuaire"}
     assert (listed(), listed("/15-15"), listed("/15-nexsis")) == ([SAMU], [SAMU], [])
-    listings = Listing("fr.fire.sdis76", "SDIS 76", "SDIS", ("15-nexsis",)), Listing(TRIAL, perimeters=("15-15",))
+    listings = (
+        Listing("fr.fire.sdis76", "SDIS 76", "SDIS", ("15-nexsis",)),
+        Listing(TRIAL, perimeters=("15-15",)),
+    )
     write_directory(running.hub.folder / "clients.toml", CLIENTS, listings=listings)
     running.hub.apply()
     wait_until("the listing is published", lambda: listed() == ["fr.fire.sdis76"])
     assert (listed("/15-15"), listed("/15-nexsis")) == ([], ["fr.fire.sdis76"])
     status, text, _ = ask(running, "/annuaire/api/clients/15-18")
     valid = ["15-15", "15-cap", "15-portail", "15-cnr114", "15-nexsis", "15-smur", "15-gps"]
-    assert (status, json.loads(text)) == (400, {"error": "Invalid perimeter", "valid_perimeters": valid})
+    assert (status, json.loads(text)) == (
+        400,
+        {"error": "Invalid perimeter", "valid_perimeters": valid},
+    )
 
 
-def test_anonymous_access_covers_the_public_api_but_no_operator_or_internal_path(running: Site) -> None:
+def test_anonymous_access_covers_the_public_api_but_no_operator_or_internal_path(
+    running: Site,
+) -> None:
     page = ask(running, "/annuaire/api/specs")[2]["Location"]
     assert 'href="/annuaire/api/specs/openapi.json"' in ask(running, page)[1]
     assert "/annuaire/api/clients" in read(running, "/annuaire/api/specs/openapi.json")["paths"]
-    preflight = ELSEWHERE | {"Access-Control-Request-Method": "GET", "Access-Control-Request-Headers": "x-own"}
+    preflight = ELSEWHERE | {
+        "Access-Control-Request-Method": "GET",
+        "Access-Control-Request-Headers": "x-own",
+    }
     status, _, headers = ask(running, "/annuaire/api/clients", preflight, "OPTIONS")
     assert (status, headers["Access-Control-Allow-Headers"]) == (200, "x-own")
-    assert [ask(running, path)[0] for path in ("/api/overview", "/annuaire/../api/overview")] == [403, 404]
-    assert [ask(running, path, {})[0] for path in ("/api/overview", "/internal/clients")] == [401, 404]
+    assert [ask(running, path)[0] for path in ("/api/overview", "/annuaire/../api/overview")] == [
+        403,
+        404,
+    ]
+    assert [ask(running, path, {})[0] for path in ("/api/overview", "/internal/clients")] == [
+        401,
+        404,
+    ]
 
 
-def test_public_health_follows_the_fire_service_consumers_while_the_overall_status_stays_up(running: Site) -> None:
+def test_public_health_follows_the_fire_service_consumers_while_the_overall_status_stays_up(
+    running: Site,
+) -> None:
     def wait_ways(*expected: str) -> None:
-        ways = [f"/perimeters/15-18/fire_connections/{way}" for way in ("fire_to_health", "health_to_fire")]
+        ways = [
+            f"/perimeters/15-18/fire_connections/{way}"
+            for way in ("fire_to_health", "health_to_fire")
+        ]
         wait_health(running, lambda found: (found["/"], *map(found.get, ways)) == ("UP", *expected))
 
     wait_ways("DOWN", "DOWN")
@@ -140,10 +182,14 @@ def test_public_health_follows_the_fire_service_consumers_while_the_overall_stat
     wait_ways("DOWN", "DOWN")
 
 
-def test_public_health_goes_down_without_router_or_broker_while_the_client_list_is_still_served(running: Site) -> None:
+def test_public_health_goes_down_without_router_or_broker_while_the_client_list_is_still_served(
+    running: Site,
+) -> None:
     before = read(running, "/annuaire/api/clients")
     running.hub.kill()
-    found = wait_health(running, lambda found: found["/"] == found["/technical/dispatcher"] == "DOWN")
+    found = wait_health(
+        running, lambda found: found["/"] == found["/technical/dispatcher"] == "DOWN"
+    )
     assert (found["/perimeters/15-15"], found["/technical/rabbitmq"]) == ("DOWN", "UP")
     (node,) = running.hub.cluster.nodes
     node.signal(signal.SIGSTOP)

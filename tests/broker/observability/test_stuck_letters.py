@@ -1,4 +1,5 @@
-"""A dead letter that finds no way to the hub is seen, in the management API of a real broker (`messages_dlx`)."""
+"""A dead letter that finds no way to the hub is seen, in the management API of a real broker
+(`messages_dlx`)."""
 
 from pathlib import Path
 
@@ -21,7 +22,9 @@ def test_a_dead_letter_stuck_in_the_broker_is_counted_as_long_as_it_waits(
     monkeypatch.setattr("router.process.periodic_checks.SLOW_PERIOD_SECONDS", 0.0)
     with Hub(cluster, tmp_path, (Client(A),), vhost="stuck") as hub, removed_afterwards(hub):
         hub.apply()
-        stuck = StuckDeadLetters(monitor_of(load_config(hub.config, {})), lambda: Layout(vhosts=hub.vhosts))
+        stuck = StuckDeadLetters(
+            monitor_of(load_config(hub.config, {})), lambda: Layout(vhosts=hub.vhosts)
+        )
 
         def seen() -> int | None:
             stuck.check()
@@ -29,7 +32,9 @@ def test_a_dead_letter_stuck_in_the_broker_is_counted_as_long_as_it_waits(
 
         assert seen() == 0
         hub.management.delete("exchanges", hub.vhost, names.DEAD_INBOX)
-        hub.admin.publish("", Client(A).inbox("message"), b"{}", Properties(delivery_mode=2, expiration="1"))
+        hub.admin.publish(
+            "", Client(A).inbox("message"), b"{}", Properties(delivery_mode=2, expiration="1")
+        )
         assert hub.admin.confirm()
         wait_until("the broker tells of it", lambda: seen() == 1)
         away = StuckDeadLetters(None, lambda: Layout(vhosts=hub.vhosts))

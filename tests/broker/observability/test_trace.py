@@ -42,7 +42,10 @@ def sent(hub: Hub) -> None:
     del inner(refused)["createCase"]["qualification"]
     s.send(refused)
     s.reported(300, f"{S}_{MESSAGES + 1}")
-    wait_until("the lines are written", lambda: len(hub.events("forwarded")) == 2 * MESSAGES and hub.events("refused"))
+    wait_until(
+        "the lines are written",
+        lambda: len(hub.events("forwarded")) == 2 * MESSAGES and hub.events("refused"),
+    )
 
 
 def traced(hub: Hub, identifier: str, *options: str) -> list[dict[str, Any]]:
@@ -52,19 +55,31 @@ def traced(hub: Hub, identifier: str, *options: str) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("number", [1, MESSAGES // 2, MESSAGES])
-def test_trace_finds_any_message_together_with_its_acknowledgement(hub: Hub, sent: None, number: int) -> None:
+def test_trace_finds_any_message_together_with_its_acknowledgement(
+    hub: Hub, sent: None, number: int
+) -> None:
     identifier = f"{S}_{number}"
     message, answer = traced(hub, identifier)
     assert message["distribution_id"] == identifier
     assert message["state"] == f"delivered and acknowledged ({answer['distribution_id']})"
-    assert [stage["what"] for stage in message["stages"]] == ["received and checked", "forwarded and confirmed"]
-    assert message["stages"][1]["queue"] == hub.party(A).inbox("message") and message["stages"][1]["duration_ms"] > 0
-    assert answer["about"] == identifier and answer["stages"][1]["queue"] == hub.party(S).inbox("ack")
+    assert [stage["what"] for stage in message["stages"]] == [
+        "received and checked",
+        "forwarded and confirmed",
+    ]
+    assert (
+        message["stages"][1]["queue"] == hub.party(A).inbox("message")
+        and message["stages"][1]["duration_ms"] > 0
+    )
+    assert answer["about"] == identifier and answer["stages"][1]["queue"] == hub.party(S).inbox(
+        "ack"
+    )
     by_case = traced(hub, message["case_id"])
     assert message in by_case and answer in by_case
 
 
-def test_trace_shows_the_cause_of_a_refusal_and_explains_an_unknown_id(hub: Hub, sent: None) -> None:
+def test_trace_shows_the_cause_of_a_refusal_and_explains_an_unknown_id(
+    hub: Hub, sent: None
+) -> None:
     (message,) = traced(hub, f"{S}_{MESSAGES + 1}")
     assert message["state"] == "refused 300 INVALID_MESSAGE"
     assert message["stages"][-1]["queue"] == hub.party(S).inbox("info")
@@ -84,7 +99,10 @@ def test_trace_shows_that_a_message_expired_in_its_inbox(hub: Hub, sent: None) -
     hub.wait_metric("hubex_dead_letters_total", 1, queue=a.inbox("message"))
     assert hub.metric("hubex_sender_messages_total", sender=S, outcome="dead_letter") == 1
     (message,) = traced(hub, late["distributionID"])
-    assert message["state"] == f"not delivered: expired in {a.inbox('message')}, its sender was told (500)"
+    assert (
+        message["state"]
+        == f"not delivered: expired in {a.inbox('message')}, its sender was told (500)"
+    )
     assert [stage["what"] for stage in message["stages"]][2:] == [
         "came back from its inbox",
         "refused, report confirmed",
@@ -93,13 +111,23 @@ def test_trace_shows_that_a_message_expired_in_its_inbox(hub: Hub, sent: None) -
 
 def test_trace_follow_fails_when_the_watch_is_not_running(hub: Hub, sent: None) -> None:
     done = hub.hubex("trace", f"{S}_1", "--follow", "--config", str(hub.config))
-    assert done.returncode == 2 and done.stdout == "" and "`hubex watch` does not answer" in done.stderr
+    assert (
+        done.returncode == 2
+        and done.stdout == ""
+        and "`hubex watch` does not answer" in done.stderr
+    )
 
 
 def test_the_hub_log_contains_no_payload_values(hub: Hub, sent: None) -> None:
     text = hub.log.read_bytes()
     assert len(read(text)) > 2 * MESSAGES
-    for value in ("Marché couvert", "Saint-Lô", "Chute de faible hauteur", "Accès difficile", "Cas d’essai"):
+    for value in (
+        "Marché couvert",
+        "Saint-Lô",
+        "Chute de faible hauteur",
+        "Accès difficile",
+        "Cas d’essai",
+    ):
         assert value.encode() not in text and json.dumps(value)[1:-1].encode() not in text
 
 

@@ -1,4 +1,5 @@
-"""`hubex watch` beside a real hub: what waits for its acknowledgement, through kills and restarts of the watch."""
+"""`hubex watch` beside a real hub: what waits for its acknowledgement, through kills and restarts
+of the watch."""
 
 import json
 import signal
@@ -31,7 +32,9 @@ def collector() -> Iterator[Collector]:
 
 
 @pytest.fixture(scope="module")
-def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory, collector: Collector) -> Iterator[Hub]:
+def hub(
+    cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory, collector: Collector
+) -> Iterator[Hub]:
     options: dict[str, Any] = {
         "vhost": "watched",
         "deadlines": [Deadline("RC-EDA", 3600)],
@@ -65,10 +68,13 @@ def acknowledge(hub: Hub, identifier: str) -> None:
     a.receives(s.send(s.message(a, kind="Ack", about=identifier)), "ack")
 
 
-def test_the_watch_keeps_track_of_unacknowledged_cases_across_kills_and_restarts(hub: Hub, watch: Watch) -> None:
+def test_the_watch_keeps_track_of_unacknowledged_cases_across_kills_and_restarts(
+    hub: Hub, watch: Watch
+) -> None:
     first = deliver(hub)
     a, third = hub.party(A), hub.party(FENCE)
-    a.receives(third.send(third.message(a, kind="Ack", about=first)), "ack")  # whose message it was not
+    # Whose message it was not.
+    a.receives(third.send(third.message(a, kind="Ack", about=first)), "ack")
     watch.wait_verdict(
         S, cases=1, messages=0
     )  # taken and settled by its recipient: in no inbox, and not acknowledged for all that
@@ -88,16 +94,24 @@ def test_the_watch_keeps_track_of_unacknowledged_cases_across_kills_and_restarts
     assert hub.metric("hubex_events_dropped_total") == 0
 
 
-def test_the_public_metrics_of_the_watch_name_only_clients_with_a_problem(hub: Hub, watch: Watch) -> None:
+def test_the_public_metrics_of_the_watch_name_only_clients_with_a_problem(
+    hub: Hub, watch: Watch
+) -> None:
     hub.party(FENCE).close()
     watch.wait_verdict(FENCE, Reason.NOT_CONNECTED)
     text = page(watch.port, "/metrics")[1]
     (series,) = (line for line in text.splitlines() if line.startswith("hubex_client_waiting{"))
-    assert f'client="{FENCE}"' in series and 'reason="not_connected"' in series and series.endswith(" 0.0")
+    assert (
+        f'client="{FENCE}"' in series
+        and 'reason="not_connected"' in series
+        and series.endswith(" 0.0")
+    )
     assert A not in text and S not in text and watch.is_active
 
 
-def test_the_watch_tracks_a_message_that_was_rejected_and_then_sent_again(hub: Hub, watch: Watch) -> None:
+def test_the_watch_tracks_a_message_that_was_rejected_and_then_sent_again(
+    hub: Hub, watch: Watch
+) -> None:
     a, fence = hub.party(A), hub.party(FENCE)
     body = fence.message(a)
     fence.send(body)
@@ -113,7 +127,9 @@ def test_the_watch_tracks_a_message_that_was_rejected_and_then_sent_again(hub: H
     watch.wait_verdict(A, cases=1)
 
 
-def test_trace_follow_uses_the_watch_even_when_elasticsearch_is_configured(hub: Hub, watch: Watch) -> None:
+def test_trace_follow_uses_the_watch_even_when_elasticsearch_is_configured(
+    hub: Hub, watch: Watch
+) -> None:
     identifier = deliver(hub)
     watch.wait_stored(identifier)
     arguments = ("trace", identifier, "--follow", "--json", "--config", str(hub.config))
@@ -126,7 +142,10 @@ def test_trace_follow_uses_the_watch_even_when_elasticsearch_is_configured(hub: 
             deliver(hub)  # a stranger, which is not shown
             acknowledge(hub, identifier)
             taken, forwarded = (json.loads(command.stdout.readline()) for _ in range(2))
-            assert (taken["what"], forwarded["queue"]) == ("received and checked", hub.party(A).inbox("ack"))
+            assert (taken["what"], forwarded["queue"]) == (
+                "received and checked",
+                hub.party(A).inbox("ack"),
+            )
             assert forwarded["duration_ms"] > 0 and "/worker-" in forwarded["replica"]
             command.send_signal(signal.SIGINT)
             assert command.wait(PATIENCE_SECONDS) == 130
@@ -138,9 +157,14 @@ def test_a_traceparent_header_is_forwarded_and_the_message_is_exported_as_a_span
 ) -> None:
     a, s = hub.party(A), hub.party(S)
     trace_id, parent_id = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
-    context = {"traceparent": f"00-{trace_id}-{parent_id}-01", "tracestate": "editor=00f067aa0ba902b7"}
+    context = {
+        "traceparent": f"00-{trace_id}-{parent_id}-01",
+        "tracestate": "editor=00f067aa0ba902b7",
+    }
     assert context.items() <= a.receives(s.send(s.message(a), headers=context)).headers.items()
-    (span,) = wait_until("its span", lambda: [span for span in collector.spans() if span.trace_id.hex() == trace_id])
+    (span,) = wait_until(
+        "its span", lambda: [span for span in collector.spans() if span.trace_id.hex() == trace_id]
+    )
     assert (span.name, span.parent_span_id.hex()) == ("hub forwarded", parent_id)
     assert "\nhubex_watch_spans_lost_total 0.0\n" in watch.get("/metrics")
 
@@ -155,22 +179,29 @@ def write_entries(hub: Hub, keys: Iterable[str], body: bytes = b"") -> None:
             assert amqp.confirm()
 
 
-def test_the_watch_reports_no_lost_events_when_the_stream_starts_a_new_segment(hub: Hub, watch: Watch) -> None:
+def test_the_watch_reports_no_lost_events_when_the_stream_starts_a_new_segment(
+    hub: Hub, watch: Watch
+) -> None:
     write_entries(hub, [f"{MARK}ballast"] * 20, bytes(SEGMENT_BYTES // 8))
     watch.wait_stored(deliver(hub))
     assert "events were lost" not in hub.output.read_text()
 
 
-def test_after_lost_events_the_watch_stops_waiting_for_messages_that_left_their_inbox(hub: Hub, watch: Watch) -> None:
+def test_after_lost_events_the_watch_stops_waiting_for_messages_that_left_their_inbox(
+    hub: Hub, watch: Watch
+) -> None:
     """It may have been acknowledged in the gap."""
     watch.wait_stored(deliver(hub))
     wait_until("a case waits", lambda: watch.wait_verdict(S).cases)
-    write_entries(hub, ("elsewhere/0.a:1:0:0", "elsewhere/0.a:3:0:0"))  # a worker whose second batch is missing
+    # A worker whose second batch is missing.
+    write_entries(hub, ("elsewhere/0.a:1:0:0", "elsewhere/0.a:3:0:0"))
     watch.wait_verdict(S, cases=0)
     assert "events were lost" in hub.output.read_text()
 
 
-def test_workers_buffer_events_until_their_deleted_stream_is_recreated(hub: Hub, watch: Watch) -> None:
+def test_workers_buffer_events_until_their_deleted_stream_is_recreated(
+    hub: Hub, watch: Watch
+) -> None:
     hub.management.delete("queues", load_config(hub.config, {}).hub.vhost, EVENTS)
     identifier = deliver(hub)
     hub.wait_event("forwarded", distribution_id=identifier)

@@ -1,4 +1,5 @@
-"""Two replicas and one watch: whoever asks is told the same of every message, whichever replica had it."""
+"""Two replicas and one watch: whoever asks is told the same of every message, whichever replica had
+it."""
 
 import json
 import tomllib
@@ -36,7 +37,11 @@ class Replica:
 
     def __init__(self, hub: Hub) -> None:
         table = tomllib.loads(hub.config.read_text())
-        self.log, self.config, self.port = hub.folder / "second.log", hub.folder / "second.toml", free_port()
+        self.log, self.config, self.port = (
+            hub.folder / "second.log",
+            hub.folder / "second.toml",
+            free_port(),
+        )
         table["log"]["target"] = str(self.log)
         table["http"]["port"] = self.port
         self.config.write_text(settings_toml(table))
@@ -94,7 +99,9 @@ def same_as_the_logs(hub: Hub, second: Replica) -> Counter[tuple[str, str]]:
     index = WatchClient(load_config(hub.config, {}).watch)
 
     def is_same() -> bool:
-        lines = Counter((line["event"], line.get("distribution_id", "")) for line in logged(hub, second))
+        lines = Counter(
+            (line["event"], line.get("distribution_id", "")) for line in logged(hub, second)
+        )
         return bool(lines) and marks(everything(index)) == lines
 
     wait_until("none is missing, none is there twice", is_same)
@@ -103,7 +110,8 @@ def same_as_the_logs(hub: Hub, second: Replica) -> Counter[tuple[str, str]]:
 
 @pytest.fixture(scope="module")
 def sent(hub: Hub, second: Replica, watch: Watch) -> list[str]:
-    """A thousand messages of eight clients to S; some refused, some retried, one parked, the first one acknowledged."""
+    """A thousand messages of eight clients to S; some refused, some retried, one parked, the first
+    one acknowledged."""
     s, parties = hub.party(S), [hub.party(sender) for sender in SENDERS]
     ids = [f"{SENDERS[number % 8]}_{number}" for number in range(MESSAGES)]
     for number, identifier in enumerate(ids[:-RETRIED]):
@@ -118,13 +126,19 @@ def sent(hub: Hub, second: Replica, watch: Watch) -> list[str]:
         policies.change(s.inbox("message"), "hub-inbox", **{"max-length": 1})
         for number, identifier in enumerate(ids[-RETRIED:], MESSAGES - RETRIED):
             parties[number % 8].send(parties[number % 8].message(s, identifier=identifier))
-        wait_until("some are retried", lambda: any(line["event"] == "retried" for line in logged(hub, second)))
+        wait_until(
+            "some are retried",
+            lambda: any(line["event"] == "retried" for line in logged(hub, second)),
+        )
     s.take_many("message", RETRIED)
 
     a = hub.party(A)
     persistent = Properties(content_type="application/json", delivery_mode=2)
     hub.admin.publish(
-        "hubsante", "fr.fire.nobody.out.message", encoded(a.message(A, identifier=f"{A}_parked")), persistent
+        "hubsante",
+        "fr.fire.nobody.out.message",
+        encoded(a.message(A, identifier=f"{A}_parked")),
+        persistent,
     )
     assert hub.admin.confirm()
     s.send(s.message(parties[REFUSED % 8], "Ack", about=ids[REFUSED]))
@@ -153,10 +167,14 @@ def test_the_watch_stores_each_event_of_two_router_replicas_exactly_once(
     assert stages["refused"] == REFUSED and stages["retried"] >= 1 and stages["parked"] == 1
     assert stages["forwarded"] == MESSAGES - REFUSED + 1
     for log in (hub.log, second.log):
-        assert any(line["event"] == "forwarded" for line in read(log.read_bytes())), "both had a share"
+        assert any(line["event"] == "forwarded" for line in read(log.read_bytes())), (
+            "both had a share"
+        )
 
 
-def test_trace_gives_the_same_result_on_both_router_machines(hub: Hub, second: Replica, sent: list[str]) -> None:
+def test_trace_gives_the_same_result_on_both_router_machines(
+    hub: Hub, second: Replica, sent: list[str]
+) -> None:
     states = []
     for identifier in (sent[0], sent[REFUSED], f"{A}_parked"):
         first = traced(hub, hub.config, identifier)
@@ -167,11 +185,25 @@ def test_trace_gives_the_same_result_on_both_router_machines(hub: Hub, second: R
     assert states[1].startswith("delivered and acknowledged")
 
 
-def test_trace_finds_messages_by_sender_and_recipient_without_an_id(hub: Hub, sent: list[str]) -> None:
-    search = ("trace", "--from", SENDERS[0], "--to", S, "--since", "2h", "--config", str(hub.config))
+def test_trace_finds_messages_by_sender_and_recipient_without_an_id(
+    hub: Hub, sent: list[str]
+) -> None:
+    search = (
+        "trace",
+        "--from",
+        SENDERS[0],
+        "--to",
+        S,
+        "--since",
+        "2h",
+        "--config",
+        str(hub.config),
+    )
     done = hub.hubex(*search)
     assert done.returncode == 0, done.stderr
-    assert [each for each in sent if each.startswith(f"{SENDERS[0]}_") and each not in done.stdout] == []
+    assert [
+        each for each in sent if each.startswith(f"{SENDERS[0]}_") and each not in done.stdout
+    ] == []
     assert SENDERS[1] not in done.stdout and "refused 300" in done.stdout
     assert max(map(len, done.stdout.splitlines())) <= 80
     nobody = hub.hubex("trace", "--from", "fr.health.nobody", "--config", str(hub.config))
@@ -197,7 +229,9 @@ def test_the_command_suggested_on_the_operator_page_shows_the_parked_message(
 ) -> None:
     (message,) = json.loads(operator.ask(f"/api/operations?id={A}_parked"))["messages"]
     shown = hub.hubex(*message["command"].split()[1:], "--config", str(hub.config))
-    assert shown.returncode == 0 and f"{A}_parked" in shown.stdout and "unknown_key" in shown.stdout, shown
+    assert (
+        shown.returncode == 0 and f"{A}_parked" in shown.stdout and "unknown_key" in shown.stdout
+    ), shown
 
 
 def test_the_overview_page_counts_the_messages_of_both_router_replicas(
@@ -230,7 +264,10 @@ def test_without_the_watch_trace_uses_only_the_local_log_and_says_so(
     hub: Hub, second: Replica, watch: Watch, operator: Guest, sent: list[str]
 ) -> None:
     watch.kill()
-    found = [hub.hubex("trace", sent[1], "--config", str(config)) for config in (hub.config, second.config)]
+    found = [
+        hub.hubex("trace", sent[1], "--config", str(config))
+        for config in (hub.config, second.config)
+    ]
     assert sorted(done.returncode for done in found) == [0, 1], "one replica had it"
     assert all("this machine only: `hubex watch` does not answer" in done.stderr for done in found)
     by_page = json.loads(operator.ask(f"/api/operations?id={sent[1]}"))
@@ -241,4 +278,6 @@ def test_without_the_watch_trace_uses_only_the_local_log_and_says_so(
     assert listing.value.code == 502 and "This machine only" in listing.value.read().decode()
     listed = hub.hubex("trace", "--from", A, "--config", str(hub.config))
     assert listed.returncode == 2 and "`hubex watch` does not answer" in listed.stderr
-    wait_until("the page says so", lambda: json.loads(operator.ask("/api/overview"))["minutes"] is None)
+    wait_until(
+        "the page says so", lambda: json.loads(operator.ask("/api/overview"))["minutes"] is None
+    )

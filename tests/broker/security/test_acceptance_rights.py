@@ -38,7 +38,9 @@ OTHERS_KEYS = (
 
 
 @pytest.mark.parametrize("key", OTHERS_KEYS)
-def test_the_broker_refuses_a_publish_with_another_clients_routing_key_scenario_18(hub: Hub, key: str) -> None:
+def test_the_broker_refuses_a_publish_with_another_clients_routing_key_scenario_18(
+    hub: Hub, key: str
+) -> None:
     a, a2, s = hub.party(A), hub.party(A2), hub.party(S)
     a.publish(a.message(a2), key=key)
     with pytest.raises(Closed) as refused:
@@ -48,7 +50,9 @@ def test_the_broker_refuses_a_publish_with_another_clients_routing_key_scenario_
     assert hub.admin.depth("hub.parked") == 0
 
 
-def test_the_broker_allows_a_flat_naming_client_only_its_single_routing_key_scenario_18(hub: Hub) -> None:
+def test_the_broker_allows_a_flat_naming_client_only_its_single_routing_key_scenario_18(
+    hub: Hub,
+) -> None:
     a, a2 = hub.party(A), hub.party(A2)
     for key in (f"{A2}.out.message", f"{A2}.message", f"{A}.out.message", f"{A2}0"):
         a2.publish(a2.message(a), key=key)
@@ -58,11 +62,22 @@ def test_the_broker_allows_a_flat_naming_client_only_its_single_routing_key_scen
     hub.quiet(a, a2)
 
 
-EXCHANGES = ("", "hub.inbox", "hub.shard", "hub.retry.1s", "hub.dead.inbox", "hub.parked", "hub.unknown", "amq.topic")
+EXCHANGES = (
+    "",
+    "hub.inbox",
+    "hub.shard",
+    "hub.retry.1s",
+    "hub.dead.inbox",
+    "hub.parked",
+    "hub.unknown",
+    "amq.topic",
+)
 
 
 @pytest.mark.parametrize("exchange", EXCHANGES)
-def test_the_broker_refuses_a_client_publish_to_any_but_the_entry_exchange_scenario_18(hub: Hub, exchange: str) -> None:
+def test_the_broker_refuses_a_client_publish_to_any_but_the_entry_exchange_scenario_18(
+    hub: Hub, exchange: str
+) -> None:
     a, a2 = hub.party(A), hub.party(A2)
     a.amqp.publish(exchange, a2.inbox("message"), encoded(a.message(a2)), PERSISTENT)
     with pytest.raises(Closed) as refused:
@@ -108,11 +123,17 @@ def _unbind(amqp: Amqp, queue: str) -> None:
     amqp.call("queue_unbind", queue=queue, exchange="hubsante", routing_key=f"{A}.out.message")
 
 
-@pytest.mark.parametrize("action", [_get, _consume, _purge, _delete, _declare_again, _bind, _unbind])
+@pytest.mark.parametrize(
+    "action", [_get, _consume, _purge, _delete, _declare_again, _bind, _unbind]
+)
 def test_a_client_cannot_access_the_inbox_of_another_client_scenario_19(
     hub: Hub, action: Callable[[Amqp, str], None]
 ) -> None:
-    a, sender, victims = hub.party(A), hub.party("fr.health.samu001"), [hub.party(A2), hub.party(S), hub.party(PARTNER)]
+    a, sender, victims = (
+        hub.party(A),
+        hub.party("fr.health.samu001"),
+        [hub.party(A2), hub.party(S), hub.party(PARTNER)],
+    )
     for victim in victims:
         sent = sender.send(sender.message(victim))
         hub.wait_event("forwarded", queue=victim.inbox("message"))
@@ -126,7 +147,9 @@ def test_a_client_cannot_access_the_inbox_of_another_client_scenario_19(
 
 # To purge one's own inbox is to read it, for the broker.
 @pytest.mark.parametrize("action", [_delete, _declare_again, _bind, _unbind])
-def test_a_client_cannot_reconfigure_its_own_inboxes_scenario_19(hub: Hub, action: Callable[[Amqp, str], None]) -> None:
+def test_a_client_cannot_reconfigure_its_own_inboxes_scenario_19(
+    hub: Hub, action: Callable[[Amqp, str], None]
+) -> None:
     a, a2 = hub.party(A), hub.party(A2)
     for kind in KINDS:
         with pytest.raises(Closed) as refused:
@@ -136,8 +159,12 @@ def test_a_client_cannot_reconfigure_its_own_inboxes_scenario_19(hub: Hub, actio
     hub.quiet(a, a2)
 
 
-@pytest.mark.parametrize("queue", [f"dispatch.{A}", f"dispatch.{A2}", *SHARED_INPUT_QUEUES, "hub.parked", "hub.probe"])
-def test_a_client_cannot_access_the_internal_queues_of_the_hub_scenario_19(hub: Hub, queue: str) -> None:
+@pytest.mark.parametrize(
+    "queue", [f"dispatch.{A}", f"dispatch.{A2}", *SHARED_INPUT_QUEUES, "hub.parked", "hub.probe"]
+)
+def test_a_client_cannot_access_the_internal_queues_of_the_hub_scenario_19(
+    hub: Hub, queue: str
+) -> None:
     a = hub.party(A)
     for action in (_get, _consume, _purge, _delete, _declare_again, _bind, _unbind):
         with pytest.raises(Closed) as refused:
@@ -154,10 +181,19 @@ def test_a_client_cannot_declare_or_bind_anything_on_the_broker_scenario_19(hub:
         ("exchange_declare", dict(exchange="mine", exchange_type="topic")),
         ("exchange_declare", dict(exchange="hubsante", exchange_type="topic", durable=True)),
         ("exchange_delete", dict(exchange="hubsante")),
-        ("exchange_bind", dict(destination="hubsante", source="hub.shard", routing_key=f"dispatch.{A}")),
+        (
+            "exchange_bind",
+            dict(destination="hubsante", source="hub.shard", routing_key=f"dispatch.{A}"),
+        ),
         ("exchange_bind", dict(destination="hub.inbox", source="hubsante", routing_key="#")),
-        ("queue_bind", dict(queue=a.inbox("message"), exchange="hub.inbox", routing_key=f"{A2}.message")),
-        ("queue_bind", dict(queue=f"dispatch.{A}", exchange="hubsante", routing_key=f"{A2}.out.message")),
+        (
+            "queue_bind",
+            dict(queue=a.inbox("message"), exchange="hub.inbox", routing_key=f"{A2}.message"),
+        ),
+        (
+            "queue_bind",
+            dict(queue=f"dispatch.{A}", exchange="hubsante", routing_key=f"{A2}.out.message"),
+        ),
     )
     for method, arguments in attempts:
         with pytest.raises(Closed) as refused:
@@ -173,7 +209,8 @@ def test_the_broker_refuses_unknown_users_and_password_logins_scenario_19(hub: H
         with pytest.raises(Closed) as refused:
             Amqp(*place, stranger, secret_of(hub.cluster, stranger))
         assert refused.value.code == ACCESS_REFUSED
-    # Behind a good certificate, by name and password (the name again): the broker ends the conversation.
+    # Behind a good certificate, by name and password (the name again): the broker ends the
+    # conversation.
     for user in (A, "guest"):
         with pytest.raises((Closed, Lost)):
             Amqp(*place, user, secret_of(hub.cluster, A), password=user)

@@ -1,4 +1,5 @@
-"""A client of AMQP 1.0 hurts nobody: the shipped broker refuses it, and on another broker the others flow."""
+"""A client of AMQP 1.0 hurts nobody: the shipped broker refuses it, and on another broker the
+others flow."""
 
 from collections.abc import Callable, Iterator
 
@@ -18,9 +19,14 @@ pytestmark = pytest.mark.needs(RABBITMQ_4)
 
 
 def publish(hub: Hub, sender: Party, body: Body, trace: bytes = amqp10.NULL) -> None:
-    address, password = (hub.cluster.address, hub.cluster.amqp_port), secret_of(hub.cluster, sender.id)
+    address, password = (
+        (hub.cluster.address, hub.cluster.amqp_port),
+        secret_of(hub.cluster, sender.id),
+    )
     assert isinstance(password, str)
-    amqp10.publish(address, hub.vhost, sender.id, password, sender.key("message"), encoded(body), trace)
+    amqp10.publish(
+        address, hub.vhost, sender.id, password, sender.key("message"), encoded(body), trace
+    )
 
 
 @pytest.fixture
@@ -29,7 +35,9 @@ def accepting(cluster: LocalCluster) -> Iterator[None]:
 
     def allow(sessions: int) -> None:
         cluster.nodes[0].tool(
-            "rabbitmqctl", "eval", f"application:set_env(rabbit, session_max_per_connection, {sessions})."
+            "rabbitmqctl",
+            "eval",
+            f"application:set_env(rabbit, session_max_per_connection, {sessions}).",
         )
 
     allow(64)
@@ -37,7 +45,9 @@ def accepting(cluster: LocalCluster) -> Iterator[None]:
     allow(0)
 
 
-def test_the_shipped_broker_configuration_refuses_amqp_1_0_publishes(make_hub: Callable[..., Hub]) -> None:
+def test_the_shipped_broker_configuration_refuses_amqp_1_0_publishes(
+    make_hub: Callable[..., Hub],
+) -> None:
     hub = make_hub()
     a = hub.party(A)
     with pytest.raises((amqp10.Refused, ConnectionResetError)):
@@ -46,10 +56,13 @@ def test_the_shipped_broker_configuration_refuses_amqp_1_0_publishes(make_hub: C
 
 
 @pytest.mark.usefixtures("accepting")
-def test_an_unreadable_amqp_1_0_message_is_quarantined_while_other_messages_flow(make_hub: Callable[..., Hub]) -> None:
+def test_an_unreadable_amqp_1_0_message_is_quarantined_while_other_messages_flow(
+    make_hub: Callable[..., Hub],
+) -> None:
     hub = make_hub()
     a, s, b = (hub.party(client) for client in (A, S, A2))
-    # Before and behind it in its own dispatch queue, and in another one: all are prefetched together.
+    # Before and behind it in its own dispatch queue, and in another one: all are prefetched
+    # together.
     sent = [sender.send(sender.message(b)) for sender in (a, s)]
     publish(hub, a, a.message(b), amqp10.UUID)
     sent += [sender.send(sender.message(b)) for sender in (a, s) for _ in range(5)]
@@ -67,7 +80,9 @@ def test_an_unreadable_amqp_1_0_message_is_quarantined_while_other_messages_flow
         first_copies += [arrived.body] * (arrived.body not in first_copies)
     for sender in (a, s):
         own = sender.id.encode() + b"_"
-        assert [body for body in first_copies if own in body] == [body for body in sent if own in body]
+        assert [body for body in first_copies if own in body] == [
+            body for body in sent if own in body
+        ]
     assert hub.admin.depth(names.PARKED) == 0, "no neighbour was taken for poison"
     hub.wait_ready()
     assert hub.stop() == 0 and hub.waiting() == {}

@@ -1,8 +1,9 @@
-"""No value of a message reaches anything that the hub writes: a canary in every field of bodies and properties, while
-the hub forwards, refuses, parks, fails and crashes; then every file, page and word of it is searched.
+"""No value of a message reaches anything that the hub writes: a canary in every field of bodies and
+properties, while the hub forwards, refuses, parks, fails and crashes; then every file, page and
+word of it is searched.
 
-What a log line may tell of a message (its ids, both parties, the key) is left out: that is the law of the log. A
-sentence in the place of an id is searched for too.
+What a log line may tell of a message (its ids, both parties, the key) is left out: that is the law
+of the log. A sentence in the place of an id is searched for too.
 """
 
 import re
@@ -27,7 +28,8 @@ from validators import Pack
 
 CANARY = re.compile(rb"canary[0-9]{4}|74093[0-9]{3}")
 TOLD_BY_LAW = ("distributionID", "messageId", "caseId", "senderID", "explicitAddressValue")
-"""The ids and parties, by which operators find a message (docs/concepts/threat-model.md): they may be logged."""
+"""The ids and parties, by which operators find a message (docs/concepts/threat-model.md): they may
+be logged."""
 HEADERS_FLAG = 1 << 13
 """Of AMQP's basic properties: headers alone."""
 INTERNAL_ERROR = 541
@@ -81,7 +83,11 @@ def valid(body: Body, pack: Pack) -> Body:
 def properties() -> dict[str, Any]:
     """Everything that a client may set and the hub does not read."""
     return {
-        "headers": {f"x-{canary()}": canary(), "table": {"list": [canary(), {"deep": canary()}]}, "x-death": canary()},
+        "headers": {
+            f"x-{canary()}": canary(),
+            "table": {"list": [canary(), {"deep": canary()}]},
+            "x-death": canary(),
+        },
         "message_id": canary(),
         "correlation_id": canary(),
         "reply_to": canary(),
@@ -109,8 +115,9 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
 
 
 def searched(hub: Hub, **more: str) -> int:
-    """Everything that the hub and its broker have written, and say now; how many places that were. Fails at the first
-    canary."""
+    """Everything that the hub and its broker have written, and say now; how many places that were.
+    Fails at the first canary.
+    """
     written = (*hub.folder.rglob("*"), *(hub.cluster.nodes[0].folder / "log").rglob("*"))
     places = {str(path): path.read_bytes() for path in written if path.is_file()}
     places |= {path: hub.get(path)[1].encode() for path in ("/metrics", "/readyz", "/livez")}
@@ -156,7 +163,10 @@ def test_no_payload_leaks_to_logs_when_a_message_is_forwarded_refused_or_parked(
     refused(encoded(case | {"distributionID": f"{A2}_1"}), 300)
     refused(encoded(valid(a.message("fr.nobody"), hub.pack)), 501)
     hub.admin.publish(
-        "hubsante", f"{STRANGER}.out.message", everywhere, Properties(content_type="application/json", **properties())
+        "hubsante",
+        f"{STRANGER}.out.message",
+        everywhere,
+        Properties(content_type="application/json", **properties()),
     )
     assert hub.admin.confirm()
     parked = hub.wait_event("parked", client=STRANGER)
@@ -174,8 +184,9 @@ def test_no_payload_leaks_to_logs_when_a_message_is_forwarded_refused_or_parked(
 
 
 def sentences_for_ids(hub: Hub) -> str:
-    """Valid messages with text where an id or a party is due, forwarded, answered and refused: their sender alone is
-    told. The first one's distributionID."""
+    """Valid messages with text where an id or a party is due, forwarded, answered and refused:
+    their sender alone is told. The first one's distributionID.
+    """
     a, a2 = hub.party(A), hub.party(A2)
     sentence = f"{A}_M. {canary()}, douleur thoracique"
     body = a.message(a2) | {"distributionID": sentence}
@@ -192,8 +203,10 @@ def sentences_for_ids(hub: Hub) -> str:
 
 
 def test_no_payload_leaks_to_the_broker_log_when_a_channel_crashes(hub: Hub) -> None:
-    """A header of no known type crashes the channel's process, which tells its last message and its state: the log says
-    what crashed, and no binary, in which a header's value may stand as numbers too."""
+    """A header of no known type crashes the channel's process, which tells its last message and its
+    state: the log says what crashed, and no binary, in which a header's value may stand as numbers
+    too.
+    """
     a, log = hub.party(A), hub.cluster.nodes[0].folder / "log" / "node.log"
     before = log.stat().st_size
     unknown = b"\x01aQ" + canary().encode()
@@ -207,8 +220,14 @@ def test_no_payload_leaks_to_the_broker_log_when_a_channel_crashes(hub: Hub) -> 
         a.amqp.confirm()
     a.close()
     assert refused.value.code == INTERNAL_ERROR
-    for said in (b"Last message in was", b"initial call: rabbit_channel:init/1", b"Error on AMQP connection"):
-        wait_until(f"the broker's log says {said!r}", lambda said=said: said in log.read_bytes()[before:])
+    for said in (
+        b"Last message in was",
+        b"initial call: rabbit_channel:init/1",
+        b"Error on AMQP connection",
+    ):
+        wait_until(
+            f"the broker's log says {said!r}", lambda said=said: said in log.read_bytes()[before:]
+        )
     assert re.findall(rb"<<(?!\.\.\. \(left out\)).{,80}", log.read_bytes()) == []
     assert searched(hub) > 10
 
@@ -233,7 +252,9 @@ def test_no_payload_leaks_to_logs_when_a_worker_raises_or_crashes(hub: Hub) -> N
     assert failed["error"] == "Leak" and failed["place"].startswith("careless:")
     strike(a, a2, hub.pack, IN_A_CALLBACK)
     a2.take("message")
-    told = wait_until("the failed callback is told", lambda: hub.events("notice", name="internal_error")[1:])
+    told = wait_until(
+        "the failed callback is told", lambda: hub.events("notice", name="internal_error")[1:]
+    )
     assert told[0]["facts"]["error"] == "Leak" and told[0]["facts"]["place"].startswith("consumed:")
     for bug, notice in ((DEATH, "worker_ended"), (HANG, "worker_hangs")):
         strike(a, a2, hub.pack, bug)

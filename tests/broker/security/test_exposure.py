@@ -32,8 +32,12 @@ def test_no_secret_is_on_a_command_line_in_a_log_or_on_a_page(hub: Hub) -> None:
         for pid in processes(hub)
         for name in ("cmdline", "environ")
     }
-    shown |= {page: hub.get(page)[1].encode() for page in ("/metrics", "/livez", "/readyz", "/nothing")}
-    shown |= {str(file): file.read_bytes() for file in (hub.log, hub.output, hub.config) if file.exists()}
+    shown |= {
+        page: hub.get(page)[1].encode() for page in ("/metrics", "/livez", "/readyz", "/nothing")
+    }
+    shown |= {
+        str(file): file.read_bytes() for file in (hub.log, hub.output, hub.config) if file.exists()
+    }
     assert any(b"hubex" in text for text in shown.values())
     for where, text in shown.items():
         assert not [secret for secret in secrets if secret.encode() in text], where

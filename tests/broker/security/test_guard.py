@@ -1,4 +1,5 @@
-"""The guard in each node (hubex_guard.erl, hubex_unstored.erl), and what health makes of its facts."""
+"""The guard in each node (hubex_guard.erl, hubex_unstored.erl), and what health makes of its
+facts."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -21,7 +22,9 @@ PERSISTENT = Properties(delivery_mode=2)
 @pytest.fixture(scope="module")
 def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
     clients = (Client(A), Client(B))
-    with Hub(cluster, tmp_path_factory.mktemp("hub"), clients, vhost="guard", workers={"count": 1}) as running:
+    with Hub(
+        cluster, tmp_path_factory.mktemp("hub"), clients, vhost="guard", workers={"count": 1}
+    ) as running:
         running.apply()
         running.start()
         wait_until("the hub is UP", lambda: not faults(running))
@@ -37,7 +40,9 @@ def facts(hub: Hub) -> str:
     return "\n".join(part["why"] for part in json.loads(hub.get("/health")[1])["parts"])
 
 
-def test_the_broker_disconnects_a_client_with_large_open_transactions_but_not_one_that_commits(hub: Hub) -> None:
+def test_the_broker_disconnects_a_client_with_large_open_transactions_but_not_one_that_commits(
+    hub: Hub,
+) -> None:
     with closing(hub.another_party(B)) as honest, closing(hub.another_party(A)) as hog:
         honest.amqp.begin_transactions()
         for _ in range(20):
@@ -56,7 +61,9 @@ def test_the_broker_disconnects_a_client_with_large_open_transactions_but_not_on
     assert hub.metric("hubex_health", kind="broker node") == 0, "no client can page the team by it"
 
 
-def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_memory_alarm(hub: Hub) -> None:
+def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_memory_alarm(
+    hub: Hub,
+) -> None:
     inbox, count = hub.party(B).inbox("message"), 55
 
     def evaluate(expression: str) -> None:
@@ -72,7 +79,10 @@ def test_a_client_that_does_not_read_its_socket_is_disconnected_only_near_the_me
         slow.amqp.consume(inbox, prefetch=1000)
         fill(count)
         assert hub.admin.depth(inbox) == 0 and B not in facts(hub), "there is room for them"
-        evaluate("set_vm_memory_high_watermark({absolute, vm_memory_monitor:get_process_memory() + 120000000})")
+        evaluate(
+            "set_vm_memory_high_watermark({absolute, "
+            "vm_memory_monitor:get_process_memory() + 120000000})"
+        )
         try:
             fill(5)
             wait_until("health names the client", lambda: f"it has disconnected {B}," in facts(hub))
@@ -99,7 +109,9 @@ def disconnected(hub: Hub) -> set[str]:
     return set(guard.closed) if guard else set()
 
 
-def test_a_client_with_much_unstored_on_many_channels_is_disconnected(make_hub: Callable[..., Hub]) -> None:
+def test_a_client_with_much_unstored_on_many_channels_is_disconnected(
+    make_hub: Callable[..., Hub],
+) -> None:
     flooder = "fr.health.unstored.flooder"
     hub = make_hub([Client(flooder)])
     quiet = hub.party(flooder)
@@ -125,7 +137,9 @@ def test_a_client_with_much_unstored_on_many_channels_is_disconnected(make_hub: 
     wait_until("no closed connection counts against the client", may_use_all_its_connections)
 
 
-def test_a_burst_on_one_channel_and_a_shovel_on_another_may_wait_for_their_queue(make_hub: Callable[..., Hub]) -> None:
+def test_a_burst_on_one_channel_and_a_shovel_on_another_may_wait_for_their_queue(
+    make_hub: Callable[..., Hub],
+) -> None:
     honest = "fr.health.unstored.honest"
     hub = make_hub([Client(honest)])
     with closing(hub.another_party(honest)) as burst, closing(hub.another_party(honest)) as shovel:
@@ -158,7 +172,9 @@ def test_health_names_foreign_administrators_until_they_are_deleted_or_approved(
         wait_until("health names both", lambda: faults(hub).count(FOREIGN) == 2)
         assert f"administrator rené: {FOREIGN}" in faults(hub)
         tag("rené", f"administrator,{APPROVED_TAG}")
-        wait_until("only guest is a fault", lambda: faults(hub) == f"administrator guest: {FOREIGN}")
+        wait_until(
+            "only guest is a fault", lambda: faults(hub) == f"administrator guest: {FOREIGN}"
+        )
     finally:
         hub.management.delete("users", "guest")
         hub.management.delete("users", "rené")

@@ -1,5 +1,6 @@
-"""`guest` with all rights, at a broker that listens elsewhere than on loopback: refused, by certificate too.
-The broker is one of its own, in a network namespace."""
+"""`guest` with all rights, at a broker that listens elsewhere than on loopback: refused, by
+certificate too. The broker is one of its own, in a network namespace.
+"""
 
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,5 +1,7 @@
-"""Hostile inputs against a running hub on the real broker: each ends in a forward, in a report, or in the broker's own
-refusal, named by its code; no worker dies, and nothing forged reaches a recipient."""
+"""Hostile inputs against a running hub on the real broker: each ends in a forward, in a report, or
+in the broker's own refusal, named by its code; no worker dies, and nothing forged reaches a
+recipient.
+"""
 
 import time
 from collections import Counter
@@ -36,7 +38,8 @@ def workers(hub: Hub) -> list[int]:
 
 
 def unanswered(hub: Hub) -> int:
-    """Inputs that nobody is told about, since the hub's log began: refused error reports, which are parked."""
+    """Inputs that nobody is told about, since the hub's log began: refused error reports, which are
+    parked."""
     return len(hub.events("parked", reason="report_refused"))
 
 
@@ -52,7 +55,9 @@ def all_answered(hub: Hub, stored: int, unanswered_before: int, *parties: Party)
     hub.clear()
 
 
-def test_each_hostile_input_is_forwarded_reported_or_refused_without_killing_a_worker(hub: Hub, scale: Scale) -> None:
+def test_each_hostile_input_is_forwarded_reported_or_refused_without_killing_a_worker(
+    hub: Hub, scale: Scale
+) -> None:
     sender, recipients = hub.party(A2), [hub.party(A), hub.party(B)]
     count, seed = scale(1500, 50_000), 0
     before, refused, stored, silent = workers(hub), Counter[int](), 0, unanswered(hub)
@@ -60,12 +65,15 @@ def test_each_hostile_input_is_forwarded_reported_or_refused_without_killing_a_w
         rnd = Random(seed)
         given = hostile(rnd, sender.client, rnd.choice(recipients).client, hub.pack)
         try:
-            sender.amqp.publish(names.ENTRANCE, sender.key("message"), given.body, RawProperties(given.properties))
+            sender.amqp.publish(
+                names.ENTRANCE, sender.key("message"), given.body, RawProperties(given.properties)
+            )
             assert sender.amqp.confirm(), f"seed {seed} was not stored"
             stored += 1
         except (Closed, Lost) as error:
             code = error.code if isinstance(error, Closed) else WITHOUT_A_WORD
-            # The broker checks the keys in CC and BCC against the client's rights (docs/protocol.md#publishing).
+            # The broker checks the keys in CC and BCC against the client's rights
+            # (docs/protocol.md#publishing).
             if not (code == ACCESS_REFUSED and b"CC" in given.properties):
                 refused[code] += 1
             sender.close()
@@ -83,7 +91,9 @@ def test_each_json_or_xml_bomb_is_handled_without_killing_a_worker(hub: Hub, sca
     sender, recipient = hub.party(A2), hub.party(A)
     before, stored, silent = workers(hub), 0, unanswered(hub)
     every = scale(8, 1)
-    chosen = islice(bombs(sender.id, recipient.id, hub.pack, Room(MIB - 1, MAX_VALUES)), None, None, every)
+    chosen = islice(
+        bombs(sender.id, recipient.id, hub.pack, Room(MIB - 1, MAX_VALUES)), None, None, every
+    )
     for bomb in chosen:
         sender.send(bomb.body, key=sender.key("message"), content_type=f"application/{bomb.form}")
         stored += 1
@@ -136,7 +146,10 @@ BROKEN_FRAMES: dict[str, tuple[bytes, set[int]]] = {
         b"\x01\x00\x01\x00\x00\x00\x04\xff\xff\xff\xff\xce",
         {WITHOUT_A_WORD, SYNTAX, 503, 540, INTERNAL},
     ),
-    "a body before its method": (b"\x03\x00\x01\x00\x00\x00\x01x\xce", {WITHOUT_A_WORD, UNEXPECTED}),
+    "a body before its method": (
+        b"\x03\x00\x01\x00\x00\x00\x01x\xce",
+        {WITHOUT_A_WORD, UNEXPECTED},
+    ),
 }
 
 
@@ -151,16 +164,28 @@ def test_the_broker_closes_a_connection_that_sends_a_malformed_frame(hub: Hub, w
     finally:
         sender.close()
     print(repr(refused.value))
-    assert (refused.value.code if isinstance(refused.value, Closed) else WITHOUT_A_WORD) in codes, refused.value
+    assert (refused.value.code if isinstance(refused.value, Closed) else WITHOUT_A_WORD) in codes, (
+        refused.value
+    )
     hub.quiet(sender, recipient)
 
 
-FORGERIES: tuple[Any, ...] = (1, 99, True, "forged", "replay", [{"a": [1]}], {"a": {"b": "c"}}, None)
+FORGERIES: tuple[Any, ...] = (
+    1,
+    99,
+    True,
+    "forged",
+    "replay",
+    [{"a": [1]}],
+    {"a": {"b": "c"}},
+    None,
+)
 
 
 @pytest.mark.parametrize("forged", FORGERIES, ids=repr)
 def test_hub_headers_set_by_a_client_are_all_stripped_or_overwritten(hub: Hub, forged: Any) -> None:
-    """Every one of them at once, those of the broker too: the message is a first arrival from its own client."""
+    """Every one of them at once, those of the broker too: the message is a first arrival from its
+    own client."""
     sender, recipient = hub.party(A), hub.party(A2)
     begun = time.time() * 1000
     headers = dict.fromkeys((*HUB_HEADERS, *BROKER_HEADERS), forged)
@@ -168,7 +193,9 @@ def test_hub_headers_set_by_a_client_are_all_stripped_or_overwritten(hub: Hub, f
     arrived = recipient.receives(sent)
     assert arrived.headers.pop("tracestate") == "kept"
     assert arrived.headers.pop(names.HEADER_CLIENT) == sender.id
-    assert begun - 60_000 < arrived.headers.pop(names.HEADER_FIRST_SEEN) < time.time() * 1000 + 60_000
+    assert (
+        begun - 60_000 < arrived.headers.pop(names.HEADER_FIRST_SEEN) < time.time() * 1000 + 60_000
+    )
     assert type(arrived.headers.pop(names.HEADER_PUBLISH)) is LongLong
     assert arrived.headers == {}
     refused = sender.message(recipient)

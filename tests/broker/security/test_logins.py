@@ -1,4 +1,5 @@
-"""What the broker allows a login that is not its client's id, or that acts for several clients. No router runs."""
+"""What the broker allows a login that is not its client's id, or that acts for several clients. No
+router runs."""
 
 import io
 import zipfile
@@ -33,7 +34,9 @@ VHOST = "tls-logins"
 
 @pytest.fixture(scope="module")
 def place(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Hub]:
-    hub = Hub(tls_cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=VHOST, ihm={"vhosts": [VHOST]})
+    hub = Hub(
+        tls_cluster, tmp_path_factory.mktemp("hub"), CLIENTS, vhost=VHOST, ihm={"vhosts": [VHOST]}
+    )
     yield hub
     hub.remove()
 
@@ -47,7 +50,13 @@ def hub(place: Hub) -> Hub:
 def _apply(hub: Hub, *clients: Client) -> list[str]:
     said: list[str] = []
     hub.write_clients(clients)
-    apply(load_config(hub.config, {}), hub.management, others=Others.REPLACE, force=True, say=said.append)
+    apply(
+        load_config(hub.config, {}),
+        hub.management,
+        others=Others.REPLACE,
+        force=True,
+        say=said.append,
+    )
     return said
 
 
@@ -58,7 +67,9 @@ def _run(hub: Hub, *arguments: str) -> str:
 
 
 def _connect(hub: Hub, login: str) -> Amqp:
-    return Amqp(hub.cluster.address, hub.cluster.amqp_port, hub.vhost, login, secret_of(hub.cluster, login))
+    return Amqp(
+        hub.cluster.address, hub.cluster.amqp_port, hub.vhost, login, secret_of(hub.cluster, login)
+    )
 
 
 def _rights(hub: Hub, login: str) -> dict[str, set[str]]:
@@ -71,7 +82,12 @@ def _rights(hub: Hub, login: str) -> dict[str, set[str]]:
                     if what == "reads":
                         amqp.cancel(amqp.consume(client.inbox(names.INFO)))
                     else:
-                        amqp.publish(names.ENTRANCE, client.publish_keys[0], b"{}", Properties(delivery_mode=2))
+                        amqp.publish(
+                            names.ENTRANCE,
+                            client.publish_keys[0],
+                            b"{}",
+                            Properties(delivery_mode=2),
+                        )
                         assert amqp.confirm()
                 except Closed as refused:
                     assert refused.code == ACCESS_REFUSED
@@ -92,7 +108,9 @@ def _is_closed(amqp: Amqp) -> bool:
     return False
 
 
-def test_a_login_has_rights_only_for_its_clients_and_a_client_id_cannot_log_in_instead(hub: Hub) -> None:
+def test_a_login_has_rights_only_for_its_clients_and_a_client_id_cannot_log_in_instead(
+    hub: Hub,
+) -> None:
     assert _rights(hub, OWN) == _of(ALONE)
     assert _rights(hub, PLATFORM) == _of(FIRST, SECOND)
     with pytest.raises((Closed, Lost)):
@@ -114,7 +132,9 @@ def test_blocking_one_client_of_a_shared_login_keeps_the_rights_of_the_other(hub
     assert _rights(hub, PLATFORM) == _of(FIRST, SECOND)
 
 
-@pytest.mark.parametrize(("blocked", "spared"), [(FIRST, SECOND), (SECOND, FIRST)], ids=["in-out", "flat"])
+@pytest.mark.parametrize(
+    ("blocked", "spared"), [(FIRST, SECOND), (SECOND, FIRST)], ids=["in-out", "flat"]
+)
 def test_blocking_a_client_revokes_its_rights_even_when_the_directory_is_unreadable(
     hub: Hub, blocked: Client, spared: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -133,7 +153,9 @@ def test_blocking_a_client_revokes_its_rights_even_when_the_directory_is_unreada
         _connect(hub, OWN)
 
 
-@pytest.mark.parametrize("now", [(), (replace(SECOND, logins=(OWN,)),)], ids=["removed", "another login"])
+@pytest.mark.parametrize(
+    "now", [(), (replace(SECOND, logins=(OWN,)),)], ids=["removed", "another login"]
+)
 def test_a_login_is_disconnected_and_loses_its_rights_when_a_client_is_taken_from_it(
     hub: Hub, now: tuple[Client, ...]
 ) -> None:
@@ -150,14 +172,19 @@ def test_the_client_kit_contains_the_certificate_of_the_login_and_warns_when_it_
 ) -> None:
     said = _run(hub, "clients", "add", SECOND.id, "--vhost", VHOST, "--kit", str(tmp_path / "real"))
     assert f"has the key of {PLATFORM}, which also reads and sends for {FIRST.id}" in said
-    assert common_names(x509.load_pem_x509_certificate((tmp_path / "real/certificat.pem").read_bytes())) == [PLATFORM]
+    assert common_names(
+        x509.load_pem_x509_certificate((tmp_path / "real/certificat.pem").read_bytes())
+    ) == [PLATFORM]
     said = _run(hub, "clients", "add", FIRST.id, "--vhost", VHOST, "--kit", str(tmp_path))
     assert f"has no key of {PLATFORM}" in said and not (tmp_path / "certificat.pem").exists()
     for source in ("client.py", "client.js", "Client.java"):
         assert FIRST.publish_keys[0] in (tmp_path / source).read_text()
     _run(hub, "send", str(tmp_path / "exemples/RS-EDA.json"), "--as", FIRST.id)
     with _connect(hub, PLATFORM):
-        wait_until("both are listed with it", lambda: _run(hub, "clients", "list").count(f" as {PLATFORM}") == 2)
+        wait_until(
+            "both are listed with it",
+            lambda: _run(hub, "clients", "list").count(f" as {PLATFORM}") == 2,
+        )
     sheet = _run(hub, "clients", "add", ALONE.id, "--vhost", VHOST, "--login", PLATFORM)
     assert f"{OWN}, by certificate" in sheet and f"{PLATFORM}, by certificate" in sheet
     assert _rights(hub, PLATFORM) == _of(*CLIENTS)
@@ -171,7 +198,10 @@ def test_the_kit_of_a_guest_never_contains_the_private_key_of_a_shared_login(hub
         port = int(load_config(hub.config, {}).ihm.address.rpartition(":")[2])
         wait_until("the pages are served", lambda: page(port, "/specs/")[0] == 200)
         guest = Guest(invited)
-        kits = [zipfile.ZipFile(io.BytesIO(guest.ask(f"/api/c/{each.id}/kit"))) for each in (ALONE, FIRST)]
+        kits = [
+            zipfile.ZipFile(io.BytesIO(guest.ask(f"/api/c/{each.id}/kit")))
+            for each in (ALONE, FIRST)
+        ]
     assert ["cle.pem" in kit.namelist() for kit in kits] == [True, False]
     assert f"hubex pki revoke '{OWN}'\n" in _run(hub, "ihm", "revoke", "guest")
 
@@ -180,7 +210,10 @@ def test_revoking_a_login_blocks_all_its_clients(hub: Hub) -> None:
     with _connect(hub, PLATFORM) as platform:
         said = _run(hub, "pki", "revoke", PLATFORM)
         assert _is_closed(platform)
-    assert all(f"{client.id}: blocked" in said for client in (FIRST, SECOND)) and "1 certificates revoked" in said
+    assert (
+        all(f"{client.id}: blocked" in said for client in (FIRST, SECOND))
+        and "1 certificates revoked" in said
+    )
     _run(hub, "pki", "issue", PLATFORM)
     with pytest.raises((Closed, Lost)):
         _connect(hub, PLATFORM)

@@ -1,4 +1,5 @@
-"""While one client floods, its neighbours are served, and the hub calms down by itself (docs/delivery.md#quota).
+"""While one client floods, its neighbours are served, and the hub calms down by itself
+(docs/delivery.md#quota).
 
 The long test has the default limits. `-rP` shows its figures, and `--flood-seconds` shortens it.
 """
@@ -49,7 +50,8 @@ from watch.client_status import UNREAD_SECONDS
 MISTYPED = "fr.health.nobody"
 SERVED_SECONDS = 5.0
 NOTICED_SECONDS = 15.0
-"""What docs/delivery.md#delays allows for the death of a node. It holds for a notice, after its time has come."""
+"""What docs/delivery.md#delays allows for the death of a node. It holds for a notice, after its
+time has come."""
 CALM_SECONDS = 300.0
 """The time in which the hub must work off a full dispatch queue, on a slow machine."""
 FOR_A_NOTICE = "for a notice that is due"
@@ -64,7 +66,11 @@ def case_to(recipient: str, size_bytes: int = 0) -> bytes:
 
 
 def costly(name: str) -> bytes:
-    body = next(each.body for each in bombs(FLOODER, RECIPIENT, pack(), Room(MIB, MAX_VALUES)) if each.name == name)
+    body = next(
+        each.body
+        for each in bombs(FLOODER, RECIPIENT, pack(), Room(MIB, MAX_VALUES))
+        if each.name == name
+    )
     return body.replace(json.loads(body)["distributionID"].encode(), NUMBERED.encode())
 
 
@@ -81,7 +87,8 @@ BODIES: dict[str, Callable[[], bytes]] = {
 
 
 class Flood(NamedTuple):
-    """A flood. With `reads`, the flooder reads its reports. With `is_acknowledged`, its recipient answers it."""
+    """A flood. With `reads`, the flooder reads its reports. With `is_acknowledged`, its recipient
+    answers it."""
 
     body: str
     reads: bool = False
@@ -89,8 +96,17 @@ class Flood(NamedTuple):
     is_acknowledged: bool = False
 
     def __str__(self) -> str:
-        unusual = (f"{key}={value}" for key, value in self.style._asdict().items() if value != getattr(Style(), key))
-        words = self.body, "reading" if self.reads else "deaf", *unusual, *["acknowledged"] * self.is_acknowledged
+        unusual = (
+            f"{key}={value}"
+            for key, value in self.style._asdict().items()
+            if value != getattr(Style(), key)
+        )
+        words = (
+            self.body,
+            "reading" if self.reads else "deaf",
+            *unusual,
+            *["acknowledged"] * self.is_acknowledged,
+        )
         return "-".join(words)
 
 
@@ -121,45 +137,62 @@ def at_work(*errands: Errand) -> Iterator[None]:
 
 
 def recorded(hub: Hub) -> set[int]:
-    """Return the numbers of the flooder's messages whose refusal, says the log, was recorded instead of sent."""
+    """Return the numbers of the flooder's messages whose refusal, says the log, was recorded
+    instead of sent."""
     with hub.log.open("rb") as lines:
         events = [read_line(line) for line in lines if b'"hubex.unreported"' in line]
-    named = (NUMBER.match(each.distribution_id.encode()) for each in events if each and each.action == Action.REFUSED)
+    named = (
+        NUMBER.match(each.distribution_id.encode())
+        for each in events
+        if each and each.action == Action.REFUSED
+    )
     return {int(found[1]) for found in named if found}
 
 
 def is_calm(hub: Hub, watch: Watch) -> bool:
-    """Return whether no input waits, the flooder's own notices are over, the watch has read all events, and health
-    says UP."""
+    """Return whether no input waits, the flooder's own notices are over, the watch has read all
+    events, and health says UP.
+    """
     before = hub.metric("hubex_publishes_total", kind="notice")
     time.sleep(2.0)  # asking costs the broker as much as a hundred messages
     if hub.metric("hubex_publishes_total", kind="notice") - before > NEIGHBOURS_NOTICES_MAX:
         return False
     behind_seconds = watch.metric("hubex_watch_behind_seconds")
     has_read_all = behind_seconds is not None and behind_seconds < 2
-    return not hub.waiting() and has_read_all and json.loads(hub.get("/health")[1])["health"] == "UP"
+    return (
+        not hub.waiting() and has_read_all and json.loads(hub.get("/health")[1])["health"] == "UP"
+    )
 
 
 def check_who_is_named(hub: Hub) -> None:
-    """Assert that the metric behind HubClientFloods sets the flooder apart, even from a client that answers it."""
+    """Assert that the metric behind HubClientFloods sets the flooder apart, even from a client that
+    answers it."""
     flooded_bytes = hub.metric("hubex_sender_bytes_total", sender=FLOODER)
     print(f"the hub has read {flooded_bytes / MIB:.0f} MiB of the flood")
     assert hub.metric("hubex_sender_bytes_total", sender=RECIPIENT) < flooded_bytes / 100
 
 
 def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict[str, set[int]]:
-    """Flood a hub while the neighbours work, and assert that they are served, that it calms down and that nothing is
-    lost. Return the numbers of the flooder's messages by what became of them."""
+    """Flood a hub while the neighbours work, and assert that they are served, that it calms down
+    and that nothing is lost. Return the numbers of the flooder's messages by what became of them.
+    """
     hub.start()
     stop = hub.folder / "stop"
     errands = {
         "to another recipient": Errand(hub, BYSTANDER, READER, READER, MESSAGE),
-        "to the same recipient, and back": Errand(hub, SAME_RECIPIENT, RECIPIENT, SAME_RECIPIENT, ACK),
+        "to the same recipient, and back": Errand(
+            hub, SAME_RECIPIENT, RECIPIENT, SAME_RECIPIENT, ACK
+        ),
         FOR_A_NOTICE: Errand(hub, TOLD, ABSENT, TOLD, INFO, UNREAD_SECONDS),
     }
-    with Watch(hub) as watch, get_context("spawn").Pool(3, import_module, [flood.__module__]) as processes:
+    with (
+        Watch(hub) as watch,
+        get_context("spawn").Pool(3, import_module, [flood.__module__]) as processes,
+    ):
         watch.start()
-        delivered = processes.apply_async(read, (login_of(hub, RECIPIENT), MESSAGE, stop, kind.is_acknowledged))
+        delivered = processes.apply_async(
+            read, (login_of(hub, RECIPIENT), MESSAGE, stop, kind.is_acknowledged)
+        )
         reading = read, (login_of(hub, FLOODER), INFO, stop)
         reported = processes.apply_async(*reading) if kind.reads else None
         job = login_of(hub, FLOODER), BODIES[kind.body](), kind.style, seconds, most
@@ -169,29 +202,54 @@ def endure(hub: Hub, kind: Flood, seconds: float, most: int = 10**8 - 1) -> dict
             check_who_is_named(hub)
             wait_until("all is calm", lambda: is_calm(hub, watch), CALM_SECONDS)
             calm_seconds = time.monotonic() - ended_at
-            print(f"{kind}: {len(confirmed)} confirmed, {nacks} nacked or cut off; calm after {calm_seconds:.1f} s")
+            print(
+                f"{kind}: {len(confirmed)} confirmed, {nacks} nacked or cut off; "
+                f"calm after {calm_seconds:.1f} s"
+            )
             for each in errands.values():
                 each.is_sending = False
-            wait_until("the neighbours' cases are done", lambda: not any(each.due_at for each in errands.values()))
+            wait_until(
+                "the neighbours' cases are done",
+                lambda: not any(each.due_at for each in errands.values()),
+            )
         for name, each in errands.items():
-            print(f"longest wait {name}: {max(each.waits_seconds):.1f} s, of {len(each.waits_seconds)}")
+            print(
+                f"longest wait {name}: {max(each.waits_seconds):.1f} s, "
+                f"of {len(each.waits_seconds)}"
+            )
         stop.touch()
         told = (reported or processes.apply_async(*reading)).get(10 * PATIENCE_SECONDS)
-        unread = processes.apply_async(read, (login_of(hub, ABSENT), MESSAGE, stop)).get(10 * PATIENCE_SECONDS)
-        fates = {"delivered": delivered.get(PATIENCE_SECONDS) | unread, "reported": told, "recorded": recorded(hub)}
+        unread = processes.apply_async(read, (login_of(hub, ABSENT), MESSAGE, stop)).get(
+            10 * PATIENCE_SECONDS
+        )
+        fates = {
+            "delivered": delivered.get(PATIENCE_SECONDS) | unread,
+            "reported": told,
+            "recorded": recorded(hub),
+        }
     print("of the flood:", ", ".join(f"{len(numbers)} {fate}" for fate, numbers in fates.items()))
     assert len(confirmed.difference(*fates.values())) == 0, "lost"
     assert [each.nacks for each in errands.values()] == [0, 0, 0]
-    assert [hub.admin.depth(Client(each).inbox(INFO)) for each in (BYSTANDER, SAME_RECIPIENT)] == [0, 0]
+    assert [hub.admin.depth(Client(each).inbox(INFO)) for each in (BYSTANDER, SAME_RECIPIENT)] == [
+        0,
+        0,
+    ]
     assert hub.metric("hubex_sender_messages_total", sender=TOLD, outcome="over_quota") == 0
-    assert hub.metric("hubex_broker_failures_total") == 0, "the broker raised an alarm, or cut off a worker"
+    assert hub.metric("hubex_broker_failures_total") == 0, (
+        "the broker raised an alarm, or cut off a worker"
+    )
     for name, each in errands.items():
-        assert max(each.waits_seconds) < (NOTICED_SECONDS if name == FOR_A_NOTICE else SERVED_SECONDS), name
+        assert max(each.waits_seconds) < (
+            NOTICED_SECONDS if name == FOR_A_NOTICE else SERVED_SECONDS
+        ), name
     return fates
 
 
 @pytest.mark.covers(
-    "deploy/rabbitmq/hubex", "router/core/limits/quota.py", "router/core/limits/backpressure.py", "watch"
+    "deploy/rabbitmq/hubex",
+    "router/core/limits/quota.py",
+    "router/core/limits/backpressure.py",
+    "watch",
 )
 @pytest.mark.parametrize("kind", FLOODS, ids=str)
 def test_other_clients_are_served_while_one_client_floods(
@@ -205,11 +263,22 @@ def test_other_clients_are_served_while_one_client_floods(
 def test_a_client_that_floods_invalid_messages_and_reads_no_reports_blocks_no_other_client(
     make_hub: Callable[..., Hub],
 ) -> None:
-    """The limits are so small that the flood fills the client's inbox, and its reports would fill a retry queue."""
+    """The limits are so small that the flood fills the client's inbox, and its reports would fill a
+    retry queue."""
     limits = budget_for(8 * MIB) | {"inbox_max_bytes": MIB}
     count = 2400
-    hub = make_hub((Client(FLOODER, test=True), *NEIGHBOURS), topology=limits, deadlines=(), workers={"count": 1})
-    fates = endure(hub, Flood("invalid-small", style=Style(waits_for_confirms=True)), 5 * PATIENCE_SECONDS, count)
+    hub = make_hub(
+        (Client(FLOODER, test=True), *NEIGHBOURS),
+        topology=limits,
+        deadlines=(),
+        workers={"count": 1},
+    )
+    fates = endure(
+        hub,
+        Flood("invalid-small", style=Style(waits_for_confirms=True)),
+        5 * PATIENCE_SECONDS,
+        count,
+    )
     assert fates["reported"] and fates["recorded"] == set(range(1, count + 1)) - fates["reported"]
     assert {each["unreported"] for each in hub.events("refused") if "unreported" in each} == {
         UndeliverableReason.INBOX_FULL

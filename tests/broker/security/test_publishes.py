@@ -1,4 +1,5 @@
-"""What a node does to a publish before its queue gets it (deploy/rabbitmq/hubex/hubex_publishes.erl)."""
+"""What a node does to a publish before its queue gets it
+(deploy/rabbitmq/hubex/hubex_publishes.erl)."""
 
 import time
 from collections.abc import Callable
@@ -21,7 +22,9 @@ def new_client_id() -> str:
     return f"fr.health.new{time.monotonic_ns()}"
 
 
-def test_low_priorities_do_not_reorder_the_messages_of_a_client(make_hub: Callable[..., Hub]) -> None:
+def test_low_priorities_do_not_reorder_the_messages_of_a_client(
+    make_hub: Callable[..., Hub],
+) -> None:
     sender = new_client_id()
     hub = make_hub([Client(sender)])
     party = hub.party(sender)
@@ -52,10 +55,13 @@ def test_expirations_beyond_the_allowance_of_a_client_are_ignored(
         "eval",
         f"{{ok, Queue}} = rabbit_amqqueue:lookup({name}), Member = amqqueue:get_pid(Queue),"
         "ra_log_wal:force_roll_over(ra_log_wal), timer:sleep(500),"
-        "ok = ra:stop_server(quorum_queues, Member), ok = ra:restart_server(quorum_queues, Member).",
+        "ok = ra:stop_server(quorum_queues, Member), ok = ra:restart_server(quorum_queues, "
+        "Member).",
     )
     kept = hub.admin.take_many(dispatch_queue(sender), beyond)
-    assert [each.properties.expiration for each in kept] == ["1"] * beyond, "a worker sees what the client wrote"
+    assert [each.properties.expiration for each in kept] == ["1"] * beyond, (
+        "a worker sees what the client wrote"
+    )
     assert hub.admin.depth(DEAD_SHARD) == expiring
 
 
@@ -74,7 +80,9 @@ def test_an_invalid_expiration_is_refused_beyond_the_allowance_too(
     assert refusal.value.code == PRECONDITION_FAILED
 
 
-def test_a_burst_is_slowed_to_32_mib_a_second_and_all_of_it_is_stored(make_hub: Callable[..., Hub]) -> None:
+def test_a_burst_is_slowed_to_32_mib_a_second_and_all_of_it_is_stored(
+    make_hub: Callable[..., Hub],
+) -> None:
     sender = new_client_id()
     hub = make_hub([Client(sender)])
     party, began = hub.party(sender), time.monotonic()
@@ -85,8 +93,11 @@ def test_a_burst_is_slowed_to_32_mib_a_second_and_all_of_it_is_stored(make_hub: 
     assert hub.admin.depth(dispatch_queue(sender)) == 41
 
 
-def test_a_flood_of_large_headers_without_bodies_closes_its_channel(make_hub: Callable[..., Hub]) -> None:
-    """RabbitMQ 4.2 counts only bodies against a queue's limit, so such a flood could fill the disk."""
+def test_a_flood_of_large_headers_without_bodies_closes_its_channel(
+    make_hub: Callable[..., Hub],
+) -> None:
+    """RabbitMQ 4.2 counts only bodies against a queue's limit, so such a flood could fill the
+    disk."""
     sender, headers = new_client_id(), {"padding": "x" * 100_000}
     hub = make_hub([Client(sender)])
     party = hub.party(sender)

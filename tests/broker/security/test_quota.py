@@ -1,6 +1,8 @@
-"""The quota limits what a sender has unread in one inbox, and nothing else (docs/delivery.md#quota).
+"""The quota limits what a sender has unread in one inbox, and nothing else
+(docs/delivery.md#quota).
 
-The inboxes are small here, so that a quota is 1 MiB. `test_neighbours.py` floods a hub with the default limits.
+The inboxes are small here, so that a quota is 1 MiB. `test_neighbours.py` floods a hub with the
+default limits.
 """
 
 import json
@@ -16,7 +18,9 @@ from tests.support.messages import Body, encoded, inner
 from tests.support.party import Party, error_of
 from tests.support.waiting import wait_until
 
-SAMU, OTHER_SAMU, ABSENT, READER = (f"fr.health.{name}" for name in ("samu010", "samu020", "absent", "reader"))
+SAMU, OTHER_SAMU, ABSENT, READER = (
+    f"fr.health.{name}" for name in ("samu010", "samu020", "absent", "reader")
+)
 INBOX_BYTES = 8 * MIB
 QUOTA_BYTES = INBOX_BYTES // 8
 MESSAGE_BYTES = 16 * 1024
@@ -26,14 +30,20 @@ QUOTA_MESSAGES = QUOTA_BYTES // MESSAGE_BYTES
 @pytest.fixture
 def hub(make_hub: Callable[..., Hub]) -> Hub:
     clients = [Client(each) for each in (SAMU, OTHER_SAMU, ABSENT, READER)]
-    hub = make_hub(clients, topology=budget_for(8 * MIB) | {"inbox_max_bytes": INBOX_BYTES}, workers={"count": 1})
+    hub = make_hub(
+        clients,
+        topology=budget_for(8 * MIB) | {"inbox_max_bytes": INBOX_BYTES},
+        workers={"count": 1},
+    )
     hub.start()
     return hub
 
 
 def case(sender: Party, recipient: str) -> bytes:
     body = sender.message(recipient)
-    inner(body)["createCase"]["freetext"] += ["x" * 400] * ((MESSAGE_BYTES - len(encoded(body))) // 403)
+    inner(body)["createCase"]["freetext"] += ["x" * 400] * (
+        (MESSAGE_BYTES - len(encoded(body))) // 403
+    )
     return encoded(body)
 
 
@@ -69,7 +79,11 @@ def test_a_sender_beyond_its_quota_is_warned_then_refused_for_that_recipient_onl
     samu, other, absent = hub.party(SAMU), hub.party(OTHER_SAMU), hub.party(ABSENT)
     send_all(hub, samu, [case(samu, ABSENT) for _ in range(QUOTA_MESSAGES * 3 // 4)])
     assert hub.wait_event("notice", name="quota_warning")["facts"]["client"] == SAMU
-    assert 0.5 <= wait_until("the gauge", lambda: hub.metric("hubex_quota_used_ratio", sender=SAMU)) < 1
+    assert (
+        0.5
+        <= wait_until("the gauge", lambda: hub.metric("hubex_quota_used_ratio", sender=SAMU))
+        < 1
+    )
     assert refusals(hub, samu) == 0
 
     send_all(hub, samu, [case(samu, ABSENT) for _ in range(QUOTA_MESSAGES)])
@@ -77,7 +91,9 @@ def test_a_sender_beyond_its_quota_is_warned_then_refused_for_that_recipient_onl
     assert QUOTA_MESSAGES <= unread <= QUOTA_MESSAGES * 1.2
     reports = samu.take_many("info", refusals(hub, samu))
     assert unread + len(reports) == QUOTA_MESSAGES * 7 // 4
-    assert f"{ABSENT} is not reading its queue" in error_of(json.loads(reports[0].body))["errorCause"]
+    assert (
+        f"{ABSENT} is not reading its queue" in error_of(json.loads(reports[0].body))["errorCause"]
+    )
 
     hub.party(READER).receives(samu.send(case(samu, READER)))
     send_all(hub, other, [case(other, ABSENT) for _ in range(10)])
@@ -85,7 +101,9 @@ def test_a_sender_beyond_its_quota_is_warned_then_refused_for_that_recipient_onl
 
     absent.take_many("message", unread + 10)
     absent.receives(samu.send(case(samu, ABSENT)))
-    wait_until("the gauge is back at 0", lambda: hub.metric("hubex_quota_used_ratio", sender=SAMU) == 0)
+    wait_until(
+        "the gauge is back at 0", lambda: hub.metric("hubex_quota_used_ratio", sender=SAMU) == 0
+    )
 
 
 def test_positions_beyond_their_quota_leave_the_room_of_cases(hub: Hub) -> None:

@@ -1,5 +1,6 @@
-"""What a client can do to the broker by the way it reads: too many consumers, and a message that it never acknowledges
-(docs/concepts/broker.md, "Consumers" and "Pinned logs")."""
+"""What a client can do to the broker by the way it reads: too many consumers, and a message that it
+never acknowledges (docs/concepts/broker.md, "Consumers" and "Pinned logs").
+"""
 
 import json
 from collections.abc import Iterator
@@ -22,7 +23,9 @@ pytestmark = pytest.mark.needs(RABBITMQ_4)
 pins_logs = pytest.mark.needs(RABBITMQ_4_0_TO_4_2)
 is_long = pytest.mark.covers("deploy/rabbitmq/hubex/hubex_pinned.erl", "deploy/rabbitmq/conda.lock")
 
-LEAKS, HOLDS, SLOW, SKIPS, REJECTS = (f"fr.health.{name}" for name in ("leaks", "holds", "slow", "skips", "rejects"))
+LEAKS, HOLDS, SLOW, SKIPS, REJECTS = (
+    f"fr.health.{name}" for name in ("leaks", "holds", "slow", "skips", "rejects")
+)
 INBOX_MAX_CONSUMERS, CHANNEL_MAX_CONSUMERS = 32, 48
 MEGABYTE = bytes(1_000_000)
 PERSISTENT = Properties(delivery_mode=2)
@@ -46,18 +49,25 @@ def hub(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
         running.remove()
 
 
-# ---- consumers -------------------------------------------------------------------------------------
+# ---- consumers -----------------------------------------------------------------------------------
 
 
-def test_a_client_that_leaks_consumers_is_refused_while_others_still_get_overdue_notices(hub: Hub) -> None:
+def test_a_client_that_leaks_consumers_is_refused_while_others_still_get_overdue_notices(
+    hub: Hub,
+) -> None:
     leaks, sender, watch = hub.party(LEAKS), hub.party(A), Watch(hub)
     with ExitStack() as stack:
         watch.spawn()
         stack.callback(watch.kill)
         keeps, asks = (stack.enter_context(leaks.another_connection()) for _ in range(2))
         with pytest.raises(Closed, match=r"406.*arguments of more than 1024 bytes"):
-            asks.consume(leaks.inbox("ack"), arguments={f"k{number}": number for number in range(2000)})
-        tags = [keeps.consume(leaks.inbox("ack"), arguments={"x-priority": 1}) for _ in range(INBOX_MAX_CONSUMERS)]
+            asks.consume(
+                leaks.inbox("ack"), arguments={f"k{number}": number for number in range(2000)}
+            )
+        tags = [
+            keeps.consume(leaks.inbox("ack"), arguments={"x-priority": 1})
+            for _ in range(INBOX_MAX_CONSUMERS)
+        ]
         with pytest.raises(Closed, match=r"406.*has its 32 consumers"):
             asks.consume(leaks.inbox("ack"))
         assert asks.consume(leaks.inbox("info")), "the connection and the other inboxes work on"
@@ -86,11 +96,18 @@ def test_the_consumer_limit_does_not_apply_to_queues_other_than_inboxes(hub: Hub
     hub.disconnect()
 
 
-def test_the_consumer_limit_is_restored_after_its_channel_interceptor_is_unregistered(hub: Hub) -> None:
-    hub.cluster.ctl("eval", 'rabbit_registry:unregister(channel_interceptor, <<"hubex_consumers">>).')
+def test_the_consumer_limit_is_restored_after_its_channel_interceptor_is_unregistered(
+    hub: Hub,
+) -> None:
+    hub.cluster.ctl(
+        "eval", 'rabbit_registry:unregister(channel_interceptor, <<"hubex_consumers">>).'
+    )
     party = hub.party(LEAKS)
     with party.another_connection() as amqp:
-        wait_until("it refuses again", lambda: not subscribes(amqp, party.inbox("message"), large="x" * 2000))
+        wait_until(
+            "it refuses again",
+            lambda: not subscribes(amqp, party.inbox("message"), large="x" * 2000),
+        )
 
 
 def subscribes(amqp: Amqp, queue: str, **arguments: str) -> bool:
@@ -101,11 +118,13 @@ def subscribes(amqp: Amqp, queue: str, **arguments: str) -> bool:
     return True
 
 
-# ---- pinned logs -----------------------------------------------------------------------------------
+# ---- pinned logs ---------------------------------------------------------------------------------
 
 
 @pytest.mark.needs(RABBITMQ_4_3)
-def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_message(hub: Hub) -> None:
+def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_message(
+    hub: Hub,
+) -> None:
     reader, inbox = hub.party(HOLDS).amqp, hub.party(HOLDS).inbox("message")
     fill(hub, inbox, 800)
     roll_over(hub)
@@ -120,7 +139,9 @@ def test_an_inbox_raft_log_is_compacted_although_each_segment_has_an_unacked_mes
 
 
 @pins_logs
-def test_health_flags_a_client_that_never_acks_one_message_but_not_a_slow_consumer(hub: Hub) -> None:
+def test_health_flags_a_client_that_never_acks_one_message_but_not_a_slow_consumer(
+    hub: Hub,
+) -> None:
     holds, slow = hub.party(HOLDS), hub.party(SLOW)
     fill(hub, slow.inbox("message"), 100)
     for _ in range(30):
@@ -138,7 +159,9 @@ def test_health_flags_a_client_that_never_acks_one_message_but_not_a_slow_consum
 
     (why,) = wait_until("health names the inbox, with more than 100 MiB", named_in_full)
     assert why.endswith("MiB of the broker's disk behind a message that is not acknowledged")
-    assert disk_bytes(hub, slow.inbox("message")) > 90 * MIB, "its log is as large as one that would be named"
+    assert disk_bytes(hub, slow.inbox("message")) > 90 * MIB, (
+        "its log is as large as one that would be named"
+    )
 
     holds.amqp.ack(held)
     wait_until("health is calm", lambda: not parts(hub, "pinned log"))
@@ -147,14 +170,17 @@ def test_health_flags_a_client_that_never_acks_one_message_but_not_a_slow_consum
 
 @is_long
 @pins_logs
-def test_a_consumer_that_pins_too_much_disk_is_disconnected_until_the_message_is_dead_lettered(hub: Hub) -> None:
+def test_a_consumer_that_pins_too_much_disk_is_disconnected_until_the_message_is_dead_lettered(
+    hub: Hub,
+) -> None:
     sender, skips = hub.party(A), hub.party(SKIPS)
     inbox = skips.inbox("message")
     sender.send(skipped := sender.message(SKIPS))
     for _ in range(DELIVERY_LIMIT - 1):  # or the test would wait for 21 closings
         skips.amqp.reject(get(skips.amqp, inbox), requeue=True)
     with skips.another_connection() as first, skips.another_connection() as second:
-        # The broker's consumer timeout does not see a message that is acknowledged in an open transaction.
+        # The broker's consumer timeout does not see a message that is acknowledged in an open
+        # transaction.
         first.begin_transactions()
         first.ack(get(first, inbox))
         pass_through(hub, skips.amqp, inbox, 500)
@@ -168,7 +194,10 @@ def test_a_consumer_that_pins_too_much_disk_is_disconnected_until_the_message_is
         assert "acknowledge your oldest message" in closing_text(second)
     sender.reported(500, skipped["distributionID"])
     wait_until("the disk is free", lambda: disk_bytes(hub, inbox) < 200 * MIB)
-    wait_until("the alert has the client", lambda: hub.metric("hubex_guard_closed_seconds", client=SKIPS) > 0)
+    wait_until(
+        "the alert has the client",
+        lambda: hub.metric("hubex_guard_closed_seconds", client=SKIPS) > 0,
+    )
     assert hub.metric("hubex_guard_closed_seconds", client=hub.bench.config.broker.user) == 0
 
 
@@ -213,13 +242,16 @@ def pass_through(hub: Hub, reader: Amqp, inbox: str, megabytes: int) -> None:
 
 
 def roll_over(hub: Hub) -> None:
-    """Move the node's write-ahead log into the queues' files, as the broker does when it is full."""
+    """Move the node's write-ahead log into the queues' files, as the broker does when it is
+    full."""
     hub.cluster.ctl("eval", "ra_log_wal:force_roll_over(ra_log_wal).")
 
 
 def disk_bytes(hub: Hub, inbox: str) -> int:
     configs = hub.cluster.folder.glob("node-*/data/**/quorum/*/*/config")
-    (folder,) = (config.parent for config in configs if f'"{inbox}"'.encode() in config.read_bytes())
+    (folder,) = (
+        config.parent for config in configs if f'"{inbox}"'.encode() in config.read_bytes()
+    )
     with suppress(FileNotFoundError):
         return sum(segment.lstat().st_size for segment in folder.glob("*.segment"))
     return disk_bytes(hub, inbox)  # the broker has just deleted a file

@@ -1,4 +1,5 @@
-"""What docs/delivery.md#what-stays-on-disk says: a message's time ends its delivery, and does not erase it."""
+"""What docs/delivery.md#what-stays-on-disk says: a message's time ends its delivery, and does not
+erase it."""
 
 import uuid
 from collections.abc import Callable
@@ -17,7 +18,8 @@ SENDER, RECIPIENT = Client("fr.health.retention.a"), Client("fr.health.retention
 def test_an_expired_message_leaves_the_inbox_but_its_body_stays_on_disk(
     make_hub: Callable[..., Hub],
 ) -> None:
-    """The inbox's day is a second here. If a new broker does erase the body, the documents may promise more."""
+    """The inbox's day is a second here. If a new broker does erase the body, the documents may
+    promise more."""
     hub = make_hub((SENDER, RECIPIENT), delivery={"inbox_ttl_seconds": 1}, workers={"count": 1})
     hub.start()
     sender, name = hub.party(SENDER.id), f"Mme {uuid.uuid4()}"

@@ -17,11 +17,15 @@ IDS, PARTIES = 60, 64
 
 
 @pytest.mark.covers("watch", "router/observe")
-def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(make_hub: Callable[..., Hub]) -> None:
+def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(
+    make_hub: Callable[..., Hub],
+) -> None:
     """It sends each of some ids to each party behind a partner hub, again and again."""
     tester = Client(TESTER, test=True)
     partner = Client(PARTNER, format=Format.JSON, test=True, speaks_for=("fr.fire.test",))
-    hub = make_hub((Client(SENDER), Client(ABSENT), tester, partner), deadlines=(), workers={"count": 1})
+    hub = make_hub(
+        (Client(SENDER), Client(ABSENT), tester, partner), deadlines=(), workers={"count": 1}
+    )
     hub.start()
     sender, floods, other = hub.party(SENDER), hub.party(TESTER), hub.party(PARTNER)
     with Watch(hub) as watch:
@@ -37,7 +41,8 @@ def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(mak
                     identifier = f"{TESTER}_{number}" if is_reused else None
                     floods.publish(floods.message(f"fr.fire.test.r{party}", identifier=identifier))
                 assert floods.amqp.confirm()
-            # The watch keeps only so many events of one client, so another client's message marks the end.
+            # The watch keeps only so many events of one client, so another client's message marks
+            # the end.
             wait_until("the flood is routed", lambda: not hub.waiting())
             other.send(last := other.message(TESTER))
             floods.take("message")
@@ -52,5 +57,8 @@ def test_reused_message_ids_neither_slow_the_watch_nor_delay_overdue_notices(mak
             hub.admin.call("queue_purge", queue=partner.inbox("message"))
             reused_seconds.append(flood(is_reused=True))
         sender.reported(500, case["distributionID"], f"{ABSENT} is not connected")
-    print(f"{IDS * PARTIES} messages: {distinct_seconds:.2f} s, with reused ids {max(reused_seconds):.2f} s at most")
+    print(
+        f"{IDS * PARTIES} messages: {distinct_seconds:.2f} s, "
+        f"with reused ids {max(reused_seconds):.2f} s at most"
+    )
     assert within_limit_seconds < 3 * distinct_seconds

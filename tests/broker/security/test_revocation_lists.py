@@ -32,7 +32,14 @@ from router.status.revocation import (
     revocations_of,
 )
 from tests.support.hub import A, Hub, started, wait_until
-from tests.support.revocation import Answer, distribution_point, ends_of, made_list, signed, signer_of
+from tests.support.revocation import (
+    Answer,
+    distribution_point,
+    ends_of,
+    made_list,
+    signed,
+    signer_of,
+)
 from tests.support.waiting import PATIENCE_SECONDS
 
 long = pytest.mark.covers("deploy/pki", "deploy/rabbitmq/hubex/hubex_tls.erl", "router/status")
@@ -41,14 +48,18 @@ long = pytest.mark.covers("deploy/pki", "deploy/rabbitmq/hubex/hubex_tls.erl", "
 class Site:
     """The shared broker, with further authorities and their distribution point."""
 
-    def __init__(self, cluster: LocalCluster, folder: Path, url: str, answers: dict[str, Answer]) -> None:
+    def __init__(
+        self, cluster: LocalCluster, folder: Path, url: str, answers: dict[str, Answer]
+    ) -> None:
         assert cluster.certificates is not None
         self.cluster, self.folder, self.url, self.answers = cluster, folder, url, answers
         self.authority = cluster.certificates.authority
         self._trusted = self.authority.bundle.read_bytes()
 
     def trust(self, *authorities: Signer) -> None:
-        write_atomically(self.authority.bundle, self._trusted + pem(*(each.certificate for each in authorities)))
+        write_atomically(
+            self.authority.bundle, self._trusted + pem(*(each.certificate for each in authorities))
+        )
 
     def client(self, by: Signer, path: str) -> Signer:
         return signed(by, "CN=client", self.url + path)
@@ -59,11 +70,15 @@ class Site:
         assert not update_folder(self.authority.crl_folder, update).get(FAILED)
 
     def put(self, of: Signer, number: int, content: bytes) -> None:
-        write_atomically(self.authority.crl_folder / f"{issuer_hash(of.certificate.subject)}.r{number}", content)
+        write_atomically(
+            self.authority.crl_folder / f"{issuer_hash(of.certificate.subject)}.r{number}", content
+        )
 
     def gets_in(self, client: Signer, *chain: Signer) -> bool:
         file, host = self.folder / "client.pem", self.cluster.address
-        file.write_bytes(pem(*(each.certificate for each in (client, *chain))) + key_pem(client.key))
+        file.write_bytes(
+            pem(*(each.certificate for each in (client, *chain))) + key_pem(client.key)
+        )
         context = ssl.create_default_context(cadata=self._trusted.decode())
         context.load_cert_chain(file)
         with socket.create_connection((host, self.cluster.amqp_port), PATIENCE_SECONDS) as plain:
@@ -79,10 +94,17 @@ class Site:
 
     def wait_health(self, worst: str, words: str) -> None:
         def is_said() -> bool:
-            nodes = msgspec.convert(self.cluster.nodes[0].api("nodes?columns=name,running,applications"), list[Node])
-            said = [(part.health.name, f"{part.name}: {part.why}") for part in revocation_parts(revocations_of(nodes))]
+            nodes = msgspec.convert(
+                self.cluster.nodes[0].api("nodes?columns=name,running,applications"), list[Node]
+            )
+            said = [
+                (part.health.name, f"{part.name}: {part.why}")
+                for part in revocation_parts(revocations_of(nodes))
+            ]
             print(said)
-            found = max((health for health, _ in said), key=["UP", "DEGRADED", "DOWN"].index, default="")
+            found = max(
+                (health for health, _ in said), key=["UP", "DEGRADED", "DOWN"].index, default=""
+            )
             return found == worst and any(words in text for _, text in said)
 
         wait_until(f"health is {worst}: {words}", is_said)
@@ -106,14 +128,25 @@ def left_well(tls_cluster: LocalCluster) -> Iterator[None]:
     Site(tls_cluster, Path(), "", {}).wait_health("UP", "hubex CA")
 
 
-def scope(*urls: str, authorities: bool = False, reason: x509.ReasonFlags | None = None) -> x509.ExtensionType:
-    names, reasons = [x509.UniformResourceIdentifier(url) for url in urls], frozenset([reason]) if reason else None
-    return x509.IssuingDistributionPoint(names or None, None, False, authorities, reasons, False, False)
+def scope(
+    *urls: str, authorities: bool = False, reason: x509.ReasonFlags | None = None
+) -> x509.ExtensionType:
+    names, reasons = (
+        [x509.UniformResourceIdentifier(url) for url in urls],
+        frozenset([reason]) if reason else None,
+    )
+    return x509.IssuingDistributionPoint(
+        names or None, None, False, authorities, reasons, False, False
+    )
 
 
-def test_a_fetched_crl_that_would_lock_out_all_clients_does_not_replace_the_last_good_one(site: Site) -> None:
+def test_a_fetched_crl_that_would_lock_out_all_clients_does_not_replace_the_last_good_one(
+    site: Site,
+) -> None:
     key: Any = rsa.generate_private_key(65537, 2048)
-    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "Old AC", _ASN1Type.PrintableString)])
+    name = x509.Name(
+        [x509.NameAttribute(x509.NameOID.COMMON_NAME, "Old AC", _ASN1Type.PrintableString)]
+    )
     site.trust(authority := signed(None, name, key=key))
     good, stolen = site.client(authority, "/a"), site.client(authority, "/a")
     site.answers["/a"] = made_list(authority, -2, 99, revoked=[stolen])
@@ -135,7 +168,12 @@ def test_a_fetched_crl_that_would_lock_out_all_clients_does_not_replace_the_last
         assert site.gets_in(good) and not site.gets_in(stolen)
     site.wait_health("DEGRADED", "the broker does not take this file")
     delta = made_list(authority, -1, 99, x509.CRLNumber(2), x509.DeltaCRLIndicator(1))
-    for content in (b"half", delta, made_list(signed(None, name), -1, 99), made_list(authority, -2, -1)):
+    for content in (
+        b"half",
+        delta,
+        made_list(signed(None, name), -1, 99),
+        made_list(authority, -2, -1),
+    ):
         site.put(authority, 0, content)
         assert site.gets_in(good) and not site.gets_in(stolen)
     site.answers["/a"] = made_list(authority, 0, 99, revoked=[good])
@@ -143,29 +181,54 @@ def test_a_fetched_crl_that_would_lock_out_all_clients_does_not_replace_the_last
     assert not site.gets_in(good), "a list that revokes its own source is in force all the same"
 
 
-def test_a_partitioned_crl_covers_only_certificates_that_name_its_distribution_point(site: Site) -> None:
+def test_a_partitioned_crl_covers_only_certificates_that_name_its_distribution_point(
+    site: Site,
+) -> None:
     site.trust(root := signed(None, "CN=root"))
     authority = signed(root, "CN=Autorité en deux parts", is_authority=True)
     good, stolen = ([site.client(authority, path) for path in ("/0", "/1")] for _ in range(2))
     for part in (0, 1):
-        site.answers[f"/{part}"] = made_list(authority, -1, 99, scope(f"{site.url}/{part}"), revoked=[stolen[part]])
-    site.fetch(signed(authority, "CN=a source that has ended", f"{site.url}/0", hours=-1), authority)
+        site.answers[f"/{part}"] = made_list(
+            authority, -1, 99, scope(f"{site.url}/{part}"), revoked=[stolen[part]]
+        )
+    site.fetch(
+        signed(authority, "CN=a source that has ended", f"{site.url}/0", hours=-1), authority
+    )
     site.wait_health("UP", f"partial: only for certificates that name {site.url}/0")
-    assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [True, False, False, False]
-    site.wait_health("DEGRADED", f"Autorité en deux parts: on {site.cluster.nodes[0].name}: {TURNED_AWAY}")
+    assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [
+        True,
+        False,
+        False,
+        False,
+    ]
+    site.wait_health(
+        "DEGRADED", f"Autorité en deux parts: on {site.cluster.nodes[0].name}: {TURNED_AWAY}"
+    )
     site.fetch(*good, authority)
-    assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [True, True, False, False]
+    assert [site.gets_in(each, authority) for each in (*good, *stolen)] == [
+        True,
+        True,
+        False,
+        False,
+    ]
 
 
-@pytest.mark.parametrize("extensions", ((), (scope(authorities=True),)), ids=("whole", "authorities only"))
+@pytest.mark.parametrize(
+    "extensions", ((), (scope(authorities=True),)), ids=("whole", "authorities only")
+)
 def test_clients_of_a_revoked_intermediate_ca_are_refused(
     site: Site, extensions: tuple[x509.ExtensionType, ...]
 ) -> None:
     root = signed(None, f"CN=root {len(extensions)}")
-    current, former = (signed(root, "CN=issuing", f"{site.url}/root", is_authority=True) for _ in range(2))
+    current, former = (
+        signed(root, "CN=issuing", f"{site.url}/root", is_authority=True) for _ in range(2)
+    )
     site.trust(root, current)
     good, forged = site.client(current, "/a"), site.client(former, "/a")
-    site.answers |= {"/a": made_list(current, -1, 99), "/root": made_list(root, -2, 99, *extensions, revoked=[former])}
+    site.answers |= {
+        "/a": made_list(current, -1, 99),
+        "/root": made_list(root, -2, 99, *extensions, revoked=[former]),
+    }
     site.fetch(good)
     site.wait_in(good, current)
     assert not site.gets_in(forged, former)
@@ -175,17 +238,23 @@ def test_clients_of_a_revoked_intermediate_ca_are_refused(
     site.wait_health("DEGRADED", REVOKED)
 
 
-def test_a_partitioned_crl_installed_by_hand_covers_only_its_own_distribution_point(site: Site) -> None:
+def test_a_partitioned_crl_installed_by_hand_covers_only_its_own_distribution_point(
+    site: Site,
+) -> None:
     site.trust(authority := signed(None, "CN=no source"))
     site.put(authority, 0, made_list(authority, -1, 99, scope(f"{site.url}/0")))
     site.wait_in(site.client(authority, "/0"))
     assert not site.gets_in(site.client(authority, "/1"))
 
 
-def test_two_ca_keys_with_one_name_have_separate_crls_and_a_retired_one_is_deleted(site: Site) -> None:
+def test_two_ca_keys_with_one_name_have_separate_crls_and_a_retired_one_is_deleted(
+    site: Site,
+) -> None:
     site.trust(*(keys := [signed(None, "CN=rekeyed") for _ in range(2)]))
     good, stolen = ([site.client(key, f"/{at}") for at, key in enumerate(keys)] for _ in range(2))
-    site.answers |= {f"/{at}": made_list(key, -1, 99, revoked=[stolen[at]]) for at, key in enumerate(keys)}
+    site.answers |= {
+        f"/{at}": made_list(key, -1, 99, revoked=[stolen[at]]) for at, key in enumerate(keys)
+    }
     site.fetch(good[0])
     site.wait_health("DEGRADED", BY_ANOTHER_KEY)
     site.fetch(*good)
@@ -213,11 +282,14 @@ def test_certificate_expiry_of_the_node_and_hub_users_is_the_earliest_in_each_ch
         write_atomically(file, pem(own.certificate, issuer.certificate) + key_pem(own.key), 0o600)
         site.put(issuer, 0, made_list(issuer, -1, 99))
         site.wait_in(own, issuer)
-        files[section], ends["client", user] = {"certificate_file": file}, min(ends_of(issuer), ends_of(root))
+        files[section], ends["client", user] = (
+            {"certificate_file": file},
+            min(ends_of(issuer), ends_of(root)),
+        )
     ends["authority", f"soon ({node.name})"] = ends_of(root)
-    ends["server", node.name] = {each.name: each.expires.timestamp() for each in site.authority.issued()}[
-        node.short_name
-    ]
+    ends["server", node.name] = {
+        each.name: each.expires.timestamp() for each in site.authority.issued()
+    }[node.short_name]
     hub = make_hub([Client(A)], on=site.cluster, workers={"count": 1}, **files)
     (site.folder / "hubex-admin.pem").unlink()
     with started("watch", "--config", str(hub.config)):
@@ -228,7 +300,9 @@ def test_certificate_expiry_of_the_node_and_hub_users_is_the_earliest_in_each_ch
 
 
 @long
-def test_the_crl_with_the_newest_date_applies_and_survives_file_damage_and_a_restart(site: Site) -> None:
+def test_the_crl_with_the_newest_date_applies_and_survives_file_damage_and_a_restart(
+    site: Site,
+) -> None:
     authority = signed(None, "CN=by hand")
     site.trust(authority)
     good, stolen = (signed(authority, "CN=client") for _ in range(2))
@@ -263,13 +337,20 @@ def test_an_expired_crl_turns_health_down_until_a_fresh_one_is_fetched(
 
     def balancer() -> tuple[str, str]:
         return next(
-            (p["health"], p["why"]) for p in json.loads(hub.get("/health")[1])["parts"] if p["kind"] == "balancer"
+            (p["health"], p["why"])
+            for p in json.loads(hub.get("/health")[1])["parts"]
+            if p["kind"] == "balancer"
         )
 
     hub.wait_metric("hubex_revocation_list_ends_seconds", ends_of(signer))
-    site.answers |= {"/old": (old := made_list(signer, 0, 10 / 3600)), "/new": made_list(signer, 0, 168)}
+    site.answers |= {
+        "/old": (old := made_list(signer, 0, 10 / 3600)),
+        "/new": made_list(signer, 0, 168),
+    }
     site.put(signer, 0, old)
-    wait_until("the broker refuses", lambda: balancer() == ("UP", "it answers; see the revocation list"))
+    wait_until(
+        "the broker refuses", lambda: balancer() == ("UP", "it answers; see the revocation list")
+    )
     site.wait_health("DOWN", "it has ended")
     assert hub.hubex("pki", "fetch", f"{site.url}/old", "--config", str(hub.config)).returncode == 2
     hub.wait_metric("hubex_revocation_fetch_failed", 1, node=node)

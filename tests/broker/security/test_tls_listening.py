@@ -1,5 +1,6 @@
-"""Who listens to the event stream where the broker has TLS, by a certificate of its own; the workers that speak in it
-do so by the router's."""
+"""Who listens to the event stream where the broker has TLS, by a certificate of its own; the
+workers that speak in it do so by the router's.
+"""
 
 import json
 from pathlib import Path
@@ -20,7 +21,8 @@ def connection_of_the_watch(hub: Hub) -> dict[str, Any] | None:
         (
             each
             for each in all_of_them
-            if (each["vhost"], each["user"]) == (load_config(hub.config, {}).hub.vhost, "hubex-watch")
+            if (each["vhost"], each["user"])
+            == (load_config(hub.config, {}).hub.vhost, "hubex-watch")
         ),
         None,
     )
@@ -40,7 +42,8 @@ def test_the_event_stream_is_readable_with_the_watch_certificate_but_not_a_clien
             s.receives(payload)
             watch.wait_stored(json.loads(payload)["distributionID"])
             listening = wait_until(
-                "the broker's statistics tell of its connection", lambda: connection_of_the_watch(hub)
+                "the broker's statistics tell of its connection",
+                lambda: connection_of_the_watch(hub),
             )
             assert listening["ssl"] and listening["auth_mechanism"] == "EXTERNAL"
             certificates = tls_cluster.certificates
@@ -49,7 +52,10 @@ def test_the_event_stream_is_readable_with_the_watch_certificate_but_not_a_clien
             with pytest.MonkeyPatch.context() as environment:
                 environment.setenv("HUBEX_WATCH__CERTIFICATE_FILE", str(certificates.client(A2)))
                 watch.spawn()
-            wait_until("a client's certificate is refused", lambda: "may not enter it" in hub.output.read_text())
+            wait_until(
+                "a client's certificate is refused",
+                lambda: "may not enter it" in hub.output.read_text(),
+            )
             assert not watch.verdicts()
         finally:
             watch.kill()

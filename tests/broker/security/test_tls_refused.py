@@ -43,7 +43,10 @@ A = "fr.health.tls050"
 LEAVERS = ("fr.health.leaver1", "fr.health.leaver2", "fr.health.leaver3")
 CLIENTS = (
     Client(A),
-    *(Client(client_id, naming=naming) for client_id, naming in zip(PREFIX_NEIGHBOURS, itertools.cycle(Naming))),
+    *(
+        Client(client_id, naming=naming)
+        for client_id, naming in zip(PREFIX_NEIGHBOURS, itertools.cycle(Naming))
+    ),
     *map(Client, LEAVERS),
 )
 VERSIONS = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3)
@@ -74,8 +77,10 @@ def _connect(hub: Hub, user: str, made: ssl.SSLContext) -> Amqp:
 
 
 def _refused(hub: Hub, bundle: Path, certificate: Path | None, alert: str) -> None:
-    """By both versions. 1.2 tells in the handshake why; with 1.3 the client believes that it is through, and learns at
-    its first read, if the alert is not overtaken by the end of the connection."""
+    """By both versions. 1.2 tells in the handshake why; with 1.3 the client believes that it is
+    through, and learns at its first read, if the alert is not overtaken by the end of the
+    connection.
+    """
     with pytest.raises((NoTls, Lost) if hub.ends_before_its_alert else NoTls) as told:
         _connect(hub, A, context(bundle, certificate, ssl.TLSVersion.TLSv1_2))
     assert isinstance(told.value, Lost) or told.value.reason.endswith(alert)
@@ -83,7 +88,9 @@ def _refused(hub: Hub, bundle: Path, certificate: Path | None, alert: str) -> No
         _connect(hub, A, context(bundle, certificate, ssl.TLSVersion.TLSv1_3))
 
 
-def test_the_broker_accepts_tls_1_2_and_1_3_and_refuses_older_versions(place: Hub, authority: Authority) -> None:
+def test_the_broker_accepts_tls_1_2_and_1_3_and_refuses_older_versions(
+    place: Hub, authority: Authority
+) -> None:
     for version in VERSIONS:
         with _connect(place, A, context(authority.bundle, authority.file(A), version)) as amqp:
             amqp.consume(f"{A}.in.message")
@@ -102,7 +109,9 @@ def test_the_broker_refuses_connections_without_tls_or_without_a_client_certific
     with socket.create_connection((place.cluster.address, place.cluster.amqp_port), 5) as plain:
         plain.sendall(b"AMQP\0\0\x09\x01")
         answer = plain.recv(100)
-    assert b"RabbitMQ" not in answer and not answer.startswith(b"\x01"), "an AMQP conversation without TLS"
+    assert b"RabbitMQ" not in answer and not answer.startswith(b"\x01"), (
+        "an AMQP conversation without TLS"
+    )
 
 
 def test_the_broker_refuses_an_expired_client_certificate(place: Hub, authority: Authority) -> None:
@@ -117,10 +126,13 @@ def test_the_broker_refuses_a_certificate_from_another_ca_with_the_same_names(
     other = Authority(tmp_path / "pki")
     other.init()
     other.issue(A)
-    # OpenSSL and Erlang name it as an unknown authority, or see that the known one has not signed it.
+    # OpenSSL and Erlang name it as an unknown authority, or see that the known one has not signed
+    # it.
     with pytest.raises(NoTls) as told:
         _connect(place, A, context(authority.bundle, other.file(A), ssl.TLSVersion.TLSv1_2))
-    assert told.value.reason.endswith(("UNKNOWN_CA", "BAD_CERTIFICATE", "DECRYPT_ERROR")), told.value.reason
+    assert told.value.reason.endswith(("UNKNOWN_CA", "BAD_CERTIFICATE", "DECRYPT_ERROR")), (
+        told.value.reason
+    )
     with pytest.raises(Lost):
         _connect(place, A, context(authority.bundle, other.file(A)))
     # Nor does a client of ours trust a server of theirs, whoever sits between.
@@ -131,23 +143,33 @@ def test_the_broker_refuses_a_certificate_from_another_ca_with_the_same_names(
 def test_a_certificate_cannot_be_used_with_the_private_key_of_another_client(
     place: Hub, authority: Authority, tmp_path: Path
 ) -> None:
-    certificate, theirs = authority.file(A).read_bytes(), authority.file(PREFIX_NEIGHBOURS[0]).read_bytes()
+    certificate, theirs = (
+        authority.file(A).read_bytes(),
+        authority.file(PREFIX_NEIGHBOURS[0]).read_bytes(),
+    )
     stolen = tmp_path / "stolen.pem"
-    stolen.write_bytes(x509.load_pem_x509_certificate(certificate).public_bytes(Encoding.PEM) + _key_of(theirs))
+    stolen.write_bytes(
+        x509.load_pem_x509_certificate(certificate).public_bytes(Encoding.PEM) + _key_of(theirs)
+    )
     with pytest.raises(ssl.SSLError, match="(?i)mismatch"):
         context(authority.bundle, stolen)
-    # An honest client's library stops there. One that does not is refused by the broker: it cannot sign.
-    stolen.write_bytes(certificate.partition(b"-----BEGIN PRIVATE")[0] + _key_of(theirs, said_to_be_of=certificate))
+    # An honest client's library stops there. One that does not is refused by the broker: it cannot
+    # sign.
+    stolen.write_bytes(
+        certificate.partition(b"-----BEGIN PRIVATE")[0] + _key_of(theirs, said_to_be_of=certificate)
+    )
     _refused(place, authority.bundle, stolen, "BAD_CERTIFICATE")
     # The same made of its own key is let in: it is the key alone that is wrong.
     stolen.write_bytes(
-        certificate.partition(b"-----BEGIN PRIVATE")[0] + _key_of(certificate, said_to_be_of=certificate)
+        certificate.partition(b"-----BEGIN PRIVATE")[0]
+        + _key_of(certificate, said_to_be_of=certificate)
     )
     _connect(place, A, context(authority.bundle, stolen)).close()
 
 
 def _key_of(file: bytes, said_to_be_of: bytes | None = None) -> bytes:
-    """The key in a client's file (PEM); with the public half of another's, so that OpenSSL finds that it fits."""
+    """The key in a client's file (PEM); with the public half of another's, so that OpenSSL finds
+    that it fits."""
     key = load_pem_private_key(file, None)
     der = key.private_bytes(Encoding.DER, PrivateFormat.TraditionalOpenSSL, NoEncryption())
     if said_to_be_of is not None:
@@ -168,7 +190,9 @@ def test_the_guest_user_does_not_exist_and_is_restricted_to_loopback(place: Hub)
     assert "guest" in cluster.ctl("eval", "application:get_env(rabbit, loopback_users).")
 
 
-def test_a_client_cannot_connect_to_a_vhost_without_permissions(place: Hub, authority: Authority) -> None:
+def test_a_client_cannot_connect_to_a_vhost_without_permissions(
+    place: Hub, authority: Authority
+) -> None:
     made, other = context(authority.bundle, authority.file(A)), "tls-not-theirs"
     place.management.put("vhosts", other, body={})
     try:
@@ -196,7 +220,9 @@ def test_clients_with_similar_ids_cannot_read_or_publish_for_each_other(place: H
             assert party.amqp.consume(party.inbox(kind))
 
 
-def test_a_client_has_connection_and_channel_limits_and_is_refused_an_excess_connection(place: Hub) -> None:
+def test_a_client_has_connection_and_channel_limits_and_is_refused_an_excess_connection(
+    place: Hub,
+) -> None:
     limits = {each["user"]: each["value"] for each in place.management.get("user-limits")}
     assert limits[A] == {"max-connections": 20, "max-channels": 100}
     place.management.put("user-limits", A, "max-connections", body={"value": 1})
@@ -210,7 +236,9 @@ def test_a_client_has_connection_and_channel_limits_and_is_refused_an_excess_con
         place.management.put("user-limits", A, "max-connections", body={"value": 20})
 
 
-def test_a_revoked_client_is_disconnected_and_cannot_reconnect(place: Hub, authority: Authority) -> None:
+def test_a_revoked_client_is_disconnected_and_cannot_reconnect(
+    place: Hub, authority: Authority
+) -> None:
     """Its neighbours notice nothing, and what it sent before stays."""
     said, config = list[str](), load_config(place.config, {})
     witness = place.another_party(A)
@@ -235,7 +263,8 @@ def test_a_revoked_client_is_disconnected_and_cannot_reconnect(place: Hub, autho
     assert said[0] == f"{LEAVERS[0]}: no rights on the broker, 1 connections closed"
     assert place.waiting() == {names.dispatch_queue(leaver): 1 for leaver in LEAVERS}
 
-    # A certificate alone opens TLS and no vhost, whoever issued it. No apply gives the rights back; its inbox is there.
+    # A certificate alone opens TLS and no vhost, whoever issued it. No apply gives the rights back;
+    # its inbox is there.
     authority.issue(LEAVERS[0])
     assert place.apply().startswith("nothing to change\n")
     with pytest.raises(Closed) as refused:

@@ -1,5 +1,6 @@
-"""Authority, server's and clients' certificates are exchanged under load, without a restart or a signal: nothing is
-lost, and at the end nothing of the old authority is trusted."""
+"""Authority, server's and clients' certificates are exchanged under load, without a restart or a
+signal: nothing is lost, and at the end nothing of the old authority is trusted.
+"""
 
 import asyncio
 import contextlib
@@ -18,7 +19,9 @@ from tests.support.load import Load
 from tests.support.tls import context, secret_of
 
 A = "fr.health.hub.samu050"
-SESSIONS = {f"hubex worker {worker} {role}" for worker in range(2) for role in ("consume", "publish")}
+SESSIONS = {
+    f"hubex worker {worker} {role}" for worker in range(2) for role in ("consume", "publish")
+}
 
 
 def test_rotating_the_ca_and_all_certificates_under_load_loses_no_message(
@@ -36,7 +39,9 @@ def test_rotating_the_ca_and_all_certificates_under_load_loses_no_message(
         kept = tmp_path / "kept.pem"
         shutil.copy(authority.file(A), kept)
         ends = {each.name: int(each.expires.timestamp()) for each in authority.issued()}
-        hub.wait_metric("hubex_certificate_expires_seconds", ends["hubex-router"], name="hubex-router")
+        hub.wait_metric(
+            "hubex_certificate_expires_seconds", ends["hubex-router"], name="hubex-router"
+        )
         before = {each["peer_cert_issuer"] for each in _router_connections(hub)}
         assert len(before) == 1
         with Load(senders, recipient) as load:
@@ -47,9 +52,13 @@ def test_rotating_the_ca_and_all_certificates_under_load_loses_no_message(
             for each in {each.name for each in authority.issued() if each.valid(datetime.now(UTC))}:
                 if each not in {node.short_name for node in tls_cluster.nodes}:
                     authority.renew(each)
-            wait_until("the broker shows its new certificate", lambda: newest in _issuer_of_server(tls_cluster))
+            wait_until(
+                "the broker shows its new certificate",
+                lambda: newest in _issuer_of_server(tls_cluster),
+            )
             _let_pass(load)
-            # What is connected stays so. Connections that are made anew, as after a cut, show the new certificates.
+            # What is connected stays so. Connections that are made anew, as after a cut, show the
+            # new certificates.
             assert {each["peer_cert_issuer"] for each in _router_connections(hub)} == before
             _cut(hub)
             wait_until("the router has connected anew", lambda: _issuers(hub) == {f"CN={newest}"})
@@ -79,7 +88,9 @@ def test_the_router_keeps_its_old_certificate_when_the_new_file_is_incomplete(
         whole = own.read_bytes()
         own.write_bytes(whole[: len(whole) // 2])
         _cut(hub)
-        wait_until("the sessions were cut", lambda: len(hub.events("notice", name="session_down")) == 2)
+        wait_until(
+            "the sessions were cut", lambda: len(hub.events("notice", name="session_down")) == 2
+        )
         hub.wait_ready()
         told = hub.events("notice", name="certificates_unread")
         assert len(told) == 2 and all("broker.certificate_file" in each["text"] for each in told)
@@ -92,7 +103,11 @@ def test_the_router_keeps_its_old_certificate_while_the_new_key_and_certificate_
 ) -> None:
     assert tls_cluster.certificates is not None
     authority = tls_cluster.certificates.authority
-    issued, own, key = tls_cluster.certificates.client("hubex-router"), tmp_path / "router.pem", tmp_path / "router.key"
+    issued, own, key = (
+        tls_cluster.certificates.client("hubex-router"),
+        tmp_path / "router.pem",
+        tmp_path / "router.key",
+    )
     old = issued.read_bytes()
     own.write_bytes(old)
     key.write_bytes(old)
@@ -104,7 +119,9 @@ def test_the_router_keeps_its_old_certificate_while_the_new_key_and_certificate_
         authority.renew("hubex-router")
         own.write_bytes(issued.read_bytes())
         _cut(hub)
-        wait_until("the sessions were cut", lambda: len(hub.events("notice", name="session_down")) == 2)
+        wait_until(
+            "the sessions were cut", lambda: len(hub.events("notice", name="session_down")) == 2
+        )
         hub.wait_ready()
         assert _validities(hub) == {before}
         told = hub.events("notice", name="certificates_unread")
@@ -116,7 +133,10 @@ def test_the_router_keeps_its_old_certificate_while_the_new_key_and_certificate_
         key.write_bytes(issued.read_bytes())
         _cut(hub)
         wait_until("the new one is in use", lambda: before not in _validities(hub))
-        wait_until("both workers have logged it", lambda: len(hub.events("notice", name="certificates_read")) == 2)
+        wait_until(
+            "both workers have logged it",
+            lambda: len(hub.events("notice", name="certificates_read")) == 2,
+        )
         assert hub.stop() == 0
     hub.remove()
 
@@ -135,7 +155,12 @@ def test_a_long_running_process_reconnects_with_its_renewed_certificate(
         def listed() -> str | None:
             connections = hub.management.get("vhosts", login.vhost, "connections")
             return next(
-                (each["peer_cert_validity"] for each in connections if each.get("user") == config.watch.user), None
+                (
+                    each["peer_cert_validity"]
+                    for each in connections
+                    if each.get("user") == config.watch.user
+                ),
+                None,
             )
 
         async with connected(login):
@@ -143,7 +168,10 @@ def test_a_long_running_process_reconnects_with_its_renewed_certificate(
 
     before = asyncio.run(shown())
     tls_cluster.certificates.authority.renew(config.watch.user)
-    wait_until("the API has forgotten it", lambda: not hub.management.get("vhosts", login.vhost, "connections"))
+    wait_until(
+        "the API has forgotten it",
+        lambda: not hub.management.get("vhosts", login.vhost, "connections"),
+    )
     assert asyncio.run(shown()) != before
     hub.remove()
 
@@ -159,12 +187,19 @@ def _let_pass(load: Load, messages: int = 100) -> None:
 
 
 def _router_connections(hub: Hub) -> list[dict[str, str]]:
-    """All of the router's, once both of each worker's sessions are there: the API learns of them a moment later."""
+    """All of the router's, once both of each worker's sessions are there: the API learns of them a
+    moment later."""
 
     def listed() -> list[dict[str, str]] | None:
         vhosts = (hub.vhost, hub.bench.config.hub.vhost)
-        connections = [each for vhost in vhosts for each in hub.management.get("vhosts", vhost, "connections")]
-        found = [each for each in connections if each.get("user") == "hubex-router" and "peer_cert_issuer" in each]
+        connections = [
+            each for vhost in vhosts for each in hub.management.get("vhosts", vhost, "connections")
+        ]
+        found = [
+            each
+            for each in connections
+            if each.get("user") == "hubex-router" and "peer_cert_issuer" in each
+        ]
         return found if SESSIONS <= {each.get("user_provided_name") for each in found} else None
 
     return wait_until("the router's connections", listed)
@@ -175,7 +210,8 @@ def _issuers(hub: Hub) -> set[str]:
 
 
 def _cut(hub: Hub) -> None:
-    """All of the router's connections. A session that loses one cuts the other: then the API fails at that."""
+    """All of the router's connections. A session that loses one cuts the other: then the API fails
+    at that."""
     for each in _router_connections(hub):
         with contextlib.suppress(NotFound, Unreachable):
             hub.management.delete("connections", each["name"])

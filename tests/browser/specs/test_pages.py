@@ -20,7 +20,13 @@ from web.sandbox.specs.fields import Models
 
 NAMES = ["v1", "v2", "v3"]
 FIRST_PAGE_BYTES, MODEL_BYTES, MOST_ELEMENTS = 60_000, 100_000, 3_000
-KINDS = {"string": "texte", "number": "nombre", "integer": "nombre entier", "boolean": "oui ou non", "group": ""}
+KINDS = {
+    "string": "texte",
+    "number": "nombre",
+    "integer": "nombre entier",
+    "boolean": "oui ou non",
+    "group": "",
+}
 ROWS = """rows => rows.filter((row) => row.querySelector('a')).map((row) => [
   row.querySelector('a').dataset.path,
   ...[...row.querySelectorAll(':scope > span')].map((each) => each.textContent),
@@ -52,7 +58,9 @@ class Tab:
 
     def _note(self, request: Request) -> None:
         if request.url.startswith(self._address):
-            self.asked.append(unquote(request.url.removeprefix(self._address).partition("#")[0]) or "index.html")
+            self.asked.append(
+                unquote(request.url.removeprefix(self._address).partition("#")[0]) or "index.html"
+            )
         else:
             self.complaints.append(request.url)
 
@@ -79,13 +87,18 @@ def place_of(pack: str, *parts: str) -> str:
     return f"#/{'/'.join(parts)}{'' if pack == 'v3' else f'?{pack}'}"
 
 
-@pytest.mark.skipif(not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout")
+@pytest.mark.skipif(
+    not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout"
+)
 @pytest.mark.parametrize("pack", NAMES)
 @pytest.mark.covers("web/sandbox/specs", "schemas")
-def test_the_specification_pages_show_every_field_of_the_schemas(tab: Tab, files: Path, pack: str) -> None:
+def test_the_specification_pages_show_every_field_of_the_schemas(
+    tab: Tab, files: Path, pack: str
+) -> None:
     models = Models(PACK_FOLDER.parent / pack)
     described, lists = (
-        json.loads((files / "data" / pack / name).read_text()) for name in ("models.json", "codes.json")
+        json.loads((files / "data" / pack / name).read_text())
+        for name in ("models.json", "codes.json")
     )
     page = tab.open(place_of(pack))
     for root, fields in facts(pack).items():
@@ -99,7 +112,9 @@ def test_the_specification_pages_show_every_field_of_the_schemas(tab: Tab, files
             if path:
                 kind, repeats, form = field["type"]
                 codes = field["texts"][1]
-                told = "date et heure" if form else f"liste de {len(codes)}" if codes else KINDS[kind]
+                told = (
+                    "date et heure" if form else f"liste de {len(codes)}" if codes else KINDS[kind]
+                )
                 wanted.append([path, times(field["required"], repeats, *field["items"]), told])
         listed = {path for path, field in fields.items() if path and not field["texts"][1]}
         # A list that is open is none in the tables: there the field is a text.
@@ -131,7 +146,9 @@ def test_the_specification_search_finds_every_field_by_its_label(tab: Tab, pack:
     for model, fields in Models(PACK_FOLDER.parent / pack).by_name.items():
         for field in fields.values():
             for label in {field.french, field.english} if field.path else ():
-                searches.setdefault(f"{label} {model}", []).append(place_of(pack, model, field.name))
+                searches.setdefault(f"{label} {model}", []).append(
+                    place_of(pack, model, field.name)
+                )
     assert len(searches) > 500
     assert page.evaluate(MISSED, list(searches.items())) == []
 
@@ -172,7 +189,9 @@ def test_the_specification_tree_can_be_filtered_to_required_fields(tab: Tab) -> 
     page.get_by_label("obligatoires seulement").check()
     expect(page.locator('[data-path="qualification.victims"]')).to_have_count(0)
     assert not [each for each in times.all_inner_texts() if each.startswith("0")]
-    marks = page.locator("li", has=page.locator('[data-path="caseId"]')).get_by_title("diffère de v2")
+    marks = page.locator("li", has=page.locator('[data-path="caseId"]')).get_by_title(
+        "diffère de v2"
+    )
     expect(marks).to_have_count(1)
     page.get_by_label("différences avec").select_option("aucune")
     expect(marks).to_have_count(0)
@@ -196,7 +215,9 @@ def test_the_protocol_page_shows_the_summary_and_the_rules_in_french(tab: Tab) -
 
 
 @pytest.mark.covers("web/sandbox/specs", "schemas")
-def test_the_specification_pages_stay_within_their_download_size_limit(tab: Tab, files: Path) -> None:
+def test_the_specification_pages_stay_within_their_download_size_limit(
+    tab: Tab, files: Path
+) -> None:
     def weight() -> int:
         return sum(len(gzip.compress((files / name).read_bytes())) for name in set(tab.asked))
 
@@ -265,7 +286,11 @@ def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
     ("place", "near", "leads_to"),
     [
         ("#/RC-EDB", "RC-EDA", "#/RC-EDA"),
-        ("#/RC-EDA/qualification.victim", "qualification.victims", "#/RC-EDA/qualification.victims"),
+        (
+            "#/RC-EDA/qualification.victim",
+            "qualification.victims",
+            "#/RC-EDA/qualification.victims",
+        ),
         ("#/RC-EDA/qualification?v22", "v2", "#/RC-EDA/qualification?v2"),
         ("#/codes/HubSante.lieux", "HubSante.lieu", "#/codes/HubSante.lieu"),
         ("#/comparer/v2/v33", "v3", "#/comparer/v2/v3"),
@@ -287,20 +312,28 @@ def test_an_unknown_specification_address_suggests_the_nearest_names(
 
 
 @pytest.mark.covers("web/sandbox/specs", "schemas")
-def test_specification_pages_show_field_notes_and_labels_and_survive_a_window_resize(tab: Tab) -> None:
+def test_specification_pages_show_field_notes_and_labels_and_survive_a_window_resize(
+    tab: Tab,
+) -> None:
     page = tab.open("#/RS-EDA/location.city.inseeCode")
     expect(page.locator("article")).to_contain_text("non son code postal")
     page.locator("search input").fill("incendie habitation")
-    expect(page.locator(".found")).to_contain_text("Incendie d'un bâtiment / local › Bâtiment d’habitation C04.02.01")
+    expect(page.locator(".found")).to_contain_text(
+        "Incendie d'un bâtiment / local › Bâtiment d’habitation C04.02.01"
+    )
     page.goto(page.url.partition("#")[0] + "#/comparer/v2/v3")
     expect(page.locator(".changes a", has_text="Ressource › Type de vecteur").first).to_be_visible()
     page.set_viewport_size({"width": 390, "height": 800})
-    page.evaluate("new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))")
+    page.evaluate(
+        "new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))"
+    )
     assert "casse les" in page.inner_text("main") and "\\d" not in page.inner_text("main")
 
 
 @pytest.mark.covers("web/sandbox/specs", "schemas")
-def test_a_code_found_by_the_specification_search_opens_in_its_code_list(tab: Tab, files: Path) -> None:
+def test_a_code_found_by_the_specification_search_opens_in_its_code_list(
+    tab: Tab, files: Path
+) -> None:
     lists = json.loads((files / "data/v3/codes.json").read_text())
     last = lists["HubSante.lieu"]["codes"][-1][0]
     page = tab.open("")

@@ -1,4 +1,5 @@
-"""Three nodes behind their balancer: each broken by each kind of fault, restarted in turn, and without a majority."""
+"""Three nodes behind their balancer: each broken by each kind of fault, restarted in turn, and
+without a majority."""
 
 import time
 from collections import Counter
@@ -26,7 +27,9 @@ from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 from tests.support.watch import Watch, everything
 
-long = pytest.mark.covers("bench/chaos", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/session")
+long = pytest.mark.covers(
+    "bench/chaos", "deploy/rabbitmq", "deploy/haproxy", "router/broker", "router/session"
+)
 
 CLIENTS = 12
 RATE = 200.0
@@ -60,9 +63,11 @@ def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault
     nightly: bool,
     scale: Scale,
 ) -> None:
-    """Each kind of fault once; by night for its whole time, for ten minutes, and each answered in time.
+    """Each kind of fault once; by night for its whole time, for ten minutes, and each answered in
+    time.
 
-    By day the cuts between nodes are left to `test_the_hub_keeps_delivering_during_a_network_partition`.
+    By day the cuts between nodes are left to
+    `test_the_hub_keeps_delivering_during_a_network_partition`.
     """
     kinds = kinds_of(victims_of(trio))
     if not nightly:
@@ -78,26 +83,35 @@ def test_a_three_node_cluster_loses_no_message_under_each_kind_of_injected_fault
     for kind in kinds:
         strikes = [strike for strike in found.strikes if strike.kind == kind]
         repeated = len(strikes) >= TRIES_MAX
-        assert repeated or any(strike.enough for strike in strikes), f"{kind.name} met too little, once\n{told}"
+        assert repeated or any(strike.enough for strike in strikes), (
+            f"{kind.name} met too little, once\n{told}"
+        )
         if kind.gap_limit_seconds:
-            print(f"{kind.name}: a client waited {max(strike.client_gap_seconds for strike in strikes):.1f} s")
+            print(
+                f"{kind.name}: a client waited "
+                f"{max(strike.client_gap_seconds for strike in strikes):.1f} s"
+            )
     assert found.verdict.marked_duplicates > 0, "no fault struck between a confirm and its ack"
     if nightly:
         assert not found.unshown and not found.late, told
     elif found.unshown:
-        # How much is in the hub's hands when it is struck is the machine's affair: a fault that met too little, with
-        # all its repeats, is told and is no failure here. So is a wire that this machine does not let us cut.
+        # How much is in the hub's hands when it is struck is the machine's affair: a fault that met
+        # too little, with all its repeats, is told and is no failure here. So is a wire that this
+        # machine does not let us cut.
         print("; ".join(found.unshown))
 
 
 @pytest.mark.needs(RABBITMQ_4)
 @pytest.mark.parametrize(
-    ("cut_from", "out"), [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=long)], ids=["one node", "one link"]
+    ("cut_from", "out"),
+    [((2, 3), {1}), pytest.param((2,), {1, 2}, marks=long)],
+    ids=["one node", "one link"],
 )
 def test_the_hub_keeps_delivering_during_a_network_partition(
     trio: LocalCluster, make_hub: Callable[..., Hub], cut_from: tuple[int, ...], out: set[int]
 ) -> None:
-    """The cut is mended only after the verdict, so a stall cannot pass, however slow or fast the machine is."""
+    """The cut is mended only after the verdict, so a stall cannot pass, however slow or fast the
+    machine is."""
     need_namespaces()
     network, balancer = trio.network, trio.balancer
     assert network is not None and balancer is not None
@@ -112,10 +126,16 @@ def test_the_hub_keeps_delivering_during_a_network_partition(
         wanted = {f"{side}/node{number}" for side in ("amqp", "admin") for number in out}
         wait_until(
             f"nodes {out} are out, and no other",
-            lambda: {name for name, state in balancer.servers().items() if state.startswith("DOWN")} == wanted,
+            lambda: (
+                {name for name, state in balancer.servers().items() if state.startswith("DOWN")}
+                == wanted
+            ),
         )
         if len(out) == 2:
-            third, asked = trio.nodes[2], "lists:usort([Node || {_, {_, Node}, _} <- ra_leaderboard:overview()])."
+            third, asked = (
+                trio.nodes[2],
+                "lists:usort([Node || {_, {_, Node}, _} <- ra_leaderboard:overview()]).",
+            )
             wait_until(
                 "the third node leads every queue",
                 lambda: third.tool("rabbitmqctl", "eval", asked).strip() == f"['{third.name}']",
@@ -125,16 +145,23 @@ def test_the_hub_keeps_delivering_during_a_network_partition(
         verdict = load.finish()
         assert verdict.ok, verdict.faults
         said = f"its link to {trio.nodes[1].name} is cut" if len(cut_from) == 1 else UNREACHED
-        wait_until("health names the cut", lambda: f"{trio.nodes[0].name}: {said}" in hub.get("/health")[1], 120.0)
+        wait_until(
+            "health names the cut",
+            lambda: f"{trio.nodes[0].name}: {said}" in hub.get("/health")[1],
+            120.0,
+        )
         network.heal()
         wait_until("all nodes are in again", balancer.serves)
         wait_until("health names it no more", lambda: said not in hub.get("/health")[1], 120.0)
 
 
 @long
-def test_rolling_restarts_of_nodes_and_routers_under_load_cause_no_loss_or_nack(hub: Hub, trio: LocalCluster) -> None:
-    """Nodes, replicas and the topology change one after the other; whoever waits for confirms and reconnects sees no
-    error."""
+def test_rolling_restarts_of_nodes_and_routers_under_load_cause_no_loss_or_nack(
+    hub: Hub, trio: LocalCluster
+) -> None:
+    """Nodes, replicas and the topology change one after the other; whoever waits for confirms and
+    reconnects sees no error.
+    """
     starts = (hub.run, lambda: hub.replica("second"))
     with ExitStack() as stack, hub.load(rate=RATE) as load:
         replicas = [stack.enter_context(start()) for start in starts]
@@ -166,7 +193,9 @@ def test_rolling_restarts_of_nodes_and_routers_under_load_cause_no_loss_or_nack(
 
 
 @pytest.mark.covers("watch", "router/observe")
-def test_the_watch_loses_no_event_while_it_restarts_and_each_node_is_killed(hub: Hub, trio: LocalCluster) -> None:
+def test_the_watch_loses_no_event_while_it_restarts_and_each_node_is_killed(
+    hub: Hub, trio: LocalCluster
+) -> None:
     """One of the nodes leads the stream of events, and one has each worker's connection."""
     trio.up()
     watch = Watch(hub)
@@ -187,10 +216,15 @@ def test_the_watch_loses_no_event_while_it_restarts_and_each_node_is_killed(hub:
             logged = Counter(line["event"] for line in map(plain, hub.log_lines()))
 
             def counted() -> list[int]:
-                stored = Counter(each.event.action for each in (everything(watch.api) if watch.is_active else ()))
+                stored = Counter(
+                    each.event.action for each in (everything(watch.api) if watch.is_active else ())
+                )
                 return [stored["received"], stored["forwarded"]]
 
-            wait_until("it has each event once", lambda: counted() == [logged["received"], logged["forwarded"]])
+            wait_until(
+                "it has each event once",
+                lambda: counted() == [logged["received"], logged["forwarded"]],
+            )
             assert "events were lost" not in hub.output.read_text()
         finally:
             watch.kill()
@@ -200,7 +234,8 @@ def test_the_watch_loses_no_event_while_it_restarts_and_each_node_is_killed(hub:
 def test_the_hub_is_unready_without_a_quorum_and_resumes_without_loss(
     hub: Hub, trio: LocalCluster, scale: Scale
 ) -> None:
-    """Two nodes are away: not ready, nobody confirms; then all goes on, and no message was tried often meanwhile."""
+    """Two nodes are away: not ready, nobody confirms; then all goes on, and no message was tried
+    often meanwhile."""
     with hub.run() as router, hub.load(rate=RATE) as load:
         router.wait_ready()
         load.start()

@@ -1,6 +1,8 @@
-"""What an operations team does to the hub of deploy/kubernetes in a year, in minutes and under load: nobody notices.
+"""What an operations team does to the hub of deploy/kubernetes in a year, in minutes and under
+load: nobody notices.
 
-On three nodes behind their balancer, with TLS. Each replica is as in the manifests: its workers, and its time to stop.
+On three nodes behind their balancer, with TLS. Each replica is as in the manifests: its workers,
+and its time to stop.
 """
 
 import time
@@ -43,7 +45,8 @@ REPLICAS: Final = manifest("HorizontalPodAutoscaler")["minReplicas"]
 
 
 class Deployment:
-    """Replicas as a rolling update and an autoscaler leave them: a new one is ready before an old one must end."""
+    """Replicas as a rolling update and an autoscaler leave them: a new one is ready before an old
+    one must end."""
 
     def __init__(self, hub: Hub, stack: ExitStack) -> None:
         self._hub, self._stack = hub, stack
@@ -53,7 +56,9 @@ class Deployment:
     def scale(self, count: int) -> None:
         while len(self.replicas) < count:
             self._made += 1
-            self.replicas.append(self._stack.enter_context(self._hub.replica(f"router-{self._made}")))
+            self.replicas.append(
+                self._stack.enter_context(self._hub.replica(f"router-{self._made}"))
+            )
             self.replicas[-1].wait_ready(PATIENCE_SECONDS)
         while len(self.replicas) > count:
             self._end(self.replicas.pop(0))
@@ -72,11 +77,17 @@ class Deployment:
 @pytest.fixture
 def hub(three: LocalCluster, make_hub: Callable[..., Hub]) -> Hub:
     three.up()
-    workers = next(each["value"] for each in POD["containers"][0]["env"] if each["name"] == "HUBEX_WORKERS__COUNT")
+    workers = next(
+        each["value"]
+        for each in POD["containers"][0]["env"]
+        if each["name"] == "HUBEX_WORKERS__COUNT"
+    )
     return make_hub(CLIENTS, on=three, workers={"count": int(workers)})
 
 
-def test_simulated_kubernetes_maintenance_under_load_loses_no_message(three: LocalCluster, hub: Hub) -> None:
+def test_simulated_kubernetes_maintenance_under_load_loses_no_message(
+    three: LocalCluster, hub: Hub
+) -> None:
     certificates = three.certificates
     assert certificates is not None
     with ExitStack() as stack, hub.load(rate=RATE) as load:
@@ -95,21 +106,31 @@ def test_simulated_kubernetes_maintenance_under_load_loses_no_message(three: Loc
         before = shown(hub)
         for name in (ROUTER, *(node.short_name for node in three.nodes)):
             certificates.authority.renew(name)
-        # As a pod of the broker is replaced: `preStop`, the end of its processes, a new start, `postStart`.
+        # As a pod of the broker is replaced: `preStop`, the end of its processes, a new start,
+        # `postStart`.
         node = three.node(router_connections(hub)[0]["node"])
         three.drain(node)
         load.wait_more(MESSAGES, PATIENCE_SECONDS)
         node.stop()
         three.up()
         rebalance(node)
-        # Connections last. Those that the drained node cut were made anew, by routers that nobody told.
+        # Connections last. Those that the drained node cut were made anew, by routers that nobody
+        # told.
         wait_until("the new certificate is in use", lambda: shown(hub) - before)
         load.wait_more(MESSAGES, PATIENCE_SECONDS)
         verdict = load.finish(hub.bench.is_idle_by_ctl, settle_seconds=SETTLE_SECONDS)
         routers.scale(0)
     assert verdict.ok, verdict.faults
-    assert (verdict.lost, verdict.unmarked_duplicates, verdict.reported, verdict.parked) == (0, 0, 0, 0), verdict
-    print(f"{verdict.confirmed} messages at {RATE:.0f}/s, {verdict.marked_duplicates} marked copies, none lost")
+    assert (verdict.lost, verdict.unmarked_duplicates, verdict.reported, verdict.parked) == (
+        0,
+        0,
+        0,
+        0,
+    ), verdict
+    print(
+        f"{verdict.confirmed} messages at {RATE:.0f}/s, "
+        f"{verdict.marked_duplicates} marked copies, none lost"
+    )
 
 
 def router_connections(hub: Hub) -> list[dict[str, Any]]:

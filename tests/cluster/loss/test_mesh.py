@@ -1,4 +1,5 @@
-"""Two linked hubs under load while the link, the far broker or the far router fails (docs/concepts/linked-hubs.md)."""
+"""Two linked hubs under load while the link, the far broker or the far router fails
+(docs/concepts/linked-hubs.md)."""
 
 import time
 from collections.abc import Iterator
@@ -30,12 +31,17 @@ def relay() -> Iterator[Relay]:
 
 
 @pytest.fixture(scope="module")
-def mesh(tmp_path_factory: pytest.TempPathFactory, relay: Relay, request: pytest.FixtureRequest) -> Iterator[Mesh]:
-    """`request.param`: the ordering of both hubs. In strict order their dispatch queues are small."""
+def mesh(
+    tmp_path_factory: pytest.TempPathFactory, relay: Relay, request: pytest.FixtureRequest
+) -> Iterator[Mesh]:
+    """`request.param`: the ordering of both hubs. In strict order their dispatch queues are
+    small."""
     strict = request.param is Ordering.STRICT
     topology = budget_for(SMALL_DISPATCH_BYTES if strict else 64 * SMALL_DISPATCH_BYTES)
     folder = tmp_path_factory.mktemp("mesh")
-    with linked_hubs(folder, ordering=request.param, port=relay.port, workers=WORKERS, topology=topology) as made:
+    with linked_hubs(
+        folder, ordering=request.param, port=relay.port, workers=WORKERS, topology=topology
+    ) as made:
         relay.target = made.fire.cluster.amqp_port
         made.pass_on()
         yield made
@@ -50,7 +56,10 @@ def kept(verdict: LedgerResult) -> bool:
 def flows(hub: Hub, sender: str) -> None:
     """Wait until the hub has forwarded some more messages of this sender."""
     before = len(hub.events("forwarded", sender=sender))
-    wait_until(f"messages of {sender} flow", lambda: len(hub.events("forwarded", sender=sender)) > before + 5 * BATCH)
+    wait_until(
+        f"messages of {sender} flow",
+        lambda: len(hub.events("forwarded", sender=sender)) > before + 5 * BATCH,
+    )
 
 
 relaxed = pytest.mark.parametrize("mesh", [Ordering.RELAXED], indirect=True)
@@ -75,12 +84,17 @@ def test_repeatedly_cutting_the_link_between_two_hubs_loses_and_reorders_nothing
     assert relay.cuts >= cuts
     verdicts = [load.verdict() for load in loads]
     copies = [verdict.marked_duplicates for verdict in verdicts]
-    print(f"{sum(load.confirmed for load in loads)} messages, {relay.cuts} connections cut, {copies} marked copies")
+    print(
+        f"{sum(load.confirmed for load in loads)} messages, {relay.cuts} connections cut, "
+        f"{copies} marked copies"
+    )
     assert all(kept(verdict) and not verdict.disorder for verdict in verdicts)
 
 
 @relaxed
-def test_killing_the_broker_of_the_partner_hub_loses_and_reorders_nothing(mesh: Mesh, scale: Scale) -> None:
+def test_killing_the_broker_of_the_partner_hub_loses_and_reorders_nothing(
+    mesh: Mesh, scale: Scale
+) -> None:
     sdis, samu = mesh.fire.party(SDIS), mesh.health.party(SAMU)
     with Load([samu], sdis, pause_seconds=BATCH / RATE) as load:
         flows(mesh.fire, SAMU)
@@ -102,7 +116,10 @@ def test_a_full_dispatch_queue_at_the_partner_hub_loses_and_reorders_nothing(mes
     inbox = f"{FIRE}.in.message"
     mesh.fire.stop()
     with Load([samu], sdis, pause_seconds=BATCH / RATE) as load:
-        wait_until("the far dispatch queue is full", lambda: mesh.fire.waiting() and waits(mesh, inbox) > RATE)
+        wait_until(
+            "the far dispatch queue is full",
+            lambda: mesh.fire.waiting() and waits(mesh, inbox) > RATE,
+        )
         time.sleep(5)  # some hundred deliveries of the same message
     waited = waits(mesh, inbox)
     mesh.fire.start()

@@ -1,6 +1,7 @@
 """What a recipient knows of each case's vehicles at the end is the same whatever died on the way.
 
-Half of the cases go from the health force to the fire service, half the other way: all are converted.
+Half of the cases go from the health force to the fire service, half the other way: all are
+converted.
 """
 
 import json
@@ -31,14 +32,26 @@ SAMUS = tuple(Client(f"fr.health.samu{number}0", vhosts=(HEALTH,)) for number in
 SDIS = Client("fr.fire.sdis50", format=Format.JSON, vhosts=(FIRE,))
 STATUSES = ("DEPART", "ARRIVEE", "PEC", "RETOUR")
 PATIENCE_SECONDS = 120.0
-WATCHED = (*(client.dispatch_queue for client in (*SAMUS, SDIS)), *SHARED_INPUT_QUEUES, names.PARKED)
+WATCHED = (
+    *(client.dispatch_queue for client in (*SAMUS, SDIS)),
+    *SHARED_INPUT_QUEUES,
+    names.PARKED,
+)
 
 
 def hub_in(cluster: LocalCluster, folder: Path, **sections: Body) -> Hub:
     folder.mkdir()
     others = ({"name": FIRE, "pack": "v3", "perimeter": "15-18"},)
     room = {"disk_budget_bytes": 4096 * MIB}
-    made = Hub(cluster, folder, (*SAMUS, SDIS), vhost=HEALTH, other_vhosts=others, topology=room, **sections)
+    made = Hub(
+        cluster,
+        folder,
+        (*SAMUS, SDIS),
+        vhost=HEALTH,
+        other_vhosts=others,
+        topology=room,
+        **sections,
+    )
     return made
 
 
@@ -53,21 +66,31 @@ def message(case: int, turn: int, sender: Party, recipient: Party) -> Body:
         model = SAMPLES["RC-RI"]["resourcesInfoCisu"]["resource"][0]
         ids = [f"fr.fire.sdis50.resource.{case}-{vehicle}" for vehicle in (0, 1)]
         vehicles = [
-            {**model, "resourceId": identifier, "state": state(turn if at == turn % 2 else max(0, turn - 1))}
+            {
+                **model,
+                "resourceId": identifier,
+                "state": state(turn if at == turn % 2 else max(0, turn - 1)),
+            }
             for at, identifier in enumerate(ids)
         ]
-        return holding(sender, recipient, {"resourcesInfoCisu": {"caseId": case_id, "resource": vehicles}})
+        return holding(
+            sender, recipient, {"resourcesInfoCisu": {"caseId": case_id, "resource": vehicles}}
+        )
     ids = [f"fr.health.samu10.resource.{case}-{vehicle}" for vehicle in (0, 1)]
     if turn:
         change = {"caseId": case_id, "resourceId": ids[turn % 2], "state": state(turn)}
         return holding(sender, recipient, {"resourcesStatus": change})
     model = SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0]
-    vehicles = [{**model, "resourceId": each, "vehicleType": "SMUR.VLM", "state": [state(0)]} for each in ids]
+    vehicles = [
+        {**model, "resourceId": each, "vehicleType": "SMUR.VLM", "state": [state(0)]}
+        for each in ids
+    ]
     return holding(sender, recipient, {"resourcesInfo": {"caseId": case_id, "resource": vehicles}})
 
 
 def stored(party: Party, body: Body) -> None:
-    """Published and confirmed, again with the same id if need be, as the protocol asks of a client."""
+    """Published and confirmed, again with the same id if need be, as the protocol asks of a
+    client."""
     deadline, why = time.monotonic() + PATIENCE_SECONDS, "refused"
     while True:
         try:
@@ -83,19 +106,30 @@ def stored(party: Party, body: Body) -> None:
 
 def unsettled(cluster: LocalCluster) -> dict[str, int | None]:
     """The hub's own queues that have messages, or do not answer."""
-    depths = {f"{vhost} {queue}": depth for vhost in (HEALTH, FIRE) for queue, depth in cluster.depths(vhost).items()}
-    return {queue: depth for queue, depth in depths.items() if depth != 0 and queue.split()[1] in WATCHED}
+    depths = {
+        f"{vhost} {queue}": depth
+        for vhost in (HEALTH, FIRE)
+        for queue, depth in cluster.depths(vhost).items()
+    }
+    return {
+        queue: depth
+        for queue, depth in depths.items()
+        if depth != 0 and queue.split()[1] in WATCHED
+    }
 
 
 def known_by(party: Party, seen: set[str]) -> dict[str, dict[str, str]]:
-    """Case -> vehicle -> status, as a recipient keeps it that processes each distributionID once; `seen` gets them."""
+    """Case -> vehicle -> status, as a recipient keeps it that processes each distributionID once;
+    `seen` gets them."""
     found: dict[str, dict[str, str]] = {}
     while (arrived := party.amqp.get(party.inbox("message"))) is not None:
         whole = json.loads(arrived.body)
         if whole["distributionID"] in seen:
             continue
         seen.add(whole["distributionID"])
-        ((root, body),) = ((name, value) for name, value in inner(whole).items() if name not in HEADER)
+        ((root, body),) = (
+            (name, value) for name, value in inner(whole).items() if name not in HEADER
+        )
         case = found.setdefault(body["caseId"], {})
         if root == "resourcesStatus":
             case[body["resourceId"]] = body["state"]["status"]
@@ -160,15 +194,27 @@ def test_each_recipient_ends_with_the_last_status_of_each_vehicle_despite_crashe
             assert time.monotonic() < deadline, f"{left}\n{hub.tail()}"
         assert replica.stop() == 0
     reports = [error for party in (*samus, sdis) for error in reported_to(party)]
-    # A message that a fault brings back after a later one is delivered with the newer status, and its sender is told.
-    reports = [error for error in reports if "was delivered. The recipient does not read" not in error["errorCause"]]
+    # A message that a fault brings back after a later one is delivered with the newer status, and
+    # its sender is told.
+    reports = [
+        error
+        for error in reports
+        if "was delivered. The recipient does not read" not in error["errorCause"]
+    ]
     assert not reports, f"{len(reports)} error reports, the first: {reports[0]}\n{hub.tail()}"
     known, seen = dict[str, dict[str, str]](), set[str]()
     for party in (sdis, *samus):
         known |= known_by(party, seen)
     lost = sent - seen  # the first message that the hub makes of another one keeps its id
     # The last two turns are each vehicle's own: 2 for the first, 3 for the second.
-    wrong = {case: vehicles for case, vehicles in known.items() if sorted(vehicles.values()) != ["PEC", "RETOUR"]}
-    print(f"{len(known)} cases, {total} messages, {len(lost)} lost, {len(wrong)} cases with another last status")
+    wrong = {
+        case: vehicles
+        for case, vehicles in known.items()
+        if sorted(vehicles.values()) != ["PEC", "RETOUR"]
+    }
+    print(
+        f"{len(known)} cases, {total} messages, {len(lost)} lost, "
+        f"{len(wrong)} cases with another last status"
+    )
     assert lost == set()
     assert len(known) == cases and wrong == {}

@@ -1,6 +1,8 @@
-"""`wire.py INTERFACE INTERFACE FILE`: a cable between two new TAP interfaces, which delays each frame.
+"""`wire.py INTERFACE INTERFACE FILE`: a cable between two new TAP interfaces, which delays each
+frame.
 
-FILE holds the delay in milliseconds, and may change at any time. Not every kernel has netem, which would do the same.
+FILE holds the delay in milliseconds, and may change at any time. Not every kernel has netem, which
+would do the same.
 """
 
 import fcntl
@@ -34,7 +36,10 @@ def carry(one: int, other: int, delay_file: Path) -> None:
         readable = select.select(far_end, [], [], timeout)[0]
         now = time.monotonic()
         if now >= reread_at:
-            delay_seconds, reread_at = float(delay_file.read_text() or 0) / 1000, now + REREAD_SECONDS
+            delay_seconds, reread_at = (
+                float(delay_file.read_text() or 0) / 1000,
+                now + REREAD_SECONDS,
+            )
         for end in readable:
             with suppress(BlockingIOError):
                 while True:

@@ -51,12 +51,23 @@ def _examples(pack: str) -> dict[str, Body]:
     return {name: example(models, case.root) for name, case in use_cases(pack).items()}
 
 
-def write(message: Message, identifier: str, story: str, number: int) -> tuple[bytes, tuple[str, ...]]:
-    """Return the bytes of a story's n-th message, and the times of the statuses in it, which no other one has."""
+def write(
+    message: Message, identifier: str, story: str, number: int
+) -> tuple[bytes, tuple[str, ...]]:
+    """Return the bytes of a story's n-th message, and the times of the statuses in it, which no
+    other one has."""
     pack = VHOSTS[message.vhost].pack
     case = use_cases(pack)[message.use_case]
-    life_seconds = -60.0 if message.flaw == "expired" else SHORT_LIFE_SECONDS if message.short_lived else 3600.0
-    whole = messages.message(message.sender, message.to, identifier=identifier, expires_in_seconds=life_seconds)
+    life_seconds = (
+        -60.0
+        if message.flaw == "expired"
+        else SHORT_LIFE_SECONDS
+        if message.short_lived
+        else 3600.0
+    )
+    whole = messages.message(
+        message.sender, message.to, identifier=identifier, expires_in_seconds=life_seconds
+    )
     status = "Exercise" if message.exercise else "Actual"
     whole |= {"distributionKind": message.kind, "distributionStatus": status}
     inner = messages.inner(whole)
@@ -78,7 +89,8 @@ def write(message: Message, identifier: str, story: str, number: int) -> tuple[b
     for about in message.also_about:
         further = inner | {case.root: {"distributionID": about}}
         whole["content"].append({"jsonContent": {"embeddedJsonContent": {"message": further}}})
-    written = messages.encoded(messages.to_the_second(whole))  # as XML has it, or that would look older than JSON
+    # As XML has it, or that would look older than JSON.
+    written = messages.encoded(messages.to_the_second(whole))
     if message.xml:
         written = _pack(pack).xml.write_message(written)
     flawed = {"invalid": written.replace(status.encode(), b"Bogus"), "cut_json": written[:-1]}
@@ -108,7 +120,9 @@ def _add_vehicles(message: Message, body: Body, number: int) -> tuple[str, ...]:
         return (body["state"]["datetime"],)
     if message.use_case not in ("RS-RI", "RC-RI"):
         return ()
-    body["resource"] = [body["resource"][0] | vehicle(index + 1) for index in range(message.vehicles)]
+    body["resource"] = [
+        body["resource"][0] | vehicle(index + 1) for index in range(message.vehicles)
+    ]
     times = tuple(each["state"]["datetime"] for each in body["resource"])
     if message.use_case == "RS-RI":
         for each in body["resource"]:
@@ -122,8 +136,17 @@ def read(payload: bytes, inbox: Inbox) -> Read:
     is_xml = payload.startswith(b"<")
     text = _pack(name).xml.read_message(payload).json if is_xml else payload
     if _pack(name).check_message(text):
-        raise Violation("a client can read what it gets", f"{' '.join(inbox)} got {payload[:2000]!r}")
+        raise Violation(
+            "a client can read what it gets", f"{' '.join(inbox)} got {payload[:2000]!r}"
+        )
     whole = json.loads(text)
     inner = messages.inner(whole)
     case = next(case for case in use_cases(name).values() if case.root in inner)
-    return Read(whole["distributionID"], whole["senderID"], case.model, inner[case.root], text.decode(), is_xml)
+    return Read(
+        whole["distributionID"],
+        whole["senderID"],
+        case.model,
+        inner[case.root],
+        text.decode(),
+        is_xml,
+    )

@@ -1,4 +1,5 @@
-"""The software of the model test's clients: it publishes, reads, and tells the judges of both. Nothing here waits."""
+"""The software of the model test's clients: it publishes, reads, and tells the judges of both.
+Nothing here waits."""
 
 import contextlib
 import time
@@ -53,7 +54,9 @@ class Clients:
         self.absent: set[str] = set()
         """The clients that have hung up."""
         self._to_acknowledge: dict[Sent, Inbox] = {}
-        self.ignored = {Inbox(HOSTILE, vhost, "info") for vhost in ledger.directory.members[HOSTILE].vhosts}
+        self.ignored = {
+            Inbox(HOSTILE, vhost, "info") for vhost in ledger.directory.members[HOSTILE].vhosts
+        }
         """The inboxes that their client never reads."""
         self.ballast: Counter[Inbox] = Counter()
         self.removed: set[str] = set()
@@ -74,13 +77,18 @@ class Clients:
     # ---- connections -----------------------------------------------------------------------------
 
     def connect(self) -> None:
-        """Connect each client that is not absent to all its vhosts. Unless it has paused, it reads its inboxes."""
+        """Connect each client that is not absent to all its vhosts. Unless it has paused, it reads
+        its inboxes."""
         self._hang_up([way for way in self._links if way[0] in self.absent])
         for client, vhost in (way for way in _rights(self._directory) if way[0] not in self.absent):
             if (client, vhost) not in self._links:
-                self._links[client, vhost] = Link(self._site.log_in(self._directory.login_of(client), vhost))
+                self._links[client, vhost] = Link(
+                    self._site.log_in(self._directory.login_of(client), vhost)
+                )
             link = self._links[client, vhost]
-            wanted = {Inbox(client, vhost, kind) for kind in KINDS if client not in self.paused} - self.ignored
+            wanted = {
+                Inbox(client, vhost, kind) for kind in KINDS if client not in self.paused
+            } - self.ignored
             if wanted != {*link.inboxes.values()}:
                 self._unsubscribe(link)
                 for inbox in sorted(wanted):
@@ -88,8 +96,11 @@ class Clients:
         self.note_presence()
 
     def hang_up_before(self, after: Directory) -> None:
-        """Close the connections of each login that will lose a right: the hub closes those of its other clients too."""
-        losing = {self._directory.login_of(client) for client, _ in self._links.keys() - _rights(after)}
+        """Close the connections of each login that will lose a right: the hub closes those of its
+        other clients too."""
+        losing = {
+            self._directory.login_of(client) for client, _ in self._links.keys() - _rights(after)
+        }
         self._hang_up([way for way in self._links if self._directory.login_of(way[0]) in losing])
 
     def _hang_up(self, ways: list[tuple[str, str]]) -> None:
@@ -97,7 +108,8 @@ class Clients:
             link = self._links.pop((client, vhost))
             with link.amqp:
                 self._unsubscribe(link)
-                link.amqp.depth(self.queue(Inbox(client, vhost, "info")))  # the broker answers after the settlements
+                # The broker answers after the settlements.
+                link.amqp.depth(self.queue(Inbox(client, vhost, "info")))
         self.note_presence()
 
     def disconnect(self) -> None:
@@ -108,15 +120,29 @@ class Clients:
 
     def note_presence(self) -> None:
         directory = self._directory
-        logins = {(directory.login_of(client), vhost) for client, vhost in self._links if client in directory.members}
-        logged_in = {way for way in _rights(directory) if (directory.login_of(way[0]), way[1]) in logins}
+        logins = {
+            (directory.login_of(client), vhost)
+            for client, vhost in self._links
+            if client in directory.members
+        }
+        logged_in = {
+            way for way in _rights(directory) if (directory.login_of(way[0]), way[1]) in logins
+        }
         blocked = {client for client, member in directory.members.items() if member.blocked}
         self._words.present({*self._links}, logged_in, self.reading, blocked)
 
     def expect_shut_out(self, client: str, member: Member) -> None:
-        """Try a login that has lost this client. It may come in for another one, but not read or publish for this."""
-        login, invariant = member.login or client, "a login that has lost a client cannot act for it"
-        served = {vhost for other, vhost in _rights(self._directory) if self._directory.login_of(other) == login}
+        """Try a login that has lost this client. It may come in for another one, but not read or
+        publish for this."""
+        login, invariant = (
+            member.login or client,
+            "a login that has lost a client cannot act for it",
+        )
+        served = {
+            vhost
+            for other, vhost in _rights(self._directory)
+            if self._directory.login_of(other) == login
+        }
         for vhost in member.vhosts:
             with contextlib.suppress(Closed, Lost), self._site.log_in(login, vhost) as amqp:
                 if vhost not in served:
@@ -140,12 +166,15 @@ class Clients:
         return (message.client, message.vhost) in self._links
 
     def send(self, *messages: Message) -> list[Sent]:
-        """Publish the messages of those who are connected, each client's in one burst, and wait for the confirms."""
+        """Publish the messages of those who are connected, each client's in one burst, and wait for
+        the confirms."""
         first, began_at = len(self._ledger.sent), time.time()
         written = []
         for number, message in enumerate(filter(self.can_send, messages), first):
             identifier = f"{message.sender}_{self._story}-{number}"
-            self._payloads[identifier], facts = bodies.write(message, identifier, self._story, number)
+            self._payloads[identifier], facts = bodies.write(
+                message, identifier, self._story, number
+            )
             written.append((self._publish(message, identifier), message, identifier, facts))
         for amqp, message, identifier, facts in written:
             _expect_confirm(amqp, identifier)
@@ -154,14 +183,20 @@ class Clients:
         return list(self._ledger.sent.values())[first:]
 
     def acknowledge(self) -> None:
-        """Publish the acknowledgements of what was read. Call it only while the workers have the ledger's directory."""
+        """Publish the acknowledgements of what was read. Call it only while the workers have the
+        ledger's directory."""
         envelopes: dict[Message, list[str]] = {}
-        for sent, inbox in [self._to_acknowledge.popitem() for _ in range(len(self._to_acknowledge))]:
+        for sent, inbox in [
+            self._to_acknowledge.popitem() for _ in range(len(self._to_acknowledge))
+        ]:
             party, to = sent.message.acknowledged_by, sent.message.sender
             client = inbox.client if party == sent.message.to else party
             vhosts = [vhost for each, vhost in self._links if each == client]
             if vhosts:
-                vhost, speaks_as = inbox.vhost if inbox.vhost in vhosts else vhosts[0], party * (party != client)
+                vhost, speaks_as = (
+                    inbox.vhost if inbox.vhost in vhosts else vhosts[0],
+                    party * (party != client),
+                )
                 if party == sent.message.to:
                     self._words.acknowledged(sent)
                 answer = Message(client, vhost, to, "RC-REF", "Ack", speaks_as=speaks_as)
@@ -183,11 +218,17 @@ class Clients:
         self._ledger.confirmed_again(sent, must_be_marked=must_be_marked)
 
     def _publish(self, message: Message, identifier: str) -> Amqp:
-        key = _key(message.client, self._directory.members[message.client], INBOX_OF_KIND[message.kind])
-        content_type = (
-            "text/plain" if message.flaw == "content_type" else f"application/{'xml' if message.xml else 'json'}"
+        key = _key(
+            message.client, self._directory.members[message.client], INBOX_OF_KIND[message.kind]
         )
-        properties = Properties(content_type=content_type, delivery_mode=1 if message.flaw == "transient" else 2)
+        content_type = (
+            "text/plain"
+            if message.flaw == "content_type"
+            else f"application/{'xml' if message.xml else 'json'}"
+        )
+        properties = Properties(
+            content_type=content_type, delivery_mode=1 if message.flaw == "transient" else 2
+        )
         amqp = self._links[message.client, message.vhost].amqp
         amqp.publish("hubsante", key, self._payloads[identifier], properties)
         return amqp
@@ -217,30 +258,48 @@ class Clients:
         xml = None if was_removed else self._directory.members[inbox.client].xml
         read = bodies.read(arrived.body, inbox)
         is_report = read.sender == HUB_ID
-        identifier, _, part = (read.body["referencedDistributionID"] if is_report else read.id).partition(":hub-")
+        identifier, _, part = (
+            read.body["referencedDistributionID"] if is_report else read.id
+        ).partition(":hub-")
         sent = self._ledger.sent.get(identifier)
         if sent is None:
             if f"_{self._story}-" in identifier or "_S" not in identifier:
                 raise Violation("the hub invents nothing", f"{' '.join(inbox)} got {read.text}")
             return True  # a late copy from an earlier story
         if xml is not None and xml is not read.is_xml:
-            raise Violation("a client can read what it gets", f"{' '.join(inbox)} got the other format", sent)
+            raise Violation(
+                "a client can read what it gets", f"{' '.join(inbox)} got the other format", sent
+            )
         if is_report:
-            self._receive_report(sent, inbox, read, is_final=arrived.headers.get("x-hub-not-final") is not True)
+            self._receive_report(
+                sent, inbox, read, is_final=arrived.headers.get("x-hub-not-final") is not True
+            )
             return True
         self._outcomes["marked" if is_marked(arrived) else "delivered"] += 1
-        text, may_be_copy = f"{read.text} {arrived.headers}", is_marked(arrived) or arrived.redelivered
-        self._ledger.read(sent, inbox, int(part or 1) - 1, read.use_case, text, is_marked=may_be_copy)
+        text, may_be_copy = (
+            f"{read.text} {arrived.headers}",
+            is_marked(arrived) or arrived.redelivered,
+        )
+        self._ledger.read(
+            sent, inbox, int(part or 1) - 1, read.use_case, text, is_marked=may_be_copy
+        )
         for about in filter(None, (sent.message.about, *sent.message.also_about)):
             self._words.answered(about, inbox.client)
         if sent.message.acknowledged_by and not sent.message.rejected:
             self._to_acknowledge[sent] = inbox
         return not sent.message.rejected
 
-    def _receive_report(self, sent: Sent, inbox: Inbox, read: bodies.Read, *, is_final: bool) -> None:
+    def _receive_report(
+        self, sent: Sent, inbox: Inbox, read: bodies.Read, *, is_final: bool
+    ) -> None:
         code, cause = read.body["errorCode"]["statusCode"], read.body["errorCause"]
-        if any(words in cause for words in ("may still arrive", "no longer in the inbox", "refused its acknowledge")):
-            self._outcomes[f"notice in {VHOSTS[inbox.vhost].pack} {'XML' if read.is_xml else 'JSON'}"] += 1
+        if any(
+            words in cause
+            for words in ("may still arrive", "no longer in the inbox", "refused its acknowledge")
+        ):
+            self._outcomes[
+                f"notice in {VHOSTS[inbox.vhost].pack} {'XML' if read.is_xml else 'JSON'}"
+            ] += 1
             self._ledger.noticed(sent, inbox, read.id, cause, is_final=is_final)
             self._words.check_notice(sent, cause)
         elif "has lost data" in cause:
@@ -254,12 +313,16 @@ class Clients:
 
 def outcome_of(code: int, cause: str) -> str:
     """Return the name under which a report is counted."""
-    return next((f"{code} {word}" for word in ("poison", "parked", "quota") if word in cause), str(code))
+    return next(
+        (f"{code} {word}" for word in ("poison", "parked", "quota") if word in cause), str(code)
+    )
 
 
 def _expect_confirm(amqp: Amqp, identifier: str) -> None:
     if not amqp.confirm():
-        raise Violation("messages pass", f"the broker did not take {identifier}, or one of its burst")
+        raise Violation(
+            "messages pass", f"the broker did not take {identifier}, or one of its burst"
+        )
 
 
 def _queue_name(client: str, member: Member, kind: str) -> str:

@@ -1,4 +1,5 @@
-"""What the model test learns from the hub's log: records of reports, and what the workers are doing."""
+"""What the model test learns from the hub's log: records of reports, and what the workers are
+doing."""
 
 from collections import Counter, defaultdict
 from pathlib import Path
@@ -31,7 +32,9 @@ class HubLog:
             elif event.get("name") == "worker_ended" and event["level"] == "error":
                 self._outcomes["worker died"] += 1
                 words.worker_died()
-            elif (sent := ledger.sent.get(event.get("distribution_id", "").partition(":hub-")[0])) is not None:
+            elif (
+                sent := ledger.sent.get(event.get("distribution_id", "").partition(":hub-")[0])
+            ) is not None:
                 self._tell(ledger, sent, event)
 
     def _tell(self, ledger: Ledger, sent: Sent, event: dict[str, Any]) -> None:

@@ -1,8 +1,9 @@
-"""The invariants of the model test, by docs/delivery.md. The ledger hears what clients send and what they read.
+"""The invariants of the model test, by docs/delivery.md. The ledger hears what clients send and
+what they read.
 
-Law: a message may meet any version of the directory from its publish on, so each version adds to what it may become.
-What arrives is judged at once. What is missing is judged when nothing can hold it up any more. Nothing of the hub is
-imported.
+Law: a message may meet any version of the directory from its publish on, so each version adds to
+what it may become. What arrives is judged at once. What is missing is judged when nothing can hold
+it up any more. Nothing of the hub is imported.
 """
 
 from collections import Counter
@@ -35,13 +36,15 @@ UNDELIVERED, UNROUTABLE = 500, 501
 READER_NEVER_REFUSED = "nothing is refused for quota while its recipient reads"
 OWN_QUOTA_ONLY = "only a client that has used its own quota is refused for it"
 GROWTH_MAX = 4
-"""How many times its size a message may take in an inbox: it may be converted, and delivered again after a crash."""
+"""How many times its size a message may take in an inbox: it may be converted, and delivered again
+after a crash."""
 REPORTS_MAX_BYTES = 6 * KIB
 """The size of all reports about one message: a notice, that it is parked, and its end."""
 
 
 class Violation(AssertionError):
-    """The hub broke an invariant. `invariant` names it, so that a shorter story can be held to the same one."""
+    """The hub broke an invariant. `invariant` names it, so that a shorter story can be held to the
+    same one."""
 
     def __init__(self, invariant: str, detail: str, *about: "Sent") -> None:
         super().__init__("\n".join((f"{invariant}: {detail}", *map(str, about))))
@@ -65,14 +68,16 @@ class Sent:
     untold: set[str] = field(default_factory=set)
     """The reasons for which the hub may record a report about it, or the report that it is."""
     is_excused: bool = False
-    """It may end without a word: its client was removed, it is a report that died in an inbox, or the broker was
-    lost."""
+    """It may end without a word: its client was removed, it is a report that died in an inbox, or
+    the broker was lost.
+    """
     is_held_up: bool = False
     """It met a full inbox other than `info`, or waits behind a message that did."""
     met_unread_inbox: bool = False
     """Its recipient was not reading at some time after it was sent."""
     is_settled: bool = False
-    """The log says that the hub is done with it. Only what clients read, or a record, makes it `is_done`."""
+    """The log says that the hub is done with it. Only what clients read, or a record, makes it
+    `is_done`."""
     is_resent: bool = False
     is_done: bool = False
     parts: dict[tuple[Inbox, int], str] = field(default_factory=dict)
@@ -80,8 +85,9 @@ class Sent:
     unmarked_allowed: int = 1
     may_be_noticed: bool = False
     may_lack_notice: bool = False
-    """It was acknowledged, its sender has declined notices or was removed, or a killed worker may have lost its
-    events."""
+    """It was acknowledged, its sender has declined notices or was removed, or a killed worker may
+    have lost its events.
+    """
     notice_id: str = ""
     is_notice_recorded: bool = False
     needs_loss_report: bool = False
@@ -98,8 +104,13 @@ class Sent:
 
     @property
     def may_fail(self) -> bool:
-        """Whether it may be refused. Its client may have used up its quota in an inbox that nobody reads."""
-        return bool(self.codes) or self.message.client == HOSTILE or (self.met_unread_inbox and self.is_held_up)
+        """Whether it may be refused. Its client may have used up its quota in an inbox that nobody
+        reads."""
+        return (
+            bool(self.codes)
+            or self.message.client == HOSTILE
+            or (self.met_unread_inbox and self.is_held_up)
+        )
 
     @property
     def needs_notice(self) -> bool:
@@ -110,12 +121,26 @@ class Sent:
     @property
     def fleet(self) -> tuple[object, ...] | None:
         message = self.message
-        return (message.sender, message.to, message.case) if message.use_case in ABOUT_VEHICLES else None
+        return (
+            (message.sender, message.to, message.case)
+            if message.use_case in ABOUT_VEHICLES
+            else None
+        )
 
     def __str__(self) -> str:
-        ends = [f"{'+'.join(use_cases)} in {' '.join(inbox)}" for inbox, use_cases in self.inboxes.items()]
-        ends += [f"{sorted(self.codes)} in {' '.join(inbox)}" for inbox in self.report_inboxes if self.codes]
-        return f"{self.id} ({self.message.use_case} on {self.message.vhost}; expected {' or '.join(ends)})"
+        ends = [
+            f"{'+'.join(use_cases)} in {' '.join(inbox)}"
+            for inbox, use_cases in self.inboxes.items()
+        ]
+        ends += [
+            f"{sorted(self.codes)} in {' '.join(inbox)}"
+            for inbox in self.report_inboxes
+            if self.codes
+        ]
+        return (
+            f"{self.id} ({self.message.use_case} on {self.message.vhost}; "
+            f"expected {' or '.join(ends)})"
+        )
 
 
 class Ledger:
@@ -134,7 +159,9 @@ class Ledger:
 
     # ---- what happens to the hub -----------------------------------------------------------------
 
-    def confirmed(self, message: Message, identifier: str, facts: tuple[str, ...], size_bytes: int = 0) -> None:
+    def confirmed(
+        self, message: Message, identifier: str, facts: tuple[str, ...], size_bytes: int = 0
+    ) -> None:
         self.sent[identifier] = sent = Sent(message, identifier, len(self.sent), facts, size_bytes)
         self._unread_report_bytes += REPORTS_MAX_BYTES * (HOSTILE in (message.client, message.to))
         # A message about vehicles changes what becomes of an earlier one that is retried.
@@ -174,7 +201,8 @@ class Ledger:
     def restored(self) -> None:
         self.full.clear()
         self._lists_known.clear()
-        self._unread_report_bytes += INBOX_MAX_BYTES  # the watch also reports what was lost of earlier stories
+        # The watch also reports what was lost of earlier stories.
+        self._unread_report_bytes += INBOX_MAX_BYTES
         for sent in self.sent.values():
             sent.needs_loss_report = sent.needs_notice and bool(sent.notice_id)
             sent.is_excused = True
@@ -193,8 +221,13 @@ class Ledger:
             sent.inboxes[verdict.inbox] = verdict.use_cases
             may_die = verdict.inbox != LOG and (message.rejected or message.short_lived)
             sent.codes |= {UNDELIVERED} if may_die else set()
-        if message.use_case != "RC-RI" and verdict.use_cases == ("RC-RI",) and self._follows_cancel(sent):
-            sent.codes |= NOT_CONVERTED  # its engagement may have ended, or another vehicle may have no status
+        if (
+            message.use_case != "RC-RI"
+            and verdict.use_cases == ("RC-RI",)
+            and self._follows_cancel(sent)
+        ):
+            # Its engagement may have ended, or another vehicle may have no status.
+            sent.codes |= NOT_CONVERTED
         sent.codes |= {400} if message.short_lived else set()
         report_inbox = self.directory.report_inbox(message)
         if report_inbox is not None:
@@ -202,15 +235,20 @@ class Ledger:
         else:
             sent.untold.add(NO_INBOX)
         info = verdict.inbox if message.kind == "Error" else report_inbox
-        sent.untold |= {READS_NO_REPORTS} if info == LOG else {INBOX_FULL} if info in self.full else set()
+        sent.untold |= (
+            {READS_NO_REPORTS} if info == LOG else {INBOX_FULL} if info in self.full else set()
+        )
         sent.is_excused |= (
-            bool(sent.codes) if report_inbox is None else report_inbox == PARKING and UNDELIVERED in sent.codes
+            bool(sent.codes)
+            if report_inbox is None
+            else report_inbox == PARKING and UNDELIVERED in sent.codes
         )
         member = self.directory.members.get(message.client)
         wants_notices = member is not None and member.notices and member.reports
         sent.may_be_noticed |= wants_notices and sent.is_timed and bool(sent.inboxes)
         sent.may_lack_notice |= not wants_notices
-        if member is not None and not member.notices:  # if its recipient is blocked, the operator must learn of it
+        # If its recipient is blocked, the operator must learn of it.
+        if member is not None and not member.notices:
             sent.untold.add(NOBODY_TO_TELL)
         sent.met_unread_inbox |= any(inbox.client in self._not_reading for inbox in sent.inboxes)
         sent.is_held_up |= self._finds_no_room(sent) or self._waits(sent)
@@ -220,7 +258,8 @@ class Ledger:
         return any(inbox in self.full and inbox.kind != "info" for inbox in sent.inboxes)
 
     def _waits(self, sent: Sent) -> bool:
-        """Return whether another message may hold it up: in strict order, or about the vehicles of the same case."""
+        """Return whether another message may hold it up: in strict order, or about the vehicles of
+        the same case."""
         message, member = sent.message, self.directory.members.get(sent.message.client)
         is_strict = member is None or member.strict
         return (is_strict or sent.fleet is not None) and any(
@@ -238,7 +277,8 @@ class Ledger:
         same_way = [
             each
             for each in self.sent.values()
-            if each.message.client == sent.message.client and each.inboxes.keys() & sent.inboxes.keys()
+            if each.message.client == sent.message.client
+            and each.inboxes.keys() & sent.inboxes.keys()
         ]
         has_used_quota = GROWTH_MAX * sum(each.size_bytes for each in same_way) >= QUOTA_BYTES
         is_crowded = sent.is_held_up or bool(self.full & sent.inboxes.keys())
@@ -255,24 +295,36 @@ class Ledger:
         return any(each.message.kind == "Cancel" for each in self._list_same_case(sent))
 
     def _is_announced(self, status: Sent) -> bool | None:
-        """Return whether the hub knows the vehicle that an RS-SR tells of; None if that depends on timing."""
+        """Return whether the hub knows the vehicle that an RS-SR tells of; None if that depends on
+        timing."""
         message = status.message
         lists = [sent for sent in self._list_same_case(status) if sent.message.use_case == "RS-RI"]
         has_it = [sent.message.vehicles >= message.vehicles for sent in lists]
         if not any(has_it):
             return False
-        is_known = any(sent in self._lists_known and sent.message.vhost == message.vhost for sent in lists)
+        is_known = any(
+            sent in self._lists_known and sent.message.vhost == message.vhost for sent in lists
+        )
         return True if is_known and all(has_it) else None
 
     # ---- what clients read -----------------------------------------------------------------------
 
-    def read(self, sent: Sent, inbox: Inbox, part: int, use_case: str, text: str, *, is_marked: bool) -> None:
-        """Judge a message that arrived. `part` counts from 0, where one message became several. Raises Violation."""
+    def read(
+        self, sent: Sent, inbox: Inbox, part: int, use_case: str, text: str, *, is_marked: bool
+    ) -> None:
+        """Judge a message that arrived. `part` counts from 0, where one message became several.
+        Raises Violation."""
         if CANARY in text and not is_health(inbox.client):
-            raise Violation("no patient's data leave the health force", f"{inbox.client} read some", sent)
+            raise Violation(
+                "no patient's data leave the health force", f"{inbox.client} read some", sent
+            )
         use_cases = sent.inboxes.get(inbox, ())
         if use_cases[part : part + 1] != (use_case,):
-            invariant = "a message goes where its recipient reads" if sent.inboxes else "nobody has what is forbidden"
+            invariant = (
+                "a message goes where its recipient reads"
+                if sent.inboxes
+                else "nobody has what is forbidden"
+            )
             raise Violation(invariant, f"{use_case} came to {' '.join(inbox)}", sent)
         sent.unmarked[part] += not is_marked
         if sent.unmarked[part] > sent.unmarked_allowed:
@@ -287,7 +339,9 @@ class Ledger:
         way = sent.message.client, sent.message.vhost, inbox
         newest = self._newest_read.get(way, -1)
         if sent.number < newest and not is_marked:
-            raise Violation("overtaking is marked", "it came after a later one, without the mark", sent)
+            raise Violation(
+                "overtaking is marked", "it came after a later one, without the mark", sent
+            )
         self._newest_read[way] = max(newest, sent.number)
 
     def _read_whole(self, sent: Sent, inbox: Inbox, *, is_late: bool) -> None:
@@ -295,7 +349,9 @@ class Ledger:
         is_listed = sent.inboxes[inbox] == ("RC-RI",) and sent.message.use_case != "RC-RI"
         missing = [fact for fact in sent.facts if fact not in text]
         if missing and not (is_listed and is_late):  # then a newer status may stand in its place
-            raise Violation("no status of a vehicle is swallowed", f"{missing} did not arrive", sent)
+            raise Violation(
+                "no status of a vehicle is swallowed", f"{missing} did not arrive", sent
+            )
         if is_listed and sent.message.use_case == "RS-RI" and not sent.is_excused:
             self._lists_known.append(sent)
         sent.is_done |= not sent.message.rejected
@@ -318,7 +374,8 @@ class Ledger:
         elif code == UNDELIVERED and "parked" in cause and not sent.message.short_lived:
             if not sent.is_held_up:
                 raise Violation("nobody is delayed by a third", detail, sent)
-        elif code in NOT_CONVERTED and "The message was delivered" in cause:  # so it must still arrive
+        elif code in NOT_CONVERTED and "The message was delivered" in cause:
+            # So it must still arrive.
             may_be_late = sent.fleet is not None and self._list_same_case(sent)[-1] is not sent
             if not (may_be_late or (sent.fleet is not None and self._follows_cancel(sent))):
                 raise Violation("a report is true", detail, sent)
@@ -327,11 +384,16 @@ class Ledger:
         else:
             raise Violation("a report is true", detail, sent)
 
-    def noticed(self, sent: Sent, inbox: Inbox, identifier: str, cause: str, *, is_final: bool) -> None:
-        """Judge an overdue notice. It settles nothing: its message must still arrive. Raises Violation."""
+    def noticed(
+        self, sent: Sent, inbox: Inbox, identifier: str, cause: str, *, is_final: bool
+    ) -> None:
+        """Judge an overdue notice. It settles nothing: its message must still arrive. Raises
+        Violation."""
         detail = f"{identifier} came to {' '.join(inbox)}: {cause}"
         if not sent.may_be_noticed:
-            raise Violation("only a message with a deadline gets a notice, if its sender wants it", detail, sent)
+            raise Violation(
+                "only a message with a deadline gets a notice, if its sender wants it", detail, sent
+            )
         if inbox not in sent.report_inboxes:
             raise Violation("a report goes where its sender reads", detail, sent)
         if is_final or sent.message.to not in cause:
@@ -352,15 +414,20 @@ class Ledger:
     # ---- what the operator finds -----------------------------------------------------------------
 
     def recorded(self, sent: Sent, why: str, code: int, cause: str) -> None:
-        """Judge the record of a report about a message, which stands for that report. Raises Violation."""
-        if not (sent.message.kind == "Error" and "quota" in cause):  # nobody gets a report about a report
+        """Judge the record of a report about a message, which stands for that report. Raises
+        Violation."""
+        # Nobody gets a report about a report.
+        if not (sent.message.kind == "Error" and "quota" in cause):
             self._check_untold(sent, sent.message.client, why)
         self._judge_report(sent, code, cause, f"{code} was recorded: {cause}")
 
     def recorded_itself(self, sent: Sent, why: str) -> None:
-        """Judge a client's error report that the hub has recorded in place of queueing it. Raises Violation."""
+        """Judge a client's error report that the hub has recorded in place of queueing it. Raises
+        Violation."""
         if sent.message.kind != "Error" or not sent.inboxes:
-            raise Violation("a message goes where its recipient reads", "it was only recorded", sent)
+            raise Violation(
+                "a message goes where its recipient reads", "it was only recorded", sent
+            )
         self._check_untold(sent, sent.message.to, why)
         sent.is_done = True
 
@@ -375,14 +442,23 @@ class Ledger:
         sent.needs_loss_report = False
 
     def _check_untold(self, sent: Sent, client: str, why: str) -> None:
-        has_filled_it = (client, why) == (HOSTILE, INBOX_FULL) and self._unread_report_bytes > INBOX_MAX_BYTES
+        has_filled_it = (client, why) == (
+            HOSTILE,
+            INBOX_FULL,
+        ) and self._unread_report_bytes > INBOX_MAX_BYTES
         if not (why in sent.untold or has_filled_it):
-            raise Violation("a client that listens is told", f"a report to {client} was only recorded: {why}", sent)
+            raise Violation(
+                "a client that listens is told",
+                f"a report to {client} was only recorded: {why}",
+                sent,
+            )
 
     def parked_as_refused(self, sent: Sent) -> None:
         """Judge a message that is parked as a refused error report. Raises Violation."""
         if PARKING not in sent.places:
-            raise Violation("only an error report with a fault is parked as refused", "it is parked", sent)
+            raise Violation(
+                "only an error report with a fault is parked as refused", "it is parked", sent
+            )
         sent.is_done = True
 
     # ---- what is missing -------------------------------------------------------------------------
@@ -400,9 +476,14 @@ class Ledger:
         return [sent for sent in self.sent.values() if sent.needs_loss_report]
 
     def unsettled(self) -> list[Sent]:
-        """Return the open messages that the hub still has in hand, although nothing may delay them."""
+        """Return the open messages that the hub still has in hand, although nothing may delay
+        them."""
         return [sent for sent in self.open() if not (sent.is_settled or sent.is_held_up)]
 
     def due(self, read: Collection[Inbox]) -> list[Sent]:
         """Return the open messages that nothing may delay, while these inboxes are read."""
-        return [sent for sent in self.open() if not sent.is_held_up and all(place in read for place in sent.places)]
+        return [
+            sent
+            for sent in self.open()
+            if not sent.is_held_up and all(place in read for place in sent.places)
+        ]

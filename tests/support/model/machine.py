@@ -1,7 +1,9 @@
-"""The state machine that chooses the steps of a story, and the search for the shortest story that fails.
+"""The state machine that chooses the steps of a story, and the search for the shortest story that
+fails.
 
-A new feature adds its step to `World`, a rule that chooses it here, and its effect to `oracle` or `ledger`. A rule may
-look only at the model, never at what the hub has done so far, so that a seed always gives the same steps.
+A new feature adds its step to `World`, a rule that chooses it here, and its effect to `oracle` or
+`ledger`. A rule may look only at the model, never at what the hub has done so far, so that a seed
+always gives the same steps.
 """
 
 import itertools
@@ -17,7 +19,13 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.internal.conjecture import providers
 from hypothesis.internal.constants_ast import Constants
-from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule, run_state_machine_as_test
+from hypothesis.stateful import (
+    RuleBasedStateMachine,
+    initialize,
+    precondition,
+    rule,
+    run_state_machine_as_test,
+)
 
 from tests.support.model import bodies
 from tests.support.model.ledger import Violation
@@ -43,7 +51,16 @@ from tests.support.party import KINDS
 
 STORIES, STORY_RULES = 3, 20
 SHRINK_SECONDS = 180.0
-SLOW = ("restore_broker", "cut_power", "add_vhost", "stop_router", "kill_worker", "flood", "poison", "ask_hub")
+SLOW = (
+    "restore_broker",
+    "cut_power",
+    "add_vhost",
+    "stop_router",
+    "kill_worker",
+    "flood",
+    "poison",
+    "ask_hub",
+)
 """Shrinking tries early whether a story fails without these steps."""
 USUAL = {
     HEALTH: ("RS-EDA", "RS-RI", "RS-SR", "RC-REF", "RS-DR", "RS-ERROR"),
@@ -74,8 +91,9 @@ class Step(NamedTuple):
 
 
 class Found(BaseException):
-    """A story has failed. It is no `Exception`, so that Hypothesis neither repeats nor shrinks it: that takes thousands
-    of stories, and each one needs seconds here."""
+    """A story has failed. It is no `Exception`, so that Hypothesis neither repeats nor shrinks it:
+    that takes thousands of stories, and each one needs seconds here.
+    """
 
     def __init__(self, steps: list[Step], error: Exception) -> None:
         self.steps, self.error = steps, error
@@ -107,7 +125,8 @@ class Story(RuleBasedStateMachine):
 
     # ---- clients ---------------------------------------------------------------------------------
 
-    # Hypothesis fills its simplest stories with the first rule by name, so that must be a cheap one.
+    # Hypothesis fills its simplest stories with the first rule by name, so that must be a cheap
+    # one.
     @rule(data=st.data())
     def a_client_writes(self, data: Any) -> None:
         self._talk(data, self._pick(data, PARTIES))
@@ -125,7 +144,9 @@ class Story(RuleBasedStateMachine):
     @rule(data=st.data())
     def a_client_pauses_or_resumes(self, data: Any) -> None:
         client = self._pick(data, sorted(self.world.clients.paused) or self._clients)
-        self._do("resume_reading" if client in self.world.clients.paused else "stop_reading", client)
+        self._do(
+            "resume_reading" if client in self.world.clients.paused else "stop_reading", client
+        )
         self._talk(data, client)
 
     @rule(data=st.data())
@@ -137,11 +158,16 @@ class Story(RuleBasedStateMachine):
 
     @rule(data=st.data())
     def clients_acknowledge(self, data: Any) -> None:
-        """Let everybody write to a party, which acknowledges. Another client does so for what the party does not."""
+        """Let everybody write to a party, which acknowledges. Another client does so for what the
+        party does not."""
         to = self._pick(data, PARTIES)
         for client, vhost in self._ways:
             by = self._pick(data, (to, to, self._pick(data, self._clients)))
-            self._do("send", *[Message(client, vhost, to, "RS-DR", acknowledged_by=by)] * self._pick(data, (1, 3)))
+            self._do(
+                "send",
+                *[Message(client, vhost, to, "RS-DR", acknowledged_by=by)]
+                * self._pick(data, (1, 3)),
+            )
             self._do("expect_due")
         self._do("ask_hub")
 
@@ -150,16 +176,27 @@ class Story(RuleBasedStateMachine):
         """Let each client acknowledge in the name of another party of its force."""
         to = self._pick(data, [client for client in self._clients if is_health(client)])
         for client, vhost in self._ways:
-            others = [party for party in PARTIES if party != client and is_health(party) is is_health(client)]
-            self._do("send", Message(client, vhost, to, "RC-REF", "Ack", speaks_as=self._pick(data, others)))
+            others = [
+                party
+                for party in PARTIES
+                if party != client and is_health(party) is is_health(client)
+            ]
+            self._do(
+                "send",
+                Message(client, vhost, to, "RC-REF", "Ack", speaks_as=self._pick(data, others)),
+            )
         self._maybe_wait(data)
 
     @rule(data=st.data())
     def health_writes_of_patients_to_nexsis(self, data: Any) -> None:
-        """Let each health client write a case to the id of NEXSIS, which looks like one of their own force."""
+        """Let each health client write a case to the id of NEXSIS, which looks like one of their
+        own force."""
         for client, vhost in self._ways:
             if is_health(client) and (perimeter := VHOSTS[vhost].perimeter) in (HEALTH, FIRE):
-                self._do("send", Message(client, vhost, NEXSIS, "RS-EDA" if perimeter == HEALTH else "RC-EDA"))
+                self._do(
+                    "send",
+                    Message(client, vhost, NEXSIS, "RS-EDA" if perimeter == HEALTH else "RC-EDA"),
+                )
         self._talk(data, NEXSIS)
 
     @rule(data=st.data())
@@ -177,15 +214,22 @@ class Story(RuleBasedStateMachine):
     @_at_most(2, "flood")
     @rule(data=st.data())
     def hostile_client_floods(self, data: Any) -> None:
-        """A flood may exceed its quota several times, but it stays below three quarters of an inbox."""
+        """A flood may exceed its quota several times, but it stays below three quarters of an
+        inbox."""
         victim = self._pick(data, self._clients)
         if self._pick(data, (True, False)):
             self._do("fill_inbox", Inbox(HOSTILE, HOSTILE_VHOST, "info"))
         sizes = self._pick(data, ((0,), (64 * KIB,), (0, 0, 64 * KIB), (0, 512 * KIB)))
-        burst = [self._message(data, HOSTILE, HOSTILE_VHOST, to) for to in (victim, NOBODY) if 0 in sizes]
+        burst = [
+            self._message(data, HOSTILE, HOSTILE_VHOST, to) for to in (victim, NOBODY) if 0 in sizes
+        ]
         for size, flaw in zip(sizes, ("", "invalid", ""), strict=False):
-            burst.append(Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", flaw=flaw, padding_bytes=size))
-        burst.append(Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", padding_bytes=min(sizes[-1], 64 * KIB)))
+            burst.append(
+                Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", flaw=flaw, padding_bytes=size)
+            )
+        burst.append(
+            Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", padding_bytes=min(sizes[-1], 64 * KIB))
+        )
         times = {0: 100, 64 * KIB: 20}.get(sizes[-1], 6)
         self._do("flood", victim, tuple(burst), times, self._neighbours(data, victim))
 
@@ -193,7 +237,14 @@ class Story(RuleBasedStateMachine):
     @rule(data=st.data())
     def hostile_client_sends_poison(self, data: Any) -> None:
         victim = self._pick(data, self._clients)
-        poison = Message(HOSTILE, HOSTILE_VHOST, victim, "RS-DR", xml=self._pick(data, (False, True)), poison=True)
+        poison = Message(
+            HOSTILE,
+            HOSTILE_VHOST,
+            victim,
+            "RS-DR",
+            xml=self._pick(data, (False, True)),
+            poison=True,
+        )
         self._do("poison", poison, self._neighbours(data, victim))
 
     # ---- the operator ----------------------------------------------------------------------------
@@ -211,7 +262,10 @@ class Story(RuleBasedStateMachine):
         receives = directory.members[client].receives
         perimeters = {VHOSTS[vhost].perimeter for vhost in receives}
         others = [vhost for vhost in directory.vhosts if vhost not in receives]
-        to = self._pick(data, [each for each in others if VHOSTS[each].perimeter in perimeters] or others or receives)
+        to = self._pick(
+            data,
+            [each for each in others if VHOSTS[each].perimeter in perimeters] or others or receives,
+        )
         self._do("add_client", client, to)
         self._talk(data, client)
         self._do("move_client", client, to, self._pick(data, (False, True)))
@@ -222,10 +276,13 @@ class Story(RuleBasedStateMachine):
 
     @rule(data=st.data())
     def the_operator_gives_a_client_several_vhosts(self, data: Any) -> None:
-        """Let it receive on both vhosts of 15-15, or turn their order round. Then everybody writes to it."""
+        """Let it receive on both vhosts of 15-15, or turn their order round. Then everybody writes
+        to it."""
         client = self._pick(data, self._clients)
         now = self.world.directory.members[client].receives_in(HEALTH)
-        vhosts = self._pick(data, [each for each in itertools.permutations(("v2", "v3")) if each != now])
+        vhosts = self._pick(
+            data, [each for each in itertools.permutations(("v2", "v3")) if each != now]
+        )
         for vhost in vhosts:
             self._do("add_client", client, vhost)
         self._do("receive_on", client, vhosts)
@@ -236,10 +293,16 @@ class Story(RuleBasedStateMachine):
 
     @rule(data=st.data())
     def the_operator_blocks_or_unblocks(self, data: Any) -> None:
-        blocked = [client for client, member in self.world.directory.members.items() if member.blocked]
-        client = self._pick(data, blocked or self._pick(data, (self._clients, self._sharing or self._clients)))
+        blocked = [
+            client for client, member in self.world.directory.members.items() if member.blocked
+        ]
+        client = self._pick(
+            data, blocked or self._pick(data, (self._clients, self._sharing or self._clients))
+        )
         self._do("unblock" if blocked else "block", client)
-        for each in dict.fromkeys((client, *self._sharing) if client in self._sharing else (client,)):
+        for each in dict.fromkeys(
+            (client, *self._sharing) if client in self._sharing else (client,)
+        ):
             self._talk(data, each)
 
     @precondition(lambda self: len(self._clients) > 3)
@@ -258,14 +321,22 @@ class Story(RuleBasedStateMachine):
 
     @rule(data=st.data())
     def the_operator_changes_the_policy(self, data: Any) -> None:
-        self._do("change_policy", self._pick(data, [name for name in POLICIES if name != self.world.directory.policy]))
+        self._do(
+            "change_policy",
+            self._pick(data, [name for name in POLICIES if name != self.world.directory.policy]),
+        )
         members = self.world.directory.members
-        self._talk(data, self._pick(data, [client for client in members if members[client].in_group] or PARTIES))
+        self._talk(
+            data,
+            self._pick(data, [client for client in members if members[client].in_group] or PARTIES),
+        )
 
     @_at_most(1, "add_vhost")
     @rule(data=st.data())
     def the_operator_opens_a_vhost(self, data: Any) -> None:
-        vhost = self._pick(data, [vhost for vhost in VHOSTS if vhost not in self.world.directory.vhosts])
+        vhost = self._pick(
+            data, [vhost for vhost in VHOSTS if vhost not in self.world.directory.vhosts]
+        )
         client = self._pick(data, self._clients)
         self._do("add_vhost", vhost)
         self._do("add_client", client, vhost)
@@ -330,19 +401,34 @@ class Story(RuleBasedStateMachine):
     @property
     def _sharing(self) -> list[str]:
         """The clients of the shared login."""
-        return [client for client in self._clients if self.world.directory.login_of(client) == PLATFORM]
+        return [
+            client for client in self._clients if self.world.directory.login_of(client) == PLATFORM
+        ]
 
     @property
     def _ways(self) -> list[tuple[str, str]]:
         """Who may publish where."""
         members = ((client, self.world.directory.members[client]) for client in self._clients)
-        return [(client, vhost) for client, member in members if not member.blocked for vhost in member.vhosts]
+        return [
+            (client, vhost)
+            for client, member in members
+            if not member.blocked
+            for vhost in member.vhosts
+        ]
 
     def _neighbours(self, data: Any, victim: str) -> tuple[Message, ...]:
-        """Let everybody write to the hostile client's victim, and some to the hostile client, which rejects all."""
-        to_victim = [Message(client, vhost, victim, "RS-DR") for client, vhost in self._ways if client != victim]
+        """Let everybody write to the hostile client's victim, and some to the hostile client, which
+        rejects all."""
+        to_victim = [
+            Message(client, vhost, victim, "RS-DR")
+            for client, vhost in self._ways
+            if client != victim
+        ]
         ways = [self._pick(data, self._ways) for _ in range(3 if self._ways else 0)]
-        return (*to_victim, *(replace(self._message(data, *way, HOSTILE), rejected=True) for way in ways))
+        return (
+            *to_victim,
+            *(replace(self._message(data, *way, HOSTILE), rejected=True) for way in ways),
+        )
 
     def _talk(self, data: Any, party: str) -> None:
         """Let others write to a party, and the party to others."""
@@ -359,17 +445,33 @@ class Story(RuleBasedStateMachine):
 
     def _tell_of_vehicles(self, data: Any, party: str) -> None:
         """Let a party and one of the other force tell each other of their vehicles."""
-        other = self._pick(data, [each for each in PARTIES if is_health(each) is not is_health(party)])
+        other = self._pick(
+            data, [each for each in PARTIES if is_health(each) is not is_health(party)]
+        )
         for sender, to in ((party, other), (other, party)):
             client = self.world.directory.reader_of(sender)
-            ways = [way for way in self._ways if way[0] == client and VHOSTS[way[1]].perimeter in (HEALTH, FIRE)]
+            ways = [
+                way
+                for way in self._ways
+                if way[0] == client and VHOSTS[way[1]].perimeter in (HEALTH, FIRE)
+            ]
             if not ways:
                 continue
             client, vhost = self._pick(data, ways)
             speaks_as = "" if sender == client else sender
-            for use_case in ("RC-RI",) * 2 if VHOSTS[vhost].perimeter == FIRE else ("RS-RI", "RS-SR", "RS-SR"):
-                vehicles, kind = self._pick(data, (1, 2)), self._pick(data, ("Update", "Report", "Update", "Cancel"))
-                self._do("send", Message(client, vhost, to, use_case, kind, speaks_as=speaks_as, vehicles=vehicles))
+            for use_case in (
+                ("RC-RI",) * 2 if VHOSTS[vhost].perimeter == FIRE else ("RS-RI", "RS-SR", "RS-SR")
+            ):
+                vehicles, kind = (
+                    self._pick(data, (1, 2)),
+                    self._pick(data, ("Update", "Report", "Update", "Cancel")),
+                )
+                self._do(
+                    "send",
+                    Message(
+                        client, vhost, to, use_case, kind, speaks_as=speaks_as, vehicles=vehicles
+                    ),
+                )
                 self._maybe_wait(data)
 
     def _message(self, data: Any, client: str, vhost: str, to: str) -> Message:
@@ -379,7 +481,11 @@ class Story(RuleBasedStateMachine):
         pack, perimeter = VHOSTS[vhost]
         use_case = self._pick(data, list(bodies.use_cases(pack)) if rarely(4) else USUAL[perimeter])
         kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(use_case)
-        speaks_as = SPOKEN_FOR[client] if self.world.directory.members[client].speaks_for and not rarely(3) else ""
+        speaks_as = (
+            SPOKEN_FOR[client]
+            if self.world.directory.members[client].speaks_for and not rarely(3)
+            else ""
+        )
         if rarely(12):
             speaks_as = self._pick(data, [party for party in PARTIES if party != client])
         # The hub of another force need not publish persistent messages.
@@ -418,15 +524,22 @@ class Story(RuleBasedStateMachine):
             self._steps[-1].play(self.world)
         except Exception as error:
             self._has_failed = True
-            raise Found([step for step in self._steps if step.name not in ("begin", "end")], error) from None
+            raise Found(
+                [step for step in self._steps if step.name not in ("begin", "end")], error
+            ) from None
 
 
-RULES = [name for name, value in vars(Story).items() if callable(value) and name[0] != "_" and name != "teardown"]
+RULES = [
+    name
+    for name, value in vars(Story).items()
+    if callable(value) and name[0] != "_" and name != "teardown"
+]
 
 
 def _once(name: str) -> Any:
     def play(story: Story, data: Any) -> None:
-        if story._steps == [Step("begin")]:  # Hypothesis tries its simplest story first, which is not worth a minute
+        # Hypothesis tries its simplest story first, which is not worth a minute.
+        if story._steps == [Step("begin")]:
             hypothesis.assume(data.draw(st.booleans()))
         getattr(story, name)(data)
 
@@ -435,13 +548,15 @@ def _once(name: str) -> Any:
 
 
 Tour = type("Tour", (Story,), {f"once_{name}": _once(name) for name in RULES})
-"""A story that has each rule once, in any order. Other stories leave many rules out, and repeat the rest."""
+"""A story that has each rule once, in any order. Other stories leave many rules out, and repeat the
+rest."""
 
 
 def explore(world: World, seed: int, *, tour: bool) -> Counter[str]:
     """Play the tour of a seed, or its other stories, and return how often each step was played.
 
-    Raises Violation with the seed and the shortest steps that were found to break the same invariant.
+    Raises Violation with the seed and the shortest steps that were found to break the same
+    invariant.
     """
     played: Counter[str] = Counter()
     machine, stories, rules = (Tour, 1, len(RULES)) if tour else (Story, STORIES, STORY_RULES)
@@ -453,9 +568,12 @@ def explore(world: World, seed: int, *, tour: bool) -> Counter[str]:
         suppress_health_check=list(hypothesis.HealthCheck),
     )
     try:
-        # Hypothesis also draws the constants of every imported module. Then any change would give a seed other stories.
+        # Hypothesis also draws the constants of every imported module. Then any change would give a
+        # seed other stories.
         with mock.patch.object(providers, "_get_local_constants", Constants):
-            run_state_machine_as_test(hypothesis.seed(seed)(lambda: machine(world, played)), settings=settings)
+            run_state_machine_as_test(
+                hypothesis.seed(seed)(lambda: machine(world, played)), settings=settings
+            )
     except Found as found:
         steps, error = found.steps, found.error
     else:
@@ -465,13 +583,16 @@ def explore(world: World, seed: int, *, tour: bool) -> Counter[str]:
     log, length = world.hub.tail(), len(steps)
     steps, error = shrink(world, steps, error)
     story = "\n".join(f"    {step}" for step in (Step("begin"), *steps, Step("end")))
-    violation = Violation(_invariant(error), f"seed {seed}, {len(steps)} of its {length} steps\n{story}\n{error}")
+    violation = Violation(
+        _invariant(error), f"seed {seed}, {len(steps)} of its {length} steps\n{story}\n{error}"
+    )
     violation.add_note(f"When it first failed:\n{log}")
     raise violation from error
 
 
 def shrink(world: World, steps: list[Step], error: Exception) -> tuple[list[Step], Exception]:
-    """Leave out ever smaller groups of steps, as long as the rest breaks the same invariant and there is time."""
+    """Leave out ever smaller groups of steps, as long as the rest breaks the same invariant and
+    there is time."""
     deadline = time.monotonic() + SHRINK_SECONDS
     kept = dict(enumerate(steps))
     for group in _groups(steps, kept, error.messages if isinstance(error, Violation) else []):
@@ -486,9 +607,16 @@ def shrink(world: World, steps: list[Step], error: Exception) -> tuple[list[Step
     return list(kept.values()), error
 
 
-def _groups(steps: list[Step], kept: dict[int, Step], suspects: list[Message]) -> Iterator[set[int]]:
-    """Yield the steps to leave out, the likeliest first. `kept` are the steps that are left by then."""
-    yield {index for index, step in enumerate(steps) if step.name == "send" and step.arguments[0] not in suspects}
+def _groups(
+    steps: list[Step], kept: dict[int, Step], suspects: list[Message]
+) -> Iterator[set[int]]:
+    """Yield the steps to leave out, the likeliest first. `kept` are the steps that are left by
+    then."""
+    yield {
+        index
+        for index, step in enumerate(steps)
+        if step.name == "send" and step.arguments[0] not in suspects
+    }
     yield {index for index, step in enumerate(steps) if step.name != "send"}
     yield {index for index, step in enumerate(steps) if step.name in SLOW}
     for name in sorted({step.name for step in steps} - {"send"}):
@@ -522,6 +650,8 @@ def _shown(argument: object) -> str:
         return repr(argument)
     values = ((each.name, getattr(argument, each.name), each.default) for each in fields(argument))
     given = [
-        f"{'' if default is MISSING else f'{name}='}{value!r}" for name, value, default in values if value != default
+        f"{'' if default is MISSING else f'{name}='}{value!r}"
+        for name, value, default in values
+        if value != default
     ]
     return f"Message({', '.join(given)})"

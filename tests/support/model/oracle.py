@@ -1,6 +1,8 @@
-"""Where a message must go, by docs/protocol.md, docs/concepts/conversions.md and docs/reference/configuration.md.
+"""Where a message must go, by docs/protocol.md, docs/concepts/conversions.md and
+docs/reference/configuration.md.
 
-Law: this file imports nothing of the hub. When the two disagree, the documents decide which one is wrong.
+Law: this file imports nothing of the hub. When the two disagree, the documents decide which one is
+wrong.
 """
 
 from dataclasses import dataclass, field, replace
@@ -10,7 +12,17 @@ from typing import Any, NamedTuple
 HEALTH, FIRE = "15-15", "15-18"
 CARRIED = {
     HEALTH: ("RS-*", "RC-*", "EMSI", "GEO-*", "customContent", "TECHNICAL*"),
-    FIRE: ("RC-*", "EMSI", "GEO-*", "RS-DR", "RS-RR", "RS-INFO", "RS-ERROR", "customContent", "TECHNICAL*"),
+    FIRE: (
+        "RC-*",
+        "EMSI",
+        "GEO-*",
+        "RS-DR",
+        "RS-RR",
+        "RS-INFO",
+        "RS-ERROR",
+        "customContent",
+        "TECHNICAL*",
+    ),
     "15-GPS": ("GEO-*", "RC-REF", "RS-ERROR"),
     "15-SMUR": (
         *("RS-EDA", "RS-EDA-MAJ", "RS-RI", "RS-SR", "RS-ER", "RS-BPV", "RS-RPIS", "RS-URL"),
@@ -23,14 +35,27 @@ BETWEEN_VERSIONS = (
     *("RS-EDA", "RS-EDA-MAJ", "RS-RI", "RS-SR", "RS-DR", "RS-RR", "RS-ER", "RS-ERROR", "RC-REF"),
     *("GEO-REQ", "GEO-POS", "GEO-RES"),
 )
-"""The use cases with rules between v2 and v3. Another one passes if it is valid in the other version."""
+"""The use cases with rules between v2 and v3. Another one passes if it is valid in the other
+version."""
 ANSWERS = ("RC-REF", "RS-ERROR")
 ABOUT_VEHICLES = ("RS-RI", "RS-SR", "RC-RI")
-INBOX_OF_KIND = {"Report": "message", "Update": "message", "Cancel": "message", "Ack": "ack", "Error": "info"}
+INBOX_OF_KIND = {
+    "Report": "message",
+    "Update": "message",
+    "Cancel": "message",
+    "Ack": "ack",
+    "Error": "info",
+}
 WITH_DEADLINE = ("RS-EDA", "RC-EDA", "RS-DR")
 """The use cases that must be acknowledged within `DEADLINE_SECONDS`."""
 DEADLINE_SECONDS = 1
-CODE_OF_FLAW = {"transient": 100, "content_type": 101, "cut_json": 102, "invalid": 300, "expired": 400}
+CODE_OF_FLAW = {
+    "transient": 100,
+    "content_type": 101,
+    "cut_json": 102,
+    "invalid": 300,
+    "expired": 400,
+}
 NOT_CONVERTED = frozenset((501, 600))
 """A client of v2 reads 501 for 600."""
 
@@ -54,13 +79,15 @@ A, B, C, D = (f"fr.health.model.{letter}" for letter in "abcd")
 SDIS, PARTNER, BEHIND = "fr.fire.model.sdis50", "fr.fire.model.hub", "fr.fire.model.sdis76"
 E, NEXSIS, BEHIND_NEXSIS = "fr.health.model.E76", "fr.health.model.fire", "fr.cisu.model.sdis14"
 PARTIES = (A, B, C, SDIS, BEHIND, D, PARTNER, E, NEXSIS, BEHIND_NEXSIS)
-"""D is no client until a story adds it. NEXSIS has the id of a health client, and is of the fire force."""
+"""D is no client until a story adds it. NEXSIS has the id of a health client, and is of the fire
+force."""
 SPOKEN_FOR = {PARTNER: BEHIND, NEXSIS: BEHIND_NEXSIS}
 """The party behind each partner hub, which is never a client."""
 PLATFORM = "platform.model.example.org"
 """The login that A and E share."""
 HOSTILE = "fr.health.model.loop"
-"""It floods, sends poison, rejects what it gets and reads no report. The operator never touches it."""
+"""It floods, sends poison, rejects what it gets and reads no report. The operator never touches
+it."""
 KIB = 1024
 INBOX_MAX_BYTES = 4096 * KIB
 QUOTA_BYTES = INBOX_MAX_BYTES // 8
@@ -69,7 +96,9 @@ QUOTA_BYTES = INBOX_MAX_BYTES // 8
 GROUP = "north"
 POLICIES: dict[str, dict[str, Any]] = {
     "open": {},
-    "no-cases-to-north": {"rule": [{"name": "a", "allow": False, "to": [f"group:{GROUP}"], "use_cases": ["RS-EDA"]}]},
+    "no-cases-to-north": {
+        "rule": [{"name": "a", "allow": False, "to": [f"group:{GROUP}"], "use_cases": ["RS-EDA"]}]
+    },
     "north-is-silent": {
         "rule": [
             {"name": "a", "allow": True, "use_cases": ["RC-REF", "RS-ERROR"]},
@@ -77,7 +106,11 @@ POLICIES: dict[str, dict[str, Any]] = {
         ]
     },
     "north-only-listens": {"rule": [{"name": "a", "allow": False, "from": [f"group:{GROUP}"]}]},
-    "little-to-fire": {"rule": [{"name": "a", "allow": False, "to": ["fr.fire.*"], "use_cases": ["RC-EDA", "RC-RI"]}]},
+    "little-to-fire": {
+        "rule": [
+            {"name": "a", "allow": False, "to": ["fr.fire.*"], "use_cases": ["RC-EDA", "RC-RI"]}
+        ]
+    },
     "exercises-in-north": {"exercise": [f"group:{GROUP}"]},
 }
 """The table `[sharing]` of clients.toml."""
@@ -90,8 +123,14 @@ class Inbox(NamedTuple):
 
 
 LOG, PARKING = Inbox("the hub's", "", "log"), Inbox("the hub's", "", "parking")
-"""The hub records a report for a client that reads none, and parks an error report that it refuses."""
-INBOX_FULL, READS_NO_REPORTS, NO_INBOX, NOBODY_TO_TELL = "inbox_full", "reads_no_reports", "no_inbox", "nobody"
+"""The hub records a report for a client that reads none, and parks an error report that it
+refuses."""
+INBOX_FULL, READS_NO_REPORTS, NO_INBOX, NOBODY_TO_TELL = (
+    "inbox_full",
+    "reads_no_reports",
+    "no_inbox",
+    "nobody",
+)
 """Why the hub may record a report instead of sending it."""
 
 
@@ -155,11 +194,14 @@ class Member:
         return tuple(vhost for vhost in self.receives if VHOSTS[vhost].perimeter == perimeter)
 
     def route(self, sent_on: str) -> str | None:
-        """Return the vhost where it receives what is sent on this one: the same, else the last one that fits."""
+        """Return the vhost where it receives what is sent on this one: the same, else the last one
+        that fits."""
         if sent_on in self.receives:
             return sent_on
         perimeter = VHOSTS[sent_on].perimeter
-        fitting = self.receives_in(perimeter) or self.receives_in(OTHER_PERIMETER.get(perimeter, ""))
+        fitting = self.receives_in(perimeter) or self.receives_in(
+            OTHER_PERIMETER.get(perimeter, "")
+        )
         return fitting[-1] if fitting else None
 
 
@@ -183,7 +225,9 @@ class Directory:
     # ---- changes ---------------------------------------------------------------------------------
 
     def with_member(self, client: str, **changes: Any) -> "Directory":
-        return replace(self, members=self.members | {client: replace(self.members[client], **changes)})
+        return replace(
+            self, members=self.members | {client: replace(self.members[client], **changes)}
+        )
 
     def added(self, client: str, vhost: str) -> "Directory":
         """Return it after `clients add`: a right changes no route that exists."""
@@ -195,13 +239,18 @@ class Directory:
         return self.with_member(client, vhosts=(*member.vhosts, vhost), receives=receives)
 
     def moved(self, client: str, *to: str) -> "Directory":
-        """Return it with the client receiving on these vhosts, and on no other one of their perimeter."""
+        """Return it with the client receiving on these vhosts, and on no other one of their
+        perimeter."""
         member = self.members[client]
         left = member.receives_in(VHOSTS[to[0]].perimeter)
-        return self.with_member(client, receives=(*(vhost for vhost in member.receives if vhost not in left), *to))
+        return self.with_member(
+            client, receives=(*(vhost for vhost in member.receives if vhost not in left), *to)
+        )
 
     def without(self, client: str) -> "Directory":
-        return replace(self, members={name: member for name, member in self.members.items() if name != client})
+        return replace(
+            self, members={name: member for name, member in self.members.items() if name != client}
+        )
 
     def login_of(self, client: str) -> str:
         return self.members[client].login or client
@@ -209,7 +258,9 @@ class Directory:
     @property
     def is_valid(self) -> bool:
         """A policy may name no empty group."""
-        return "group:" not in str(POLICIES[self.policy]) or any(member.in_group for member in self.members.values())
+        return "group:" not in str(POLICIES[self.policy]) or any(
+            member.in_group for member in self.members.values()
+        )
 
     # ---- routes ----------------------------------------------------------------------------------
 
@@ -217,7 +268,11 @@ class Directory:
         """Return the client that receives for this party, and may speak for it."""
         if party in self.members:
             return party
-        hubs = (name for name, hub in self.members.items() if hub.speaks_for and party.startswith(f"{hub.speaks_for}."))
+        hubs = (
+            name
+            for name, hub in self.members.items()
+            if hub.speaks_for and party.startswith(f"{hub.speaks_for}.")
+        )
         return next(hubs, None)
 
     def report_inbox(self, message: Message) -> Inbox | None:
@@ -232,7 +287,8 @@ class Directory:
         return Inbox(message.client, member.route(message.vhost) or member.receives[0], "info")
 
     def verdict(self, message: Message, is_announced: bool | None) -> Verdict:
-        """Judge a message. `is_announced`: whether the hub knows the vehicle of this RS-SR, None if that is open.
+        """Judge a message. `is_announced`: whether the hub knows the vehicle of this RS-SR, None if
+        that is open.
 
         A message with several faults may be refused for any of them.
         """
@@ -240,7 +296,8 @@ class Directory:
             return Verdict(None)
         routed = self._routed(message, is_announced)
         flaw = message.flaw
-        if flaw == "content_type" and not is_health(message.client):  # from another force, all but JSON is XML
+        # From another force, all but JSON is XML.
+        if flaw == "content_type" and not is_health(message.client):
             flaw = "" if message.xml else "invalid"
         codes = {CODE_OF_FLAW[flaw]} if flaw else set()
         if message.speaks_as and self.reader_of(message.speaks_as) != message.client:
@@ -252,7 +309,8 @@ class Directory:
             use_case in self.members[reader].declines or self._forbids(message, reader, use_case)
             for use_case in (message.use_case, *routed.use_cases)
         )
-        if message.client not in self.members:  # the documents do not say which groups and rights it keeps
+        # The documents do not say which groups and rights it keeps.
+        if message.client not in self.members:
             return routed._replace(codes=routed.codes | codes | {200, 501})
         if is_forbidden:
             codes.add(501)
@@ -270,9 +328,13 @@ class Directory:
         use_cases = _converted(message, source.perimeter, target.perimeter)
         if not all(_among(use_case, CARRIED[target.perimeter]) for use_case in use_cases):
             return Verdict(None, (), NOT_CONVERTED)
-        if not is_health(reader) and not all(_among(use_case, MAY_LEAVE_HEALTH) for use_case in use_cases):
+        if not is_health(reader) and not all(
+            _among(use_case, MAY_LEAVE_HEALTH) for use_case in use_cases
+        ):
             return Verdict(None, (), NOT_CONVERTED)
-        is_sure = source.pack == target.pack or any(use in BETWEEN_VERSIONS for use in (message.use_case, *use_cases))
+        is_sure = source.pack == target.pack or any(
+            use in BETWEEN_VERSIONS for use in (message.use_case, *use_cases)
+        )
         if message.use_case == "RS-SR" and use_cases == ("RC-RI",):
             if is_announced is False:
                 return Verdict(None, (), NOT_CONVERTED)
@@ -306,16 +368,29 @@ class Directory:
         return False
 
     def _fits(self, parties: tuple[str, ...], patterns: list[str] | None) -> bool:
-        groups = [f"group:{GROUP}" for party in parties if party in self.members and self.members[party].in_group]
+        groups = [
+            f"group:{GROUP}"
+            for party in parties
+            if party in self.members and self.members[party].in_group
+        ]
         forces = [f"{self.members[party].force}." for party in parties if party in self.members]
-        return patterns is None or any(_among(name, patterns) for name in (*parties, *groups, *forces))
+        return patterns is None or any(
+            _among(name, patterns) for name in (*parties, *groups, *forces)
+        )
 
 
 FIRST = Directory(
     ("v2", "v3", "fire", "gps"),
     {
         A: Member(("v2",), ("v2",), login=PLATFORM),
-        B: Member(("v3", "gps"), ("v3", "gps"), xml=True, flat=True, in_group=True, login="b.model.example.org"),
+        B: Member(
+            ("v3", "gps"),
+            ("v3", "gps"),
+            xml=True,
+            flat=True,
+            in_group=True,
+            login="b.model.example.org",
+        ),
         C: Member(("v2", "v3", "fire"), ("v3", "fire"), strict=True),
         SDIS: Member(("fire", "gps"), ("fire", "gps"), notices=False),
         PARTNER: Member(("fire",), ("fire",), xml=True, speaks_for="fr.fire.model"),

@@ -1,4 +1,5 @@
-"""The broker and the router of the model test, as an administrator sees them. Nothing here waits or judges."""
+"""The broker and the router of the model test, as an administrator sees them. Nothing here waits or
+judges."""
 
 import itertools
 import json
@@ -10,7 +11,14 @@ from router.core.assignment import NOBODY, readers
 from router.names import client_of_dispatch_queue
 from tests.support.amqp import Amqp, Properties
 from tests.support.hub import Hub
-from tests.support.model.oracle import DEADLINE_SECONDS, FIRST, GROUP, PARTIES, VHOSTS, WITH_DEADLINE
+from tests.support.model.oracle import (
+    DEADLINE_SECONDS,
+    FIRST,
+    GROUP,
+    PARTIES,
+    VHOSTS,
+    WITH_DEADLINE,
+)
 from tests.support.sabotage import POISON
 
 WORKERS = 2
@@ -66,7 +74,9 @@ class Site:
 
     def log_in(self, login: str, vhost: str) -> Amqp:
         cluster = self._hub.cluster
-        return Amqp(cluster.address, cluster.amqp_port, self.name(vhost), login, cluster.clients_password)
+        return Amqp(
+            cluster.address, cluster.amqp_port, self.name(vhost), login, cluster.clients_password
+        )
 
     def admin(self, vhost: str) -> Amqp:
         if vhost not in self._admins:
@@ -88,7 +98,8 @@ class Site:
     def hasten_retries(self, vhosts: tuple[str, ...]) -> bool:
         """Reject what waits in the retry queues, and return whether there was anything.
 
-        The broker dead-letters a rejected message as it does an expired one, so no story waits a minute for a retry.
+        The broker dead-letters a rejected message as it does an expired one, so no story waits a
+        minute for a retry.
         """
         found = False
         for admin, queue in itertools.product(map(self.admin, vhosts), RETRY_QUEUES):
@@ -104,7 +115,11 @@ class Site:
         Return the bodies of these reports, and how many messages stay.
         """
         admin = self.admin(vhost)
-        parked = [each for _ in range(admin.depth("hub.parked")) if (each := admin.get("hub.parked")) is not None]
+        parked = [
+            each
+            for _ in range(admin.depth("hub.parked"))
+            if (each := admin.get("hub.parked")) is not None
+        ]
         reports = [each for each in parked if each.headers.get("x-hub-reason") == "report_refused"]
         others = [each for each in parked if each not in reports and POISON not in each.body]
         for each in parked:
@@ -116,10 +131,14 @@ class Site:
         return [each.body for each in reports], len(others)
 
     def lose_ends_of_streams(self, vhosts: tuple[str, ...]) -> None:
-        """Leave the streams as a power cut long after the kernel's last write would: the directory has only its oldest
-        version, and the others are empty. The broker runs on, because other tests share it."""
+        """Leave the streams as a power cut long after the kernel's last write would: the directory
+        has only its oldest version, and the others are empty. The broker runs on, because other
+        tests share it.
+        """
         own, cluster = self._hub.bench.config.hub.vhost, self._hub.cluster
-        with Amqp(cluster.address, cluster.amqp_port, own, cluster.admin_user, cluster.admin_password) as admin:
+        with Amqp(
+            cluster.address, cluster.amqp_port, own, cluster.admin_user, cluster.admin_password
+        ) as admin:
             consumer = admin.consume("hub.directory", arguments={"x-stream-offset": "first"})
             oldest = admin.next()
             assert oldest is not None
@@ -134,7 +153,9 @@ class Site:
     def _empty_stream(self, vhost: str, name: str, *, is_bound: bool = True) -> None:
         api, cluster = self._hub.management, self._hub.cluster
         arguments = api.get("queues", vhost, name)["arguments"]
-        with Amqp(cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password) as admin:
+        with Amqp(
+            cluster.address, cluster.amqp_port, vhost, cluster.admin_user, cluster.admin_password
+        ) as admin:
             admin.call("queue_delete", queue=name)
             admin.call("queue_declare", queue=name, durable=True, arguments=arguments)
             if is_bound:
@@ -145,7 +166,10 @@ class Site:
         self.disconnect()
         api = self._hub.management
         ours = {self._hub.bench.config.hub.vhost, *map(self.name, VHOSTS)}
-        for kind, names in (("vhosts", ours), ("users", {*PARTIES, *map(FIRST.login_of, FIRST.members)})):
+        for kind, names in (
+            ("vhosts", ours),
+            ("users", {*PARTIES, *map(FIRST.login_of, FIRST.members)}),
+        ):
             for name in names & {each["name"] for each in api.get(kind)}:
                 api.delete(kind, name)
 
@@ -154,19 +178,34 @@ class Site:
     def is_shared_out(self, vhost: str) -> bool:
         """Return whether each dispatch queue is delivered to the worker that owns it."""
         listed = Monitor(self._hub.management).consumers(self.name(vhost))
-        living = (each for each in listed if each.channel_details.user)  # not those of a vhost that was deleted
+        # Not those of a vhost that was deleted.
+        living = (each for each in listed if each.channel_details.user)
         seen = group_by_queue(living, self._hub.bench.config.broker.user)
         workers = {worker for each in seen.values() for worker in each.workers}
         queues = Monitor(self._hub.management).queue_names(self.name(vhost))
-        wanted = readers([queue for queue in queues if client_of_dispatch_queue(queue)], workers, self.name(vhost))
+        wanted = readers(
+            [queue for queue in queues if client_of_dispatch_queue(queue)],
+            workers,
+            self.name(vhost),
+        )
         return len(workers) == WORKERS and all(
             seen.get(queue, NOBODY).active == each.owner for queue, each in wanted.items()
         )
 
     def health(self) -> str:
-        """Return UP, or what health says against the router. The broker may be DEGRADED by another test."""
+        """Return UP, or what health says against the router. The broker may be DEGRADED by another
+        test."""
         status, text = self._hub.get("/health")
         if not status:
             return text
-        parts = [part for part in json.loads(text)["parts"] if part["kind"] in ("hub", "replica", "directory")]
-        return "; ".join(f"{part['health']}: {part['why']}" for part in parts if part["health"] != "UP") or "UP"
+        parts = [
+            part
+            for part in json.loads(text)["parts"]
+            if part["kind"] in ("hub", "replica", "directory")
+        ]
+        return (
+            "; ".join(
+                f"{part['health']}: {part['why']}" for part in parts if part["health"] != "UP"
+            )
+            or "UP"
+        )

@@ -1,5 +1,6 @@
-"""The hub of the model test with its watch and its clients, and the means of which steps are made: a wait during which
-clients read, a command, a change of the directory."""
+"""The hub of the model test with its watch and its clients, and the means of which steps are made:
+a wait during which clients read, a command, a change of the directory.
+"""
 
 import itertools
 import json
@@ -26,7 +27,8 @@ from watch.api import ClientStatus
 REFUSED = 2
 """The exit code of a command that refuses."""
 DUE_SECONDS = 45.0
-"""For a message that nothing may delay. After 60 s the hub parks what holds it up, and the delay would go unseen."""
+"""For a message that nothing may delay. After 60 s the hub parks what holds it up, and the delay
+would go unseen."""
 PATIENCE_SECONDS = 180.0
 """For all else. After a restore the router's pauses between its attempts have grown to 30 s."""
 _IDENTIFIER = re.compile(rb"[\w.]+_S\d+-\d+")
@@ -35,14 +37,16 @@ _VERDICTS_SECONDS = 1.0
 
 
 class Stage:
-    """One hub, on which one story after the other is played. `sabotage` names the router's workers, and
-    `watch_sabotage` a fault of the watch."""
+    """One hub, on which one story after the other is played. `sabotage` names the router's workers,
+    and `watch_sabotage` a fault of the watch.
+    """
 
     def __init__(self, hub: Hub, shell: Shell, sabotage: str, watch_sabotage: str = "") -> None:
         self.hub, self._shell, self._sabotage = hub, shell, sabotage
         self.ledger, self.words = Ledger(FIRST), Words()
         self.outcomes: Counter[str] = Counter()
-        """What clients have read and the hub has recorded in all stories: it shows what a run has tried."""
+        """What clients have read and the hub has recorded in all stories: it shows what a run has
+        tried."""
         self.site = Site(hub)
         self.clients = Clients(self.site, self.ledger, self.words, self.outcomes)
         self._log = HubLog(hub.log, self.outcomes)
@@ -56,7 +60,8 @@ class Stage:
         """The ids that were sent since the workers last shared out the queues."""
         self._is_calm = False
         self._is_broken = True
-        """Whether the hub is in an unknown state: a command has failed, or something never happened."""
+        """Whether the hub is in an unknown state: a command has failed, or something never
+        happened."""
 
     @property
     def directory(self) -> Directory:
@@ -66,7 +71,8 @@ class Stage:
         """Bring the hub to the first directory, with every client reading."""
         is_new = self._is_broken or self.directory.vhosts != FIRST.vhosts
         is_changed = self.directory != FIRST or bool(self.ledger.open())
-        for inbox in () if is_new else self.ledger.full | self.clients.ignored:  # of a story that failed
+        # Of a story that failed.
+        for inbox in () if is_new else self.ledger.full | self.clients.ignored:
             self.site.admin(inbox.vhost).call("queue_purge", queue=self.clients.queue(inbox))
         if not is_new and any(sent.message.client == HOSTILE for sent in self.ledger.sent.values()):
             self.stop_router()
@@ -120,11 +126,13 @@ class Stage:
             self._is_broken = True
             said = "\n".join((*out[-10:], err))
             raise Violation(
-                "a command does as documented", f"{' '.join(arguments)}: exit {code}, not {expected}\n{said}"
+                "a command does as documented",
+                f"{' '.join(arguments)}: exit {code}, not {expected}\n{said}",
             )
 
     def _change(self, after: Directory, *command: str, text: str = "") -> None:
-        """Run a command that makes this directory, after writing `text` into the file. A wrong one must be refused."""
+        """Run a command that makes this directory, after writing `text` into the file. A wrong one
+        must be refused."""
         before = self._file.read_text()
         self._file.write_text(text or before)
         if not after.is_valid:
@@ -144,28 +152,39 @@ class Stage:
         self._change(after, "topology", "apply", text=tomlkit.dumps(file))
 
     def _follow(self, directory: Directory) -> None:
-        """Tell the ledger of a directory, wait until every worker has it, and connect its clients."""
+        """Tell the ledger of a directory, wait until every worker has it, and connect its
+        clients."""
         self.ledger.changed(directory)
         self.clients.note_presence()
         if self.hub.process is not None:
             version = str(tomllib.loads(self._file.read_text())["version"])
-            self._wait("workers follow the directory", lambda: len(self._log.workers_by_version[version]) == WORKERS)
+            self._wait(
+                "workers follow the directory",
+                lambda: len(self._log.workers_by_version[version]) == WORKERS,
+            )
         self._connect()
 
     def _connect(self) -> None:
-        """Connect the clients, and wait until those that read have made room in their full inboxes."""
+        """Connect the clients, and wait until those that read have made room in their full
+        inboxes."""
         self.clients.connect()
         filled = self.clients.reading & self.ledger.full
-        self._wait("an inbox can be read", lambda: all(self.clients.ballast[inbox] <= 0 for inbox in filled))
+        self._wait(
+            "an inbox can be read",
+            lambda: all(self.clients.ballast[inbox] <= 0 for inbox in filled),
+        )
         self.ledger.full -= filled
 
     def _sort_out_parking(self) -> int:
-        """Take poison and refused error reports out of parking, and return how many other messages stay there."""
+        """Take poison and refused error reports out of parking, and return how many other messages
+        stay there."""
         staying = 0
         for reports, others in map(self.site.sort_out_parking, self.directory.vhosts):
             staying += others
             for body in reports:
-                if (sent := self.ledger.sent.get(_IDENTIFIER.findall(body)[0].decode())) is not None:
+                if (
+                    sent := self.ledger.sent.get(_IDENTIFIER.findall(body)[0].decode())
+                ) is not None:
                     self.outcomes["refused report parked"] += 1
                     self.ledger.parked_as_refused(sent)
         return staying
@@ -186,7 +205,9 @@ class Stage:
             self._verdicts, self._verdicts_at = self._watch.verdicts(), time.monotonic()
             for each in self._verdicts:
                 self.outcomes[f"judged {each.reason}"] += 1
-                self.words.check_verdict(each.client, map(self.site.vhost_of, each.vhosts), each.reason, each.overdue)
+                self.words.check_verdict(
+                    each.client, map(self.site.vhost_of, each.vhosts), each.reason, each.overdue
+                )
 
     # ---- waiting ---------------------------------------------------------------------------------
 
@@ -208,10 +229,14 @@ class Stage:
         self._remembered.clear()
 
     def _wait_until_calm(self) -> None:
-        """Wait until the workers have shared out the dispatch queues: a worker that gets one knows no earlier ids."""
+        """Wait until the workers have shared out the dispatch queues: a worker that gets one knows
+        no earlier ids."""
         if not self._is_calm and self.hub.process is not None:
             self._wait_until_up()
-            self._wait("workers share the queues", lambda: all(map(self.site.is_shared_out, self.directory.vhosts)))
+            self._wait(
+                "workers share the queues",
+                lambda: all(map(self.site.is_shared_out, self.directory.vhosts)),
+            )
             self._is_calm = True
 
     def _wait_until_up(self) -> None:
@@ -226,7 +251,8 @@ class Stage:
         missing: Callable[[], list[Sent]] = list,
         patience_seconds: float = PATIENCE_SECONDS,
     ) -> None:
-        """Let the clients read until a condition holds. Raises Violation when the patience is over."""
+        """Let the clients read until a condition holds. Raises Violation when the patience is
+        over."""
         began = time.monotonic()
         while not holds():
             waited_seconds = time.monotonic() - began

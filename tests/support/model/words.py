@@ -1,7 +1,8 @@
 """Judges what the hub says: its notices, its verdicts and `hubex trace` (docs/delivery.md#overdue).
 
-Law: a word is true if it held at some time in which the hub may have looked. The broker's figures are some seconds old,
-so that time begins `LAG_SECONDS` earlier. A sentence that is not listed here is false. Nothing of the hub is imported.
+Law: a word is true if it held at some time in which the hub may have looked. The broker's figures
+are some seconds old, so that time begins `LAG_SECONDS` earlier. A sentence that is not listed here
+is false. Nothing of the hub is imported.
 """
 
 import re
@@ -56,7 +57,9 @@ class Life:
 
     @property
     def places(self) -> set[Place]:
-        return {(inbox.client, inbox.vhost) for inbox in self.sent.inboxes if inbox.kind == "message"}
+        return {
+            (inbox.client, inbox.vhost) for inbox in self.sent.inboxes if inbox.kind == "message"
+        }
 
     @property
     def may_have_left(self) -> bool:
@@ -66,7 +69,9 @@ class Life:
 
     def is_answered_by(self, at: float) -> bool:
         """Return whether the hub must have a record of its acknowledgement from then on."""
-        return self.answered_at < at and not (self.is_doubted or self.sent.is_resent or self.sent.message.rejected)
+        return self.answered_at < at and not (
+            self.is_doubted or self.sent.is_resent or self.sent.message.rejected
+        )
 
 
 class Words:
@@ -75,7 +80,9 @@ class Words:
     def __init__(self, clock: Callable[[], float] = time.time) -> None:
         self._clock = clock
         self._lives: dict[str, Life] = {}
-        self._presences = [Presence(float("-inf"), frozenset(), frozenset(), frozenset(), frozenset())]
+        self._presences = [
+            Presence(float("-inf"), frozenset(), frozenset(), frozenset(), frozenset())
+        ]
 
     # ---- what happens ----------------------------------------------------------------------------
 
@@ -96,9 +103,15 @@ class Words:
         for sent in messages:
             self._lives[sent.id].waited_at = now
 
-    def present(self, connected: set[Place], logged_in: set[Place], reading: set[Inbox], blocked: set[str]) -> None:
-        read = frozenset((inbox.client, inbox.vhost) for inbox in reading if inbox.kind == "message")
-        now = Presence(self._clock(), frozenset(connected), frozenset(logged_in), read, frozenset(blocked))
+    def present(
+        self, connected: set[Place], logged_in: set[Place], reading: set[Inbox], blocked: set[str]
+    ) -> None:
+        read = frozenset(
+            (inbox.client, inbox.vhost) for inbox in reading if inbox.kind == "message"
+        )
+        now = Presence(
+            self._clock(), frozenset(connected), frozenset(logged_in), read, frozenset(blocked)
+        )
         self._presences.append(now)
 
     def worker_died(self) -> None:
@@ -112,8 +125,11 @@ class Words:
 
     # ---- what was so -----------------------------------------------------------------------------
 
-    def _held(self, holds: Callable[[Presence], bool], since: float, until: float = float("inf")) -> bool:
-        """Return whether something held at some time between these two, as far as the hub can tell."""
+    def _held(
+        self, holds: Callable[[Presence], bool], since: float, until: float = float("inf")
+    ) -> bool:
+        """Return whether something held at some time between these two, as far as the hub can
+        tell."""
         for presence in reversed(self._presences):
             if presence.at <= until and holds(presence):
                 return True
@@ -128,23 +144,31 @@ class Words:
         return self._held(lambda presence: not places.isdisjoint(presence.logged_in), since)
 
     def _was_not_reading(self, places: set[Place], since: float) -> bool:
-        return self._held(lambda presence: bool(places & presence.logged_in - presence.reading), since) or any(
-            life.waited_at > max(since - LAG_SECONDS, life.published_at + SLOW_SECONDS) and life.places & places
+        return self._held(
+            lambda presence: bool(places & presence.logged_in - presence.reading), since
+        ) or any(
+            life.waited_at > max(since - LAG_SECONDS, life.published_at + SLOW_SECONDS)
+            and life.places & places
             for life in self._lives.values()
         )
 
     def _was_cut_off(self, places: set[Place], since: float) -> bool:
-        """Return whether they are a partner hub's, which took nothing. The hub calls that a link that is down."""
+        """Return whether they are a partner hub's, which took nothing. The hub calls that a link
+        that is down."""
         is_partner = any(client in SPOKEN_FOR for client, _ in places)
-        return is_partner and (self._was_absent(places, since) or self._was_not_reading(places, since))
+        return is_partner and (
+            self._was_absent(places, since) or self._was_not_reading(places, since)
+        )
 
     def _count_overdue_max(self, places: set[Place]) -> int:
-        """Return how many messages may be late there: those that lack an acknowledgement, and those in the inbox."""
+        """Return how many messages may be late there: those that lack an acknowledgement, and those
+        in the inbox."""
         earliest = self._clock() - LAG_SECONDS
         return sum(
             not life.is_answered_by(earliest)
             if life.sent.is_timed
-            else (life.waited_at > earliest or life.is_doubted) * max(map(len, life.sent.inboxes.values()))
+            else (life.waited_at > earliest or life.is_doubted)
+            * max(map(len, life.sent.inboxes.values()))
             for life in self._lives.values()
             if life.places & places
         )
@@ -158,23 +182,39 @@ class Words:
 
         def is_absent_since(text: str) -> bool:
             at = datetime.fromisoformat(text).replace(tzinfo=UTC).timestamp()
-            return self._was_absent(places, since) and self._was_absent(places, at, at + LAG_SECONDS)
+            return self._was_absent(places, since) and self._was_absent(
+                places, at, at + LAG_SECONDS
+            )
 
         sentences: dict[str, Callable[..., bool]] = {
             f"{to} is not connected, at least since (.*) UTC": is_absent_since,
-            f"The link to {to} is down or blocked, at least since .*": lambda: self._was_cut_off(places, since),
+            f"The link to {to} is down or blocked, at least since .*": lambda: self._was_cut_off(
+                places, since
+            ),
             f"{to} is connected": lambda: self._was_connected(places, since),
-            f"{to} is connected and does not read its messages": lambda: self._was_not_reading(places, since),
+            f"{to} is connected and does not read its messages": lambda: self._was_not_reading(
+                places, since
+            ),
             f"The hub has no record of an acknowledgement(?: by {to})?": lambda: True,
-            f"{to} has answered this message, but the hub refused its .*": lambda: life.is_acknowledged,
+            f"{to} has answered this message, but the hub refused its .*": lambda: (
+                life.is_acknowledged
+            ),
             "The message may still arrive": lambda: True,
-            "The message may still arrive, but only if .*: it has expired": lambda: sent.message.short_lived,
-            "The message is no longer in the inbox, and only an acknowledgement .*": lambda: life.may_have_left,
+            "The message may still arrive, but only if .*: it has expired": lambda: (
+                sent.message.short_lived
+            ),
+            "The message is no longer in the inbox, and only an acknowledgement .*": lambda: (
+                life.may_have_left
+            ),
         }
-        if self._clock() < since + DEADLINE_SECONDS or life.is_answered_by(since + DEADLINE_SECONDS):
+        if self._clock() < since + DEADLINE_SECONDS or life.is_answered_by(
+            since + DEADLINE_SECONDS
+        ):
             raise Violation(IN_TIME, cause, sent)
         for sentence in cause.partition(" / ")[2].removesuffix(".").split(". "):
-            matches = ((re.fullmatch(pattern, sentence), holds) for pattern, holds in sentences.items())
+            matches = (
+                (re.fullmatch(pattern, sentence), holds) for pattern, holds in sentences.items()
+            )
             if not any(found and holds(*found.groups()) for found, holds in matches):
                 raise Violation(NOTICE, f'"{sentence}"', sent)
 
@@ -193,7 +233,9 @@ class Words:
             "served": lambda: self._was_connected(places, now),
             "blocked": lambda: self._held(lambda presence: client in presence.blocked, now),
             "not_connected": lambda: all(self._was_absent({place}, now) for place in places),
-            "not_reading": lambda: self._was_connected(places, now) and self._was_not_reading(places, now),
+            "not_reading": lambda: (
+                self._was_connected(places, now) and self._was_not_reading(places, now)
+            ),
             "not_acknowledging": lambda: self._was_connected(places, now) and overdue > 0,
             "link_down": lambda: self._was_cut_off(places, now),
             "unknown": lambda: True,
@@ -207,7 +249,11 @@ class Words:
     def list_overdue(self, client: str, messages: Iterable[Sent]) -> list[Sent]:
         """Return those messages that a client has read, and that must be overdue for ever."""
         lives = (self._lives[sent.id] for sent in messages if sent.needs_notice and sent.parts)
-        return [life.sent for life in lives if not life.is_doubted and {each for each, _ in life.places} == {client}]
+        return [
+            life.sent
+            for life in lives
+            if not life.is_doubted and {each for each, _ in life.places} == {client}
+        ]
 
     # ---- trace -----------------------------------------------------------------------------------
 
@@ -229,7 +275,9 @@ class Words:
             "discarded": sent.message.kind == "Error" or may_die,
             "lost": life.is_lost and not life.is_answered_by(self._clock()),
         }
-        says_received = re.search(r"(?<!not )\b(delivered|received|taken|read|acknowledged)\b", state)
+        says_received = re.search(
+            r"(?<!not )\b(delivered|received|taken|read|acknowledged)\b", state
+        )
         is_false = says_received and not life.is_acknowledged
         if is_false or not outcomes.get(traced["outcome"]):
             raise Violation(TRACE, f'{traced["outcome"]}: "{state}"', sent)

@@ -1,7 +1,7 @@
 """The steps of the model test, played on a real hub by its clients and its operator.
 
-Law: every step can be played in every state. One that makes no sense there does nothing, so that any step may be left
-out of a story. A step waits for conditions, never for a time.
+Law: every step can be played in every state. One that makes no sense there does nothing, so that
+any step may be left out of a story. A step waits for conditions, never for a time.
 """
 
 import os
@@ -61,7 +61,10 @@ class World(Stage):
             return True
 
         self._wait(
-            "each message is delivered, reported or recorded", is_accounted_for, self.ledger.open, 2 * DUE_SECONDS
+            "each message is delivered, reported or recorded",
+            is_accounted_for,
+            self.ledger.open,
+            2 * DUE_SECONDS,
         )
         self.expect_notices()
         self._expect_none(LOSS_TOLD, self.ledger.untold_of_loss)
@@ -85,8 +88,12 @@ class World(Stage):
         return sent
 
     def send_again(self, back: int) -> None:
-        """Publish the same bytes as `back` messages ago, not counting the hostile client's and the answers."""
-        sent = next(iter([each for each in self.ledger.sent.values() if _is_own(each.message)][-back:]), None)
+        """Publish the same bytes as `back` messages ago, not counting the hostile client's and the
+        answers."""
+        sent = next(
+            iter([each for each in self.ledger.sent.values() if _is_own(each.message)][-back:]),
+            None,
+        )
         if sent is not None and self.clients.can_send(sent.message) and self.hub.process:
             self._wait_until_calm()
             self.clients.send_again(sent, must_be_marked=sent.id in self._remembered)
@@ -139,35 +146,55 @@ class World(Stage):
 
     # ---- steps of the hostile client -------------------------------------------------------------
 
-    def flood(self, victim: str, burst: tuple[Message, ...], times: int, neighbours: tuple[Message, ...]) -> None:
-        """Send a burst so many times while its recipient is away. The neighbours write in the middle, and behind it.
+    def flood(
+        self, victim: str, burst: tuple[Message, ...], times: int, neighbours: tuple[Message, ...]
+    ) -> None:
+        """Send a burst so many times while its recipient is away. The neighbours write in the
+        middle, and behind it.
 
-        Their messages must be in their inboxes and their notices must come, while nobody reads what the flood left.
+        Their messages must be in their inboxes and their notices must come, while nobody reads what
+        the flood left.
         """
         if self.hub.process is None:
             return
         self._wait_until_calm()  # a worker that takes a queue over gives a new quota
         self.stop_reading(victim)
-        sent = [each for part in (times // 2, times - times // 2) for each in self.send(*burst * part, *neighbours)]
+        sent = [
+            each
+            for part in (times // 2, times - times // 2)
+            for each in self.send(*burst * part, *neighbours)
+        ]
         hostile = {each for each in sent if each.message.client == HOSTILE}
         others, reading = {*sent} - hostile, self.clients.reading
-        self._expect_none(SERVED, lambda: [each for each in self.ledger.unsettled() if each in others])
+        self._expect_none(
+            SERVED, lambda: [each for each in self.ledger.unsettled() if each in others]
+        )
         self.expect_due(SERVED)
         listening = {each for each in others if each.report_inboxes <= reading}
-        self._expect_none(SERVED, lambda: [each for each in self.ledger.unnoticed() if each in listening])
-        self._expect_none(NOTHING_WAITS, lambda: [each for each in self.ledger.unsettled() if each in hostile])
+        self._expect_none(
+            SERVED, lambda: [each for each in self.ledger.unnoticed() if each in listening]
+        )
+        self._expect_none(
+            NOTHING_WAITS, lambda: [each for each in self.ledger.unsettled() if each in hostile]
+        )
         self.resume_reading(victim)
         self.expect_due()
 
     def poison(self, poison: Message, neighbours: tuple[Message, ...]) -> None:
-        """Send a message that kills each worker that decodes it. The neighbours write just before and after."""
+        """Send a message that kills each worker that decodes it. The neighbours write just before
+        and after."""
         if self.hub.process is None:
             return
         self._wait_until_calm()
         self._lose_calm()
-        (sent,) = (each for each in self.send(*neighbours, poison, *neighbours) if each.message.poison)
+        (sent,) = (
+            each for each in self.send(*neighbours, poison, *neighbours) if each.message.poison
+        )
         self.expect_due(SERVED)
-        self._expect_none("poison is set aside", lambda: [each for each in self.ledger.unsettled() if each is sent])
+        self._expect_none(
+            "poison is set aside",
+            lambda: [each for each in self.ledger.unsettled() if each is sent],
+        )
         self.ledger.worker_killed()
 
     # ---- steps of the operator -------------------------------------------------------------------
@@ -179,16 +206,32 @@ class World(Stage):
             return
         if vhost in self.directory.vhosts and (member is None or vhost not in member.vhosts):
             self._change(
-                self.directory.added(client, vhost), "clients", "add", client, "--vhost", self.site.name(vhost)
+                self.directory.added(client, vhost),
+                "clients",
+                "add",
+                client,
+                "--vhost",
+                self.site.name(vhost),
             )
         if member is None and client in FIRST.members and FIRST.members[client].login:
             self.clients.expect_shut_out(client, FIRST.members[client])
 
     def move_client(self, client: str, to: str, force: bool) -> None:
         member = self.directory.members.get(client)
-        if member is None or to not in member.vhosts or member.receives_in(VHOSTS[to].perimeter) == (to,):
+        if (
+            member is None
+            or to not in member.vhosts
+            or member.receives_in(VHOSTS[to].perimeter) == (to,)
+        ):
             return
-        command = "clients", "move", client, "--to", self.site.name(to), *(["--force"] if force else [])
+        command = (
+            "clients",
+            "move",
+            client,
+            "--to",
+            self.site.name(to),
+            *(["--force"] if force else []),
+        )
         if force or not (member.blocked or client in self.clients.paused):
             self._change(self.directory.moved(client, to), *command)
         else:
@@ -197,23 +240,40 @@ class World(Stage):
     def receive_on(self, client: str, vhosts: tuple[str, ...]) -> None:
         """Let a client receive on these vhosts of one perimeter, in this order."""
         member = self.directory.members.get(client)
-        if member is None or {*vhosts} - {*member.vhosts} or member.receives_in(VHOSTS[vhosts[0]].perimeter) == vhosts:
+        if (
+            member is None
+            or {*vhosts} - {*member.vhosts}
+            or member.receives_in(VHOSTS[vhosts[0]].perimeter) == vhosts
+        ):
             return
         after = self.directory.moved(client, *vhosts)
         self._apply(after, client, receives=[*map(self.site.name, after.members[client].receives)])
 
     def leave_vhost(self, client: str, vhost: str) -> None:
-        """Take away the right to a vhost where the client receives no longer, once it has read all there."""
+        """Take away the right to a vhost where the client receives no longer, once it has read all
+        there."""
         member = self.directory.members.get(client)
-        if member is None or vhost not in member.vhosts or vhost in member.receives or self.hub.process is None:
+        if (
+            member is None
+            or vhost not in member.vhosts
+            or vhost in member.receives
+            or self.hub.process is None
+        ):
             return
         self.unblock(client)
         self.resume_reading(client)
         self.expect_due()
         queues = [self.clients.queue(Inbox(client, vhost, kind)) for kind in KINDS]
-        self._wait("an inbox can be read", lambda: all(self.site.is_empty(vhost, queue) for queue in queues))
+        self._wait(
+            "an inbox can be read",
+            lambda: all(self.site.is_empty(vhost, queue) for queue in queues),
+        )
         left = tuple(each for each in member.vhosts if each != vhost)
-        self._apply(self.directory.with_member(client, vhosts=left), client, vhosts=[*map(self.site.name, left)])
+        self._apply(
+            self.directory.with_member(client, vhosts=left),
+            client,
+            vhosts=[*map(self.site.name, left)],
+        )
 
     def block(self, client: str) -> None:
         member = self.directory.members.get(client)
@@ -224,7 +284,9 @@ class World(Stage):
 
     def unblock(self, client: str) -> None:
         if client in self.directory.members and self.directory.members[client].blocked:
-            self._change(self.directory.with_member(client, blocked=False), "clients", "unblock", client)
+            self._change(
+                self.directory.with_member(client, blocked=False), "clients", "unblock", client
+            )
 
     def remove_client(self, client: str) -> None:
         if client not in self.directory.members:
@@ -252,17 +314,22 @@ class World(Stage):
         if vhost not in self.directory.vhosts:
             vhosts = (*self.directory.vhosts, vhost)
             self._lose_calm()
-            self._apply(replace(self.directory, vhosts=vhosts), vhost=[*map(self.site.vhost_table, vhosts)])
+            self._apply(
+                replace(self.directory, vhosts=vhosts), vhost=[*map(self.site.vhost_table, vhosts)]
+            )
             self._wait_until_up()
 
     def apply_stale_file(self, back: int, take: bool) -> None:
-        """Apply clients.toml as it was `back` changes ago. It is refused, or with `take` it changes nothing."""
+        """Apply clients.toml as it was `back` changes ago. It is refused, or with `take` it changes
+        nothing."""
         was, text = next(iter(self._old_files[-back:]), (self.directory, ""))
         if _content(was) == _content(self.directory):
             return
         current = self._file.read_text()
         self._file.write_text(text)
-        self._command("topology", "apply", *(["--take"] if take else []), expected=0 if take else REFUSED)
+        self._command(
+            "topology", "apply", *(["--take"] if take else []), expected=0 if take else REFUSED
+        )
         if not take:
             self._file.write_text(current)
         self._follow(self.directory)
@@ -272,29 +339,53 @@ class World(Stage):
         self._command("parked", "replay", "--all")
 
     def ask_hub(self) -> None:
-        """Trace the story's messages. Wait until the hub knows each acknowledgement, who is away and what is late."""
+        """Trace the story's messages. Wait until the hub knows each acknowledgement, who is away
+        and what is late."""
         if self.hub.process is None:
             return
         sent = self.ledger.sent.values()
 
         def is_judged(client: str, member: Member) -> bool:
             verdicts = [each for each in self._verdicts if each.client == client]
-            reasons, overdue = {each.reason for each in verdicts}, sum(each.overdue for each in verdicts)
+            reasons, overdue = (
+                {each.reason for each in verdicts},
+                sum(each.overdue for each in verdicts),
+            )
             if member.blocked or (client in self.clients.absent and member.login != PLATFORM):
                 return reasons == {
-                    "blocked" if member.blocked else "link_down" if member.speaks_for else "not_connected"
+                    "blocked"
+                    if member.blocked
+                    else "link_down"
+                    if member.speaks_for
+                    else "not_connected"
                 }
-            waiting = (each.inboxes for each in sent if each.needs_notice and not (each.parts or each.is_resent))
-            if client in self.clients.paused and any({inbox.client for inbox in each} == {client} for each in waiting):
-                return client in self.clients.absent or ("link_down" if member.speaks_for else "not_reading") in reasons
+            waiting = (
+                each.inboxes
+                for each in sent
+                if each.needs_notice and not (each.parts or each.is_resent)
+            )
+            if client in self.clients.paused and any(
+                {inbox.client for inbox in each} == {client} for each in waiting
+            ):
+                return (
+                    client in self.clients.absent
+                    or ("link_down" if member.speaks_for else "not_reading") in reasons
+                )
             due = self.words.list_overdue(client, sent)
             return bool(verdicts) and overdue >= len(due) and not (due and reasons == {"served"})
 
         for client, member in self.directory.members.items():
-            self._wait(f"the verdict says what is wrong with {client}", partial(is_judged, client, member))
+            self._wait(
+                f"the verdict says what is wrong with {client}", partial(is_judged, client, member)
+            )
         self._trace("--since", "1h")
         for each in self.words.list_answered(sent)[-TRACED_BY_ID:]:
-            self._wait(ACKNOWLEDGED, partial(self._is_traced_as_acknowledged, each), partial(list, [each]), DUE_SECONDS)
+            self._wait(
+                ACKNOWLEDGED,
+                partial(self._is_traced_as_acknowledged, each),
+                partial(list, [each]),
+                DUE_SECONDS,
+            )
 
     def _is_traced_as_acknowledged(self, sent: Sent) -> bool:
         return self._trace(sent.id).get(sent.id) == "acknowledged"
@@ -319,7 +410,8 @@ class World(Stage):
         self._watch.spawn()
 
     def cut_power(self) -> None:
-        """Stop the router and the watch, and let the streams lose their ends. No rule and no vehicle is forgotten."""
+        """Stop the router and the watch, and let the streams lose their ends. No rule and no
+        vehicle is forgotten."""
         was_running = self.hub.process is not None
         self.stop_router()
         self._watch.kill()
@@ -332,7 +424,8 @@ class World(Stage):
             self.start_router()
 
     def restore_broker(self) -> None:
-        """Lose all that the broker has, and make it again from clients.toml. The router and the watch run on."""
+        """Lose all that the broker has, and make it again from clients.toml. The router and the
+        watch run on."""
         self.ask_hub()  # a watch that has not built its file again cannot tell what is lost
         self._lose_calm()
         self._wipe_broker()
@@ -346,7 +439,9 @@ class World(Stage):
         self._wait_until_up()
         reading = self.clients.reading
         told = self.ledger.untold_of_loss
-        self._expect_none(LOSS_TOLD, lambda: [each for each in told() if each.report_inboxes <= reading])
+        self._expect_none(
+            LOSS_TOLD, lambda: [each for each in told() if each.report_inboxes <= reading]
+        )
 
 
 def _is_own(message: Message) -> bool:
@@ -354,10 +449,14 @@ def _is_own(message: Message) -> bool:
 
 
 def _content(directory: Directory) -> object:
-    """Return what is equal for equal directories. Of their lists, only the order within a perimeter counts."""
+    """Return what is equal for equal directories. Of their lists, only the order within a perimeter
+    counts."""
 
     def in_order(member: Member) -> Member:
         receives = sorted(member.receives, key=lambda vhost: VHOSTS[vhost].perimeter)
         return replace(member, vhosts=tuple(sorted(member.vhosts)), receives=tuple(receives))
 
-    return replace(directory, members={client: in_order(member) for client, member in directory.members.items()})
+    return replace(
+        directory,
+        members={client: in_order(member) for client, member in directory.members.items()},
+    )

@@ -1,4 +1,5 @@
-"""Read messages by pika, aio-pika or py-amqp: read.py LIBRARY URL QUEUE COUNT. Print `traceparent` and body of each."""
+"""Read messages by pika, aio-pika or py-amqp: read.py LIBRARY URL QUEUE COUNT. Print `traceparent`
+and body of each."""
 
 import asyncio
 import sys
@@ -33,7 +34,9 @@ def by_py_amqp():
 
     parts, read = urlsplit(url), []
     login = unquote(parts.username), unquote(parts.password)
-    with amqp.Connection(f"{parts.hostname}:{parts.port}", *login, virtual_host=parts.path[1:]) as connection:
+    with amqp.Connection(
+        f"{parts.hostname}:{parts.port}", *login, virtual_host=parts.path[1:]
+    ) as connection:
         connection.channel().basic_consume(queue, callback=read.append, no_ack=True)
         while len(read) < count:
             connection.drain_events()

@@ -17,7 +17,9 @@ def main() -> None:
     def sabotaged(config: Config) -> Supervision:
         usual = supervision_of(config)
         # With the usual pauses, twenty crashes in a row would take seven minutes.
-        return msgspec.structs.replace(usual, worker_module=module, longest_backoff_seconds=usual.first_backoff_seconds)
+        return msgspec.structs.replace(
+            usual, worker_module=module, longest_backoff_seconds=usual.first_backoff_seconds
+        )
 
     run.supervision_of = sabotaged
     path = Path(config_file)

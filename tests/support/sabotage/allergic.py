@@ -10,7 +10,8 @@ from router.session import pipeline
 
 VICTIM = "fr.health.bench.c000"
 _IDS = f"{VICTIM}_".encode()
-"""In each distributionID of the victim's, also when a message comes from replay under another routing key."""
+"""In each distributionID of the victim's, also when a message comes from replay under another
+routing key."""
 
 
 def allergic(delivery: Delivery, rules: Rules, now: float) -> Decision:

@@ -10,11 +10,15 @@ from tests.support.sabotage.poisoned import main
 
 def credulous(message: Any, rules: Rules) -> decide.Refusal | None:
     parties = message.owner.client.id, message.reading.envelope.senderID
-    is_believed = all(party.startswith("fr.fire.") for party in parties) and message.recipient.startswith("fr.health.")
+    is_believed = all(
+        party.startswith("fr.fire.") for party in parties
+    ) and message.recipient.startswith("fr.health.")
     return None if is_believed else decide._check_sender(message, rules)
 
 
-decide._CHECKS = tuple(credulous if check is decide._check_sender else check for check in decide._CHECKS)  # type: ignore[misc]
+decide._CHECKS = tuple(
+    credulous if check is decide._check_sender else check for check in decide._CHECKS
+)  # type: ignore[misc]
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -1,4 +1,5 @@
-"""A router whose worker is killed just after it has acknowledged an input whose report it has only recorded."""
+"""A router whose worker is killed just after it has acknowledged an input whose report it has only
+recorded."""
 
 import asyncio
 import os

@@ -1,4 +1,5 @@
-"""A router that acknowledges before the confirm: inputs when they are decided, publishes a moment later."""
+"""A router that acknowledges before the confirm: inputs when they are decided, publishes a moment
+later."""
 
 import asyncio
 import sys

@@ -1,4 +1,5 @@
-"""A router with bugs that carry the message in their hands: each strikes once, on a message that names it."""
+"""A router with bugs that carry the message in their hands: each strikes once, on a message that
+names it."""
 
 import os
 import signal

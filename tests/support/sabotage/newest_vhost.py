@@ -1,4 +1,5 @@
-"""A router that guesses where a client reads: on each of its vhosts, as soon as it has the right."""
+"""A router that guesses where a client reads: on each of its vhosts, as soon as it has the
+right."""
 
 import sys
 from collections.abc import Iterable

@@ -1,4 +1,5 @@
-"""A router that reports in the vhost where the message was sent, also to a client that has moved."""
+"""A router that reports in the vhost where the message was sent, also to a client that has
+moved."""
 
 import sys
 

@@ -1,4 +1,5 @@
-"""A router that gives a client everything on its last vhost of a perimeter, also what is sent on another of its own."""
+"""A router that gives a client everything on its last vhost of a perimeter, also what is sent on
+another of its own."""
 
 import sys
 

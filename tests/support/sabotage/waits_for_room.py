@@ -9,7 +9,9 @@ from router.session.pipeline import Pipeline
 from tests.support.sabotage.poisoned import main
 
 
-def record(self: Pipeline, delivery: Delivery, why: UndeliverableReason, reader_id: str = "") -> None:
+def record(
+    self: Pipeline, delivery: Delivery, why: UndeliverableReason, reader_id: str = ""
+) -> None:
     if why is UndeliverableReason.INBOX_FULL and isinstance(delivery.decision, Refuse):
         self._hold(delivery, names.REASON_REPORT_FAILED)
     else:

@@ -1,4 +1,5 @@
-"""A watch that is wrong on purpose: `python -m tests.support.sabotage.watch FAULT watch --config FILE`."""
+"""A watch that is wrong on purpose: `python -m tests.support.sabotage.watch FAULT watch --config
+FILE`."""
 
 import sys
 from unittest import mock

@@ -1,4 +1,5 @@
-"""A load process that only obeys, for the tests of how it is steered: `python -m tests.unit.bench.obedient`."""
+"""A load process that only obeys, for the tests of how it is steered:
+`python -m tests.unit.bench.obedient`."""
 
 from bench.job import SendJob
 from bench.processes import END, FENCE, STOP, Commands, main, report

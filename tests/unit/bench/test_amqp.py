@@ -1,4 +1,5 @@
-"""The load's connections on a made-up link: confirms in every form, deliveries acknowledged once they are handed on."""
+"""The load's connections on a made-up link: confirms in every form, deliveries acknowledged once
+they are handed on."""
 
 import asyncio
 from collections.abc import Callable
@@ -23,7 +24,12 @@ class FakeLink:
     made: "list[FakeLink]" = []
 
     def __init__(
-        self, url: URL, _max: int, on_events: Callable[[list[Event]], None], on_writable: Any, on_lost: Any
+        self,
+        url: URL,
+        _max: int,
+        on_events: Callable[[list[Event]], None],
+        on_writable: Any,
+        on_lost: Any,
     ) -> None:
         self.events, self.writable, self.lost = on_events, on_writable, on_lost
         self.max_frame_bytes = 131_072
@@ -38,7 +44,9 @@ class FakeLink:
 
         closing = asyncio.get_running_loop().create_future()
         number = len(self.channels) + 1
-        channel = SimpleNamespace(number=number, closing=closing, basic_qos=answer, basic_consume=answer)
+        channel = SimpleNamespace(
+            number=number, closing=closing, basic_qos=answer, basic_consume=answer
+        )
         self.channels.append(channel)
         return channel
 
@@ -64,11 +72,15 @@ def test_the_router_parses_the_properties_encoded_by_the_load_generator() -> Non
     parse(properties("application/json", 2, "x" * 400))
 
 
-async def published(count: int) -> tuple[Publisher[int], FakeLink, list[tuple[int, bool]], list[str]]:
+async def published(
+    count: int,
+) -> tuple[Publisher[int], FakeLink, list[tuple[int, bool]], list[str]]:
     """A publisher with publishes 1 to `count` in flight."""
     answers: list[tuple[int, bool]] = []
     losses: list[str] = []
-    publisher: Publisher[int] = Publisher(URL_, lambda note, stored: answers.append((note, stored)), losses.append)
+    publisher: Publisher[int] = Publisher(
+        URL_, lambda note, stored: answers.append((note, stored)), losses.append
+    )
     await publisher.open()
     for note in range(1, count + 1):
         publisher.publish("hubsante", "key", b"\x00\x00", b"body", note)
@@ -85,7 +97,10 @@ async def published(count: int) -> tuple[Publisher[int], FakeLink, list[tuple[in
             [(4, True, True), (3, True, True), (5, False, False)],
             [(1, True), (2, True), (3, True), (4, True), (5, False)],
         ),
-        ([(2, True, False), (5, True, True)], [(1, False), (2, False), (3, True), (4, True), (5, True)]),
+        (
+            [(2, True, False), (5, True, True)],
+            [(1, False), (2, False), (3, True), (4, True), (5, True)],
+        ),
         (
             [(5, False, True), (5, False, True), (5, True, True)],
             [(5, True), (1, True), (2, True), (3, True), (4, True)],
@@ -100,7 +115,9 @@ def test_the_bench_publisher_settles_each_publish_once_for_single_and_multiple_c
         for number, multiple, stored in confirms:
             link.events([Confirm(1, number, multiple, stored)])
         assert seen == answers
-        assert publisher.unconfirmed == [note for note in range(1, 6) if note not in [note for note, _ in answers]]
+        assert publisher.unconfirmed == [
+            note for note in range(1, 6) if note not in [note for note, _ in answers]
+        ]
         assert publisher.in_flight == 5 - len(answers)
 
     asyncio.run(play())
@@ -152,7 +169,10 @@ def test_the_bench_publisher_times_broker_silence_only_while_confirms_are_outsta
         nonlocal now
         publisher, link, _, losses = await published(2)
         silences = [publisher.silent_seconds]
-        for seconds, confirm in ((20.0, Confirm(1, 1, False, True)), (5.0, Confirm(1, 2, False, True))):
+        for seconds, confirm in (
+            (20.0, Confirm(1, 1, False, True)),
+            (5.0, Confirm(1, 2, False, True)),
+        ):
             now += seconds
             silences.append(publisher.silent_seconds)
             link.events([confirm])
@@ -181,10 +201,17 @@ def test_the_bench_publisher_is_unwritable_while_its_socket_is_full() -> None:
 def test_the_bench_consumer_acks_the_newest_delivery_of_each_channel_in_one_write() -> None:
     async def play() -> None:
         taken: list[tuple[str, bytes]] = []
-        reader = Reader(URL_, lambda queue, _raw, body, _again: taken.append((queue, body)), lambda _: None)
+        reader = Reader(
+            URL_, lambda queue, _raw, body, _again: taken.append((queue, body)), lambda _: None
+        )
         await reader.open(["one", "two"], 10)
         link = FakeLink.made[0]
-        link.events([Content(c, tag, False, 0, "x", "k", b"", b"%d" % tag) for c, tag in ((1, 1), (2, 1), (1, 2))])
+        link.events(
+            [
+                Content(c, tag, False, 0, "x", "k", b"", b"%d" % tag)
+                for c, tag in ((1, 1), (2, 1), (1, 2))
+            ]
+        )
         assert taken == [("one", b"1"), ("two", b"1"), ("one", b"2")]
         assert link.written == [writer.ack(1, 2, True) + writer.ack(2, 1, True)]
         link.events([Confirm(1, 1, False, True)])

@@ -1,4 +1,5 @@
-"""The load's bodies: many, different, of the size they say, and each recognisable when it arrives."""
+"""The load's bodies: many, different, of the size they say, and each recognisable when it
+arrives."""
 
 import json
 import re
@@ -37,11 +38,13 @@ def headline() -> Bodies:
 
 
 def content(body: bytes) -> dict[str, Any]:
-    message: dict[str, Any] = json.loads(body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+    message: dict[str, Any] = json.loads(body)["content"][0]["jsonContent"]["embeddedJsonContent"][
+        "message"
+    ]
     return message
 
 
-# ---- distinct, seeded, sized ---------------------------------------------------------------------------
+# ---- distinct, seeded, sized ---------------------------------------------------------------------
 
 
 def test_the_load_generator_makes_at_least_five_thousand_distinct_bodies(headline: Bodies) -> None:
@@ -58,8 +61,15 @@ def test_the_default_bench_message_is_a_case_of_about_3300_bytes(headline: Bodie
 @pytest.mark.parametrize("xml", [False, True])
 def test_a_bench_message_carries_its_send_time_in_any_time_zone_and_format(xml: bool) -> None:
     bodies = Bodies(1, STARTED, count=20, xml=xml)
-    sent = [bodies.message(0, A, B, number, xml=xml, sent_at=STARTED + 40.5).body.decode() for number in range(20)]
-    dates = {date for body in sent for date in re.findall(r'(?:dateTimeSent|sentAt)(?:>|": ?")(2[^<"]+)', body)}
+    sent = [
+        bodies.message(0, A, B, number, xml=xml, sent_at=STARTED + 40.5).body.decode()
+        for number in range(20)
+    ]
+    dates = {
+        date
+        for body in sent
+        for date in re.findall(r'(?:dateTimeSent|sentAt)(?:>|": ?")(2[^<"]+)', body)
+    }
     assert len(dates) == 3 and {parse_date_time(date) for date in dates} == {STARTED + 40}
 
 
@@ -85,7 +95,9 @@ def test_the_full_bench_message_mix_reaches_every_kind_of_inbox() -> None:
     assert set(kinds) == {"message", "ack", "info"}
 
 
-def test_a_bench_message_envelope_has_its_sender_recipient_and_numbered_id(headline: Bodies) -> None:
+def test_a_bench_message_envelope_has_its_sender_recipient_and_numbered_id(
+    headline: Bodies,
+) -> None:
     envelope = json.loads(headline.message(0, A, B, 42).body)
     assert next(iter(envelope)) == "distributionID"
     assert envelope["distributionID"] == f"{A}_42" and envelope["senderID"] == A
@@ -102,11 +114,15 @@ def test_a_bench_message_padded_to_a_given_size_stays_valid() -> None:
         assert 20_000 <= len(body) < 24_000, "some escape what is not ASCII"
         assert pack.check_message(body) == ()
     assert mean(len(large.message(0, A, B, n).body) for n in range(60)) < 21_000
-    small, same = (Bodies(5, STARTED, {"geo-pos": 1}, count=5, size_bytes=size) for size in (0, 20_000))
+    small, same = (
+        Bodies(5, STARTED, {"geo-pos": 1}, count=5, size_bytes=size) for size in (0, 20_000)
+    )
     assert same.templates == small.templates, "no free text, nothing to grow"
 
 
-def test_the_load_generator_writes_valid_messages_as_equivalent_xml_and_invalid_ones_as_json() -> None:
+def test_the_load_generator_writes_valid_messages_as_equivalent_xml_and_invalid_ones_as_json() -> (
+    None
+):
     pack = load_pack(PACK)
     bodies = Bodies(5, STARTED, MIXES["all"], invalid_share=0.2, count=60, xml=True)
     types = Counter()
@@ -121,7 +137,7 @@ def test_the_load_generator_writes_valid_messages_as_equivalent_xml_and_invalid_
     assert min(types[True], types[False]) > 5
 
 
-# ---- samples -------------------------------------------------------------------------------------------
+# ---- samples -------------------------------------------------------------------------------------
 
 
 def test_filled_bench_templates_contain_no_leftover_placeholder() -> None:
@@ -135,10 +151,17 @@ def test_filled_bench_templates_contain_no_leftover_placeholder() -> None:
 def test_bench_templates_expand_optional_fields_lists_choices_and_numbers() -> None:
     seen: set[str] = set()
     for seed in range(200):
-        made = fill({"a?": 1, "b*": ["x", "y"], "c": "{p|q}-{digits4}", "d": "{#lat}", "e": True}, Random(seed))
+        made = fill(
+            {"a?": 1, "b*": ["x", "y"], "c": "{p|q}-{digits4}", "d": "{#lat}", "e": True},
+            Random(seed),
+        )
         assert set(made) - {"a"} == {"b", "c", "d", "e"}
         assert 1 <= len(made["b"]) <= 3 and set(made["b"]) <= {"x", "y"}
-        assert re.fullmatch(r"[pq]-\d{4}", made["c"]) and isinstance(made["d"], float) and made["e"] is True
+        assert (
+            re.fullmatch(r"[pq]-\d{4}", made["c"])
+            and isinstance(made["d"], float)
+            and made["e"] is True
+        )
         seen.add(f"{'a' in made} {len(made['b'])} {made['c'][0]}")
     assert len(seen) == 12
 
@@ -170,7 +193,7 @@ def test_deliberately_invalid_bench_messages_fail_schema_validation(way: str) ->
             assert pack.check_message(spoil(bodies.message(0, A, B, number), way).body), shape
 
 
-# ---- invalid ones --------------------------------------------------------------------------------------
+# ---- invalid ones --------------------------------------------------------------------------------
 
 
 def test_the_load_generator_has_ten_kinds_of_invalid_message() -> None:
@@ -180,7 +203,9 @@ def test_the_load_generator_has_ten_kinds_of_invalid_message() -> None:
 @pytest.mark.parametrize("way", INVALID)
 @pytest.mark.parametrize("shape", ["rc-eda-road", "rc-ref", "rs-error"])
 def test_an_invalid_bench_message_still_contains_its_distribution_id(way: str, shape: str) -> None:
-    for message in (Bodies(9, STARTED, {shape: 1}, count=20).message(0, A, B, n) for n in range(20)):
+    for message in (
+        Bodies(9, STARTED, {shape: 1}, count=20).message(0, A, B, n) for n in range(20)
+    ):
         spoiled = spoil(message, way)
         assert spoiled.refusal == INVALID[way] and spoiled.kind == message.kind
         if way != "no_inbox":  # that one is made by its recipient, before rendering
@@ -225,7 +250,7 @@ def test_the_load_generator_makes_no_invalid_message_by_default(headline: Bodies
     assert not any(headline.message(0, A, B, n).refusal for n in range(500))
 
 
-# ---- mixes by name -------------------------------------------------------------------------------------
+# ---- mixes by name -------------------------------------------------------------------------------
 
 
 def test_the_bench_mix_option_accepts_a_name_or_a_list_of_weights() -> None:

@@ -13,8 +13,14 @@ HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
-        (["run", "--prefill", "--rate", "100"], "hubex: bench run: a drain has no --rate and no --seconds"),
-        (["run", "--seconds", "5", "--messages", "1000"], "hubex: bench run: give --seconds or a number of messages"),
+        (
+            ["run", "--prefill", "--rate", "100"],
+            "hubex: bench run: a drain has no --rate and no --seconds",
+        ),
+        (
+            ["run", "--seconds", "5", "--messages", "1000"],
+            "hubex: bench run: give --seconds or a number of messages",
+        ),
         (
             ["run", "--xml-share", "0.5", "--against", "shovel"],
             "hubex: bench run: only the router refuses and converts",
@@ -27,9 +33,18 @@ HUBEX = (sys.executable, "-c", "from cli.app import main; main()", "bench")
             ["run", "--prefill", "--mix", "nothing=x"],
             "hubex: bench run: a mix is one of rc-eda, first, all or sample=weight",
         ),
-        (["compare", "--forwarders", "null,me"], "hubex: bench compare: there is no me; there are router, shovel"),
-        (["sweep", "--prefetch", "64,x"], "hubex: bench sweep: --prefetch is a list of numbers from 1 to 2000"),
-        (["sweep", "--workers", "0"], "hubex: bench sweep: --workers is a list of numbers from 1 to 64"),
+        (
+            ["compare", "--forwarders", "null,me"],
+            "hubex: bench compare: there is no me; there are router, shovel",
+        ),
+        (
+            ["sweep", "--prefetch", "64,x"],
+            "hubex: bench sweep: --prefetch is a list of numbers from 1 to 2000",
+        ),
+        (
+            ["sweep", "--workers", "0"],
+            "hubex: bench sweep: --workers is a list of numbers from 1 to 64",
+        ),
         (["sweep", "--routers", "2"], "hubex: bench sweep: several routers need --rate"),
         (["compare", "--nodes", "2"], "hubex: bench compare: --nodes is 1 or 3"),
     ],

@@ -13,19 +13,27 @@ A, B = Client("fr.health.a"), Client("fr.health.b", naming=Naming.FLAT)
 TARGET = Target(Address("127.0.0.1", 1, "v/h"), "clients' secret", "router", "router's secret")
 
 
-def test_a_bench_route_has_the_routing_keys_of_its_sender_and_the_inboxes_of_its_recipient() -> None:
+def test_a_bench_route_has_the_routing_keys_of_its_sender_and_the_inboxes_of_its_recipient() -> (
+    None
+):
     to_flat, to_in_out = routes_of([(A, B), (B, A)])
     assert to_flat.keys == {kind: f"fr.health.a.out.{kind}" for kind in ("message", "ack", "info")}
     assert to_flat.inboxes == {kind: f"fr.health.b.{kind}" for kind in ("message", "ack", "info")}
     assert to_flat.reports == "fr.health.a.in.info"
     assert set(to_in_out.keys.values()) == {"fr.health.b"}
-    assert to_in_out.inboxes["ack"] == "fr.health.a.in.ack" and to_in_out.reports == "fr.health.b.info"
+    assert (
+        to_in_out.inboxes["ack"] == "fr.health.a.in.ack" and to_in_out.reports == "fr.health.b.info"
+    )
 
 
 def test_the_bench_ring_gives_each_client_one_recipient_and_one_sender() -> None:
     clients = make_clients(7)
     pairs = ring(clients)
-    assert sorted(c.id for c, _ in pairs) == sorted(c.id for _, c in pairs) == sorted(c.id for c in clients)
+    assert (
+        sorted(c.id for c, _ in pairs)
+        == sorted(c.id for _, c in pairs)
+        == sorted(c.id for c in clients)
+    )
     assert all(sender != recipient for sender, recipient in pairs)
 
 
@@ -42,7 +50,10 @@ def test_bench_clients_form_a_valid_directory() -> None:
 
 
 def test_the_requested_share_of_bench_clients_receives_xml() -> None:
-    assert [sum(c.wire_format is Format.XML for c in make_clients(10, share)) for share in (0.0, 0.3, 1.0)] == [
+    assert [
+        sum(c.wire_format is Format.XML for c in make_clients(10, share))
+        for share in (0.0, 0.3, 1.0)
+    ] == [
         0,
         3,
         10,
@@ -74,4 +85,7 @@ def test_the_bench_amqp_url_escapes_the_vhost_and_password() -> None:
 def test_the_bench_amqp_url_with_tls_uses_the_certificate_of_the_user() -> None:
     url = Address("127.0.0.1", 1, "v", "/pki/ca.pem", "/pki/clients").url("fr.health.a", "not sent")
     assert (url.scheme, url.password, url.query["auth"]) == ("amqps", None, "external")
-    assert (url.query["cafile"], url.query["certfile"]) == ("/pki/ca.pem", "/pki/clients/fr.health.a.pem")
+    assert (url.query["cafile"], url.query["certfile"]) == (
+        "/pki/ca.pem",
+        "/pki/clients/fr.health.a.pem",
+    )

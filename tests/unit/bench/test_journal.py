@@ -14,9 +14,19 @@ def test_bench_journal_records_are_read_back_as_written(tmp_path: Path) -> None:
     path = tmp_path / "journal"
     writer = JournalWriter(path)
     writer.add(
-        RecordKind.RECEIVED, 1, BIG, place=501, digest=0xFFFF_FFFF, marked=True, nanoseconds=7, redelivered=True,
-        delivery_count=300, connection=2**16 + 1, publish=2**40, first_seen=BIG,
-    )  # fmt: skip
+        RecordKind.RECEIVED,
+        1,
+        BIG,
+        place=501,
+        digest=0xFFFF_FFFF,
+        marked=True,
+        nanoseconds=7,
+        redelivered=True,
+        delivery_count=300,
+        connection=2**16 + 1,
+        publish=2**40,
+        first_seen=BIG,
+    )
     writer.add(RecordKind.CONFIRMED, 0, 1)
     writer.close()
     first, second = records(path)
@@ -28,8 +38,17 @@ def test_bench_journal_records_are_read_back_as_written(tmp_path: Path) -> None:
         2**32 - 1,
     )
     assert first.marked and first.redelivered and first.nanoseconds == 7
-    assert (first.delivery_count, first.connection, first.publish, first.first_seen) == (255, 1, 2**40, BIG)
-    assert second.kind == RecordKind.CONFIRMED and not (second.marked or second.redelivered) and second.nanoseconds > 0
+    assert (first.delivery_count, first.connection, first.publish, first.first_seen) == (
+        255,
+        1,
+        2**40,
+        BIG,
+    )
+    assert (
+        second.kind == RecordKind.CONFIRMED
+        and not (second.marked or second.redelivered)
+        and second.nanoseconds > 0
+    )
 
 
 def test_reading_a_bench_journal_ignores_an_incomplete_last_record(tmp_path: Path) -> None:
@@ -76,7 +95,12 @@ def test_the_loss_check_counts_every_kind_of_journal_record(tmp_path: Path) -> N
     ledger = Ledger()
     feed(ledger, CLIENTS, INBOXES, records(path))
     verdict = ledger.verdict()
-    assert (verdict.published, verdict.resent, verdict.confirmed, verdict.unconfirmed) == (3, 1, 3, 1)
+    assert (verdict.published, verdict.resent, verdict.confirmed, verdict.unconfirmed) == (
+        3,
+        1,
+        3,
+        1,
+    )
     assert (verdict.delivered, verdict.reported, verdict.parked) == (1, 1, 1)
     assert verdict.reports_by_code == {300: 1}
     assert (verdict.reread, verdict.unmarked_duplicates, verdict.marked_duplicates) == (1, 0, 0)

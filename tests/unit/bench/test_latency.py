@@ -1,4 +1,5 @@
-"""Latencies: from due to the first copy, only of what was due in the window, in a histogram that adds up."""
+"""Latencies: from due to the first copy, only of what was due in the window, in a histogram that
+adds up."""
 
 import pytest
 
@@ -32,11 +33,17 @@ def test_latency_counts_only_messages_scheduled_within_the_measurement_window() 
 
 
 def test_latency_measurement_does_not_suffer_from_coordinated_omission() -> None:
-    """A hub that stands for a second delays a thousand messages of a load at 1000/s, not the one in its hand."""
+    """A hub that stands for a second delays a thousand messages of a load at 1000/s, not the one in
+    its hand."""
     sent = [record(RecordKind.PUBLISHED, number, number) for number in range(2000)]
-    read = [record(RecordKind.RECEIVED, number, max(number + 1, 1000 + number / 1000)) for number in range(2000)]
+    read = [
+        record(RecordKind.RECEIVED, number, max(number + 1, 1000 + number / 1000))
+        for number in range(2000)
+    ]
     found = measure(sent, read, FORMATS, 0, 2000 * MS)["json"]
-    assert found.percentiles_ms["50"] == pytest.approx(1, abs=2) and found.percentiles_ms["90"] > 700
+    assert (
+        found.percentiles_ms["50"] == pytest.approx(1, abs=2) and found.percentiles_ms["90"] > 700
+    )
 
 
 def test_the_latency_of_a_resent_message_counts_from_its_first_scheduled_time() -> None:
@@ -47,21 +54,35 @@ def test_the_latency_of_a_resent_message_counts_from_its_first_scheduled_time() 
 
 def test_report_latency_is_measured_for_refusals_but_not_for_dead_letters() -> None:
     sent = [record(RecordKind.PUBLISHED, 1, 100), record(RecordKind.PUBLISHED, 2, 100)]
-    read = [record(RecordKind.REPORTED, 1, 108, place=300), record(RecordKind.REPORTED, 2, 9000, place=500)]
+    read = [
+        record(RecordKind.REPORTED, 1, 108, place=300),
+        record(RecordKind.REPORTED, 2, 9000, place=500),
+    ]
     found = measure(sent, read, FORMATS, 0, 1000 * MS)
     assert list(found) == [REPORT] and found[REPORT].count == 1
     assert found[REPORT].mean_ms == pytest.approx(8, rel=1e-3)
 
 
 def test_latency_ignores_messages_that_the_bench_did_not_send() -> None:
-    assert measure([], [record(RecordKind.RECEIVED, 1, 5), record(RecordKind.PARKED, 2, 5)], FORMATS, 0, 10 * MS) == {}
+    assert (
+        measure(
+            [],
+            [record(RecordKind.RECEIVED, 1, 5), record(RecordKind.PARKED, 2, 5)],
+            FORMATS,
+            0,
+            10 * MS,
+        )
+        == {}
+    )
 
 
 def test_latency_histograms_of_several_rounds_merge_correctly() -> None:
     def one(first: int) -> dict[str, object]:
         numbers = range(first, first + 500)
         sent = [record(RecordKind.PUBLISHED, number, 0) for number in numbers]
-        return dict(measure(sent, [record(RecordKind.RECEIVED, n, n) for n in numbers], FORMATS, 0, MS))
+        return dict(
+            measure(sent, [record(RecordKind.RECEIVED, n, n) for n in numbers], FORMATS, 0, MS)
+        )
 
     rounds = [("router", one(1)), ("router", one(501)), ("shovel", one(1))]
     found = by_name(rounds)  # type: ignore[arg-type]

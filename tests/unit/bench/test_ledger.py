@@ -22,7 +22,9 @@ def run(count: int = 10, client: str = A, inbox: str = INBOX) -> Ledger:
     return ledger
 
 
-def arrive(ledger: Ledger, *numbers: int, marked: bool = False, client: str = A, inbox: str = INBOX) -> None:
+def arrive(
+    ledger: Ledger, *numbers: int, marked: bool = False, client: str = A, inbox: str = INBOX
+) -> None:
     for number in numbers:
         ledger.received(client, number, marked, inbox, digest=number)
 
@@ -41,7 +43,7 @@ def test_the_loss_check_passes_an_empty_run() -> None:
     assert verdict.ok and verdict.published == 0
 
 
-# ---- the three controls ------------------------------------------------------------------------------
+# ---- the three controls --------------------------------------------------------------------------
 
 
 def healthy(ledger: Ledger, numbers: list[int]) -> None:
@@ -81,7 +83,7 @@ def test_the_loss_check_detects_each_simulated_router_defect(
     assert ledger.verdict().faults == faults
 
 
-# ---- lost --------------------------------------------------------------------------------------------
+# ---- lost ----------------------------------------------------------------------------------------
 
 
 def test_the_loss_check_names_a_confirmed_message_that_never_arrives() -> None:
@@ -131,7 +133,7 @@ def test_the_loss_check_does_not_credit_a_report_to_another_client() -> None:
     assert verdict.lost == 1 and verdict.examples["lost"] == (f"{A}_1",)
 
 
-# ---- duplicates --------------------------------------------------------------------------------------
+# ---- duplicates ----------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -187,7 +189,7 @@ def test_the_loss_check_does_not_count_a_delivery_after_a_500_report_as_a_duplic
     assert verdict.ok and verdict.marked_duplicates == 0
 
 
-# ---- order -------------------------------------------------------------------------------------------
+# ---- order ---------------------------------------------------------------------------------------
 
 
 def test_the_order_check_considers_only_the_first_arrival_of_each_message() -> None:
@@ -204,10 +206,14 @@ def test_the_order_check_counts_each_overtaken_message_once() -> None:
     ledger = run(5)
     arrive(ledger, 5, 1, 2, 3, 4)
     assert ledger.verdict().disorder == 4
-    assert ledger.verdict().examples["disorder"] == tuple(f"{A}_{number}" for number in (1, 2, 3, 4))
+    assert ledger.verdict().examples["disorder"] == tuple(
+        f"{A}_{number}" for number in (1, 2, 3, 4)
+    )
 
 
-def test_the_order_check_tolerates_and_counts_a_late_message_marked_as_a_possible_duplicate() -> None:
+def test_the_order_check_tolerates_and_counts_a_late_message_marked_as_a_possible_duplicate() -> (
+    None
+):
     ledger = run(3)
     arrive(ledger, 1, 3)
     arrive(ledger, 2, marked=True)
@@ -216,14 +222,18 @@ def test_the_order_check_tolerates_and_counts_a_late_message_marked_as_a_possibl
     assert not verdict.in_order
 
 
-def test_the_redelivered_flag_excuses_a_late_arrival_but_not_a_duplicate_in_the_loss_check() -> None:
+def test_the_redelivered_flag_excuses_a_late_arrival_but_not_a_duplicate_in_the_loss_check() -> (
+    None
+):
     ledger = run(3)
     arrive(ledger, 1, 3)
     ledger.received(A, 2, False, INBOX, redelivered=True)
     verdict = ledger.verdict()
     assert verdict.ok and (verdict.disorder, verdict.marked_disorder) == (0, 1)
     ledger.received(A, 3, False, INBOX, redelivered=True)
-    assert ledger.verdict().unmarked_duplicates == 1, "only the hub's own mark says that it may be a duplicate"
+    assert ledger.verdict().unmarked_duplicates == 1, (
+        "only the hub's own mark says that it may be a duplicate"
+    )
 
 
 def test_the_order_check_fails_an_unmarked_message_overtaken_by_a_marked_one() -> None:
@@ -262,11 +272,12 @@ def test_the_order_check_ignores_500_reports() -> None:
     assert ledger.verdict().refused_disorder == 0
 
 
-# ---- resends, strangers, wrong inboxes, altered bodies -------------------------------------------------
+# ---- resends, strangers, wrong inboxes, altered bodies -------------------------------------------
 
 
 def test_the_loss_check_treats_a_resend_as_a_separate_publish() -> None:
-    """The broker died before it confirmed 2, the client sent it again as 3; the broker had stored both."""
+    """The broker died before it confirmed 2, the client sent it again as 3; the broker had stored
+    both."""
     ledger = run(1)
     ledger.published(A, 2, INBOX)
     ledger.resent(A, 3, INBOX)
@@ -274,7 +285,12 @@ def test_the_loss_check_treats_a_resend_as_a_separate_publish() -> None:
     arrive(ledger, 1, 2, 3)
     verdict = ledger.verdict()
     assert verdict.ok
-    assert (verdict.published, verdict.resent, verdict.confirmed, verdict.unconfirmed) == (2, 1, 2, 1)
+    assert (verdict.published, verdict.resent, verdict.confirmed, verdict.unconfirmed) == (
+        2,
+        1,
+        2,
+        1,
+    )
     assert verdict.unmarked_duplicates == verdict.marked_duplicates == 0
 
 
@@ -346,7 +362,7 @@ def test_the_loss_check_skips_body_and_inbox_checks_when_none_was_recorded() -> 
     assert ledger.verdict().ok
 
 
-# ---- the verdict itself --------------------------------------------------------------------------------
+# ---- the verdict itself --------------------------------------------------------------------------
 
 
 def test_the_loss_check_gives_the_same_result_when_evaluated_twice() -> None:
@@ -365,7 +381,8 @@ def test_the_loss_check_result_has_a_counter_for_each_kind_of_fault() -> None:
 
 
 def test_the_loss_check_module_imports_no_io_and_no_router_code() -> None:
-    """No loop, socket, clock, logger, chance or process may come near the ledger; nor the router it judges."""
+    """No loop, socket, clock, logger, chance or process may come near the ledger; nor the router it
+    judges."""
     imported: set[str] = set()
     for node in ast.walk(ast.parse(Path(module.__file__).read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):

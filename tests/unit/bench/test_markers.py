@@ -35,7 +35,9 @@ def arrive(markers: Markers, line: int, which: int) -> None:
     markers._take("queue", b"", body, False)
 
 
-def test_bench_drain_time_runs_from_the_first_start_marker_to_the_last_end_marker(clock: list[float]) -> None:
+def test_bench_drain_time_runs_from_the_first_start_marker_to_the_last_end_marker(
+    clock: list[float],
+) -> None:
     cpu = [5.0]
     markers = made(cpu, run_up=6)
     for line in (0, 0, 1, 2, 2):
@@ -66,7 +68,9 @@ def test_the_bench_refuses_to_measure_when_warm_up_messages_are_missing(clock: l
         markers.drain()
 
 
-def test_bench_timing_ignores_other_messages_and_markers_of_another_round(clock: list[float]) -> None:
+def test_bench_timing_ignores_other_messages_and_markers_of_another_round(
+    clock: list[float],
+) -> None:
     markers = made([0.0])
     for which in (-11, 2, 10_000, -500_000):
         arrive(markers, 0, which)
@@ -78,7 +82,9 @@ def test_bench_warm_up_messages_are_split_equally_between_senders() -> None:
     assert made([0.0])._run_up == 10
 
 
-def test_markers_for_a_forwarder_that_routes_by_key_enter_the_queue_of_their_sender_with_another_key() -> None:
+def test_markers_for_a_forwarder_that_routes_by_key_enter_the_queue_of_their_sender_with_another_key() -> (
+    None
+):
     markers, route = made([0.0]), with_own_key(ROUTES[0])
     assert set(route.keys.values()) == {f"dispatch.{route.sender}"}
     assert set(route.inboxes.values()) == {f"{MARKER_INBOX}.in.message"}

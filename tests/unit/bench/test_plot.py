@@ -25,7 +25,9 @@ def test_the_latency_percentile_curve_rises_up_to_the_maximum() -> None:
 
 
 def test_the_latency_page_has_every_curve_and_no_scripts_or_external_resources() -> None:
-    text = page("a <bench>", {"router json": latency(500), "shovel": latency(1)}, ["machine: A & B"])
+    text = page(
+        "a <bench>", {"router json": latency(500), "shovel": latency(1)}, ["machine: A & B"]
+    )
     svg = ElementTree.fromstring(re.findall(r"<svg.*?</svg>", text, re.DOTALL)[0])
     assert len(svg.findall("polyline")) == 2
     assert "a &lt;bench&gt;" in text and "A &amp; B" in text and "router json" in text

@@ -1,4 +1,5 @@
-"""Load processes: told their job whole, steered by words, never outliving their parent, and loud when they die."""
+"""Load processes: told their job whole, steered by words, never outliving their parent, and loud
+when they die."""
 
 import subprocess
 import sys
@@ -29,7 +30,9 @@ def start(tmp_path: Path) -> Iterator[Callable[..., ChildProcess]]:
     started: list[ChildProcess] = []
 
     def make(**options: Any) -> ChildProcess:
-        started.append(ChildProcess("tests.unit.bench.obedient", job(tmp_path, **options), tmp_path / "stderr"))
+        started.append(
+            ChildProcess("tests.unit.bench.obedient", job(tmp_path, **options), tmp_path / "stderr")
+        )
         return started[-1]
 
     yield make
@@ -57,13 +60,17 @@ def test_a_load_process_receives_a_large_job_and_the_commands_that_follow_it(
     assert process.wait_done(15) and process.done
 
 
-def test_a_stop_command_sent_right_after_the_start_reaches_the_load_process(start: Callable[..., ChildProcess]) -> None:
+def test_a_stop_command_sent_right_after_the_start_reaches_the_load_process(
+    start: Callable[..., ChildProcess],
+) -> None:
     process = start()
     process.send(STOP)
     assert process.wait_done(15)
 
 
-def test_a_terminated_load_process_is_not_reported_as_done(start: Callable[..., ChildProcess]) -> None:
+def test_a_terminated_load_process_is_not_reported_as_done(
+    start: Callable[..., ChildProcess],
+) -> None:
     process = start()
     until(lambda: process.counts["published"])
     process.end()
@@ -76,15 +83,21 @@ def test_waiting_for_a_load_process_times_out(start: Callable[..., ChildProcess]
     assert not start().wait_done(0.1)
 
 
-def test_a_crashed_load_process_raises_an_error_with_its_exception(start: Callable[..., ChildProcess]) -> None:
+def test_a_crashed_load_process_raises_an_error_with_its_exception(
+    start: Callable[..., ChildProcess],
+) -> None:
     process = start(seed=13)
-    with pytest.raises(LoadError, match="tests.unit.bench.obedient ended with 1: ValueError: an unlucky seed"):
+    with pytest.raises(
+        LoadError, match="tests.unit.bench.obedient ended with 1: ValueError: an unlucky seed"
+    ):
         process.wait_done(15)
 
 
 def test_a_load_process_exits_when_its_parent_closes_standard_input(tmp_path: Path) -> None:
     with subprocess.Popen(
-        [sys.executable, "-m", "tests.unit.bench.obedient"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        [sys.executable, "-m", "tests.unit.bench.obedient"],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
     ) as process:
         assert process.stdin is not None and process.stdout is not None
         process.stdin.write(msgspec.json.encode(job(tmp_path)) + b"\n")

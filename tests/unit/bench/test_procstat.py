@@ -25,7 +25,8 @@ def test_an_exited_process_reports_zero_cpu_and_memory() -> None:
 
 def test_cpu_time_of_a_process_includes_its_reaped_children() -> None:
     parent = (
-        "import subprocess, sys\nsubprocess.run([sys.executable, '-c', sys.argv[1]])\nprint('reaped', flush=True)\n"
+        "import subprocess, sys\nsubprocess.run([sys.executable, '-c', "
+        "sys.argv[1]])\nprint('reaped', flush=True)\n"
     )
     with subprocess.Popen(
         [sys.executable, "-c", parent + "sys.stdin.read()", BURN.format(0.3)],
@@ -38,7 +39,9 @@ def test_cpu_time_of_a_process_includes_its_reaped_children() -> None:
 
 
 def test_the_process_tree_includes_a_running_child() -> None:
-    with subprocess.Popen([sys.executable, "-c", "import sys; sys.stdin.read()"], stdin=subprocess.PIPE) as child:
+    with subprocess.Popen(
+        [sys.executable, "-c", "import sys; sys.stdin.read()"], stdin=subprocess.PIPE
+    ) as child:
         deadline = time.monotonic() + 5
         while child.pid not in [process.pid for process in tree(os.getpid())]:
             assert time.monotonic() < deadline
@@ -48,8 +51,14 @@ def test_the_process_tree_includes_a_running_child() -> None:
 
 def test_the_bench_machine_description_has_cpu_memory_and_software_versions() -> None:
     machine = describe_machine({"rabbitmq": "3.10.8"})
-    assert machine.cores >= 1 and machine.memory_bytes > 10**8 and machine.kernel and machine.cpu_model
-    assert machine.packages["msgspec"] and machine.python.startswith("3.") and machine.broker == {"rabbitmq": "3.10.8"}
+    assert (
+        machine.cores >= 1 and machine.memory_bytes > 10**8 and machine.kernel and machine.cpu_model
+    )
+    assert (
+        machine.packages["msgspec"]
+        and machine.python.startswith("3.")
+        and machine.broker == {"rabbitmq": "3.10.8"}
+    )
     assert load_average() >= 0
 
 

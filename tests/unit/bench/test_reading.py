@@ -22,7 +22,12 @@ BODIES = Bodies(1, 1_800_000_000.0, MIXES["all"], count=300)
 
 def headers(**more: int | bool | str) -> bytes:
     """Headers as the hub writes them; good enough for a property list."""
-    named = {"first": HEADER_FIRST_SEEN, "publish": HEADER_PUBLISH, "mark": HEADER_POSSIBLE_DUPLICATE, "count": "x-dc"}
+    named = {
+        "first": HEADER_FIRST_SEEN,
+        "publish": HEADER_PUBLISH,
+        "mark": HEADER_POSSIBLE_DUPLICATE,
+        "count": "x-dc",
+    }
     return entry(HEADER_CLIENT, A) + b"".join(entry(named[n], value) for n, value in more.items())
 
 
@@ -30,17 +35,30 @@ def test_the_bench_reads_client_and_number_from_every_message_type() -> None:
     for number in range(300):
         arrival = read(b"", BODIES.message(0, A, B, number).body)
         assert arrival is not None
-        assert (arrival.client, arrival.number, arrival.status_code, arrival.marked) == (A, number, 0, False)
+        assert (arrival.client, arrival.number, arrival.status_code, arrival.marked) == (
+            A,
+            number,
+            0,
+            False,
+        )
 
 
 def test_the_bench_reads_client_and_number_from_xml_messages_and_reports() -> None:
     pack = load_pack(PACK)
     for number in range(30):
         arrival = read(b"", pack.xml.write_message(BODIES.message(0, A, B, number).body))
-        assert arrival is not None and (arrival.client, arrival.number, arrival.status_code) == (A, number, 0)
+        assert arrival is not None and (arrival.client, arrival.number, arrival.status_code) == (
+            A,
+            number,
+            0,
+        )
     report = report_body(A, Code.INVALID_MESSAGE, "cause", f"{A}_77", "fr.health.hub_1", 1.0)
     arrival = read(b"", pack.xml.write_message(report))
-    assert arrival is not None and (arrival.client, arrival.number, arrival.status_code) == (A, 77, 300)
+    assert arrival is not None and (arrival.client, arrival.number, arrival.status_code) == (
+        A,
+        77,
+        300,
+    )
 
 
 def test_the_bench_digest_of_a_delivery_depends_only_on_its_body() -> None:
@@ -51,7 +69,9 @@ def test_the_bench_digest_of_a_delivery_depends_only_on_its_body() -> None:
 
 
 @pytest.mark.parametrize(("value", "marked"), [(True, True), (False, False)])
-def test_the_bench_counts_the_possible_duplicate_header_only_when_it_is_boolean_true(value: bool, marked: bool) -> None:
+def test_the_bench_counts_the_possible_duplicate_header_only_when_it_is_boolean_true(
+    value: bool, marked: bool
+) -> None:
     arrival = read(headers(mark=value, publish=3), BODIES.message(0, A, B, 1).body)
     assert arrival is not None and arrival.marked is marked
     assert (MARKED in headers(mark=value)) is marked
@@ -61,7 +81,12 @@ def test_the_bench_attributes_an_error_report_to_the_message_it_references() -> 
     body = report_body(A, Code.INVALID_MESSAGE, "cause", f"{A}_77", "fr.health.hub_1", 1.0)
     arrival = read(headers(mark=True), body)
     assert arrival is not None
-    assert (arrival.client, arrival.number, arrival.status_code, arrival.marked) == (A, 77, 300, True)
+    assert (arrival.client, arrival.number, arrival.status_code, arrival.marked) == (
+        A,
+        77,
+        300,
+        True,
+    )
 
 
 def test_the_bench_cannot_attribute_an_error_report_without_a_usable_reference() -> None:
@@ -76,12 +101,16 @@ def test_the_bench_matches_error_reports_to_each_kind_of_invalid_message() -> No
     for way in INVALID:
         for number in range(30):
             spoiled = spoil(BODIES.message(0, A, B, number), way)
-            body = report_body(A, Code(spoiled.refusal), "c", reference_id(spoiled.body), "fr.health.hub_1", 1.0)
+            body = report_body(
+                A, Code(spoiled.refusal), "c", reference_id(spoiled.body), "fr.health.hub_1", 1.0
+            )
             arrival = read(b"", body)
             assert arrival is not None and (arrival.client, arrival.number) == (A, number), way
 
 
-@pytest.mark.parametrize("body", [b"", b"null", b"[]", b'{"distributionID":"no number_"}', b"\xff" * 50])
+@pytest.mark.parametrize(
+    "body", [b"", b"null", b"[]", b'{"distributionID":"no number_"}', b"\xff" * 50]
+)
 def test_the_bench_parser_returns_none_for_an_unidentifiable_body(body: bytes) -> None:
     assert read(b"", body) is None
 

@@ -38,7 +38,14 @@ def recipients(tmp_path: Path) -> Iterator[Recipients]:
     reports = {A: f"{A}.in.info", B: f"{B}.in.info"}
     target = Target(Address("127.0.0.1", 1, "v"), "", "", "")
     made = Recipients(
-        ReadJob(target, reports, mailboxes, inboxes_of(PAIRS), str(tmp_path / "journal"), first_number=FIRST)
+        ReadJob(
+            target,
+            reports,
+            mailboxes,
+            inboxes_of(PAIRS),
+            str(tmp_path / "journal"),
+            first_number=FIRST,
+        )
     )
     yield made
     made._journal.close()
@@ -53,24 +60,39 @@ def message(number: int, sender: str = A) -> bytes:
     return BODIES.message(0, sender, B, number).body
 
 
-def test_the_bench_records_a_delivery_with_its_inbox_and_duplicate_flag(recipients: Recipients) -> None:
+def test_the_bench_records_a_delivery_with_its_inbox_and_duplicate_flag(
+    recipients: Recipients,
+) -> None:
     recipients._take(f"{B}.in.message", headers(1, marked=True), message(FIRST), False)
     (record,) = noted(recipients)
-    assert (record.kind, record.client, record.number, record.marked) == (RecordKind.RECEIVED, 0, FIRST, 1)
+    assert (record.kind, record.client, record.number, record.marked) == (
+        RecordKind.RECEIVED,
+        0,
+        FIRST,
+        1,
+    )
     assert recipients.job.inboxes[record.place] == f"{B}.in.message" and record.digest
 
 
-def test_the_bench_records_an_error_report_as_such_only_in_the_inbox_of_the_sender(recipients: Recipients) -> None:
-    body = report_body(A, Code.EXPIRED_MESSAGE_BEFORE_ROUTING, "c", f"{A}_{FIRST}", "fr.health.hub_1", 1.0)
+def test_the_bench_records_an_error_report_as_such_only_in_the_inbox_of_the_sender(
+    recipients: Recipients,
+) -> None:
+    body = report_body(
+        A, Code.EXPIRED_MESSAGE_BEFORE_ROUTING, "c", f"{A}_{FIRST}", "fr.health.hub_1", 1.0
+    )
     recipients._take(f"{A}.in.info", headers(1), body, False)
     recipients._take(f"{B}.in.info", headers(2), body, False)
     right, wrong = noted(recipients)
     assert (right.kind, right.place) == (RecordKind.REPORTED, 400)
-    assert wrong.kind == RecordKind.RECEIVED and recipients.job.inboxes[wrong.place] == f"{B}.in.info"
+    assert (
+        wrong.kind == RecordKind.RECEIVED and recipients.job.inboxes[wrong.place] == f"{B}.in.info"
+    )
 
 
 @pytest.mark.parametrize("body", [b"", b"null", b'{"distributionID": "x"}'])
-def test_the_bench_records_an_unidentifiable_message_without_a_client(recipients: Recipients, body: bytes) -> None:
+def test_the_bench_records_an_unidentifiable_message_without_a_client(
+    recipients: Recipients, body: bytes
+) -> None:
     recipients._take(f"{B}.in.message", b"", body, False)
     assert [record.client for record in noted(recipients)] == [NOWHERE]
 
@@ -95,7 +117,9 @@ def copies(recipients: Recipients) -> int:
     return sum(record.kind == RecordKind.RECEIVED for record in noted(recipients))
 
 
-def test_the_bench_does_not_count_a_broker_redelivery_as_a_hub_duplicate(recipients: Recipients) -> None:
+def test_the_bench_does_not_count_a_broker_redelivery_as_a_hub_duplicate(
+    recipients: Recipients,
+) -> None:
     """On the same connection (its node was frozen, then went on) as on the next one."""
     queue = f"{B}.in.message"
     recipients._take(queue, headers(1), message(FIRST), False)
@@ -103,10 +127,27 @@ def test_the_bench_does_not_count_a_broker_redelivery_as_a_hub_duplicate(recipie
     recipients._breaks[queue] += 1
     recipients._take(queue, again(headers(1), 2), message(FIRST), True)
     first, second, third = noted(recipients)
-    assert (first.kind, first.redelivered, first.delivery_count, first.connection) == (RecordKind.RECEIVED, 0, 0, 0)
-    assert (second.kind, second.redelivered, second.delivery_count, second.connection) == (RecordKind.REREAD, 1, 1, 0)
-    assert (third.kind, third.redelivered, third.delivery_count, third.connection) == (RecordKind.REREAD, 1, 2, 1)
-    assert {(each.publish, each.first_seen, each.number) for each in (first, second, third)} == {(1, 9, FIRST)}
+    assert (first.kind, first.redelivered, first.delivery_count, first.connection) == (
+        RecordKind.RECEIVED,
+        0,
+        0,
+        0,
+    )
+    assert (second.kind, second.redelivered, second.delivery_count, second.connection) == (
+        RecordKind.REREAD,
+        1,
+        1,
+        0,
+    )
+    assert (third.kind, third.redelivered, third.delivery_count, third.connection) == (
+        RecordKind.REREAD,
+        1,
+        2,
+        1,
+    )
+    assert {(each.publish, each.first_seen, each.number) for each in (first, second, third)} == {
+        (1, 9, FIRST)
+    }
     assert recipients._counts["reread"] == 2
 
 
@@ -115,7 +156,8 @@ def test_the_bench_does_not_count_a_broker_redelivery_as_a_hub_duplicate(recipie
     [
         (headers(1), False),  # one publish that the broker stored twice
         (headers(2), False),
-        (headers(2), True),  # two publishes are two entries, also when the second was given to a dead connection first
+        # Two publishes are two entries, also when the second was given to a dead connection first.
+        (headers(2), True),
         (headers(1, first_seen=10), True),
         (headers(1, marked=True), True),
     ],
@@ -130,7 +172,9 @@ def test_the_bench_counts_a_hub_duplicate_whatever_its_redelivered_flag(
     assert copies(recipients) == 2
 
 
-def test_the_bench_counts_a_redelivery_that_it_never_saw_before_as_a_first_arrival(recipients: Recipients) -> None:
+def test_the_bench_counts_a_redelivery_that_it_never_saw_before_as_a_first_arrival(
+    recipients: Recipients,
+) -> None:
     recipients._take(f"{B}.in.message", again(headers(1), 1), message(FIRST), True)
     (record,) = noted(recipients)
     assert record.kind == RecordKind.RECEIVED and record.redelivered

@@ -1,4 +1,5 @@
-"""Results: medians with their spread, ratios round by round, and no clean exit beside a broken promise."""
+"""Results: medians with their spread, ratios round by round, and no clean exit beside a broken
+promise."""
 
 from pathlib import Path
 
@@ -10,14 +11,22 @@ from bench.tables import row, summary, table
 from tests.support.bench_results import a_result, a_round
 
 GOOD = a_result(
-    a_round(1, ROUTER, 1.0), a_round(1, SHOVEL, 1.0), a_round(2, ROUTER, 2.0), a_round(2, SHOVEL, 1.0),
-    a_round(3, ROUTER, 0.5), a_round(3, SHOVEL, 1.0),
-)  # fmt: skip
+    a_round(1, ROUTER, 1.0),
+    a_round(1, SHOVEL, 1.0),
+    a_round(2, ROUTER, 2.0),
+    a_round(2, SHOVEL, 1.0),
+    a_round(3, ROUTER, 0.5),
+    a_round(3, SHOVEL, 1.0),
+)
 
 
 def test_a_bench_round_computes_its_rate_and_cpu_time_per_message() -> None:
     each = a_round(1, ROUTER, 0.5)
-    assert each.rate == 2000 and each.cpu_us == pytest.approx(40) and each.broker_cpu_us == pytest.approx(100)
+    assert (
+        each.rate == 2000
+        and each.cpu_us == pytest.approx(40)
+        and each.broker_cpu_us == pytest.approx(100)
+    )
 
 
 def test_bench_results_give_the_median_with_the_lowest_and_highest_value() -> None:
@@ -45,7 +54,9 @@ def test_the_bench_table_lists_every_round_and_the_summary_every_software_versio
 
 
 def test_the_bench_summary_names_the_round_in_which_the_router_lost_messages() -> None:
-    bad = a_result(a_round(1, ROUTER, 1.0), a_round(1, SHOVEL, 1.0), a_round(2, ROUTER, 1.0, lost=3))
+    bad = a_result(
+        a_round(1, ROUTER, 1.0), a_round(1, SHOVEL, 1.0), a_round(2, ROUTER, 1.0, lost=3)
+    )
     assert bad.faults == ("router round 2: lost=3",)
     assert "BROKEN: router round 2: lost=3" in list(summary(bad))
 

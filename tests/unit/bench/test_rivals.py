@@ -22,7 +22,11 @@ def test_the_baseline_forwarder_acks_only_contiguous_settled_delivery_tags() -> 
 def test_the_validating_comparison_forwarder_accepts_valid_and_refuses_invalid_messages() -> None:
     checks = Checks(PACK)
     for number in range(20):
-        checks.check(Bodies(1, 1.8e9, MIXES["first"], count=20).message(0, "fr.health.a", "fr.health.b", number).body)
+        checks.check(
+            Bodies(1, 1.8e9, MIXES["first"], count=20)
+            .message(0, "fr.health.a", "fr.health.b", number)
+            .body
+        )
     spoiled = Bodies(1, 1.8e9, MIXES["first"], invalid_share=1.0, count=20)
     refused = 0
     for number in range(60):

@@ -1,4 +1,5 @@
-"""Senders on a made-up broker: nothing is forgotten, numbers grow, and the clock makes messages due."""
+"""Senders on a made-up broker: nothing is forgotten, numbers grow, and the clock makes messages
+due."""
 
 import asyncio
 import json
@@ -32,7 +33,9 @@ class FakePublisher:
     refuse = 0
     """How many connections fail from now on."""
 
-    def __init__(self, _url: Any, on_confirm: Callable[[Note, bool], None], on_lost: Callable[[str], None]) -> None:
+    def __init__(
+        self, _url: Any, on_confirm: Callable[[Note, bool], None], on_lost: Callable[[str], None]
+    ) -> None:
         self.on_confirm, self.lost = on_confirm, on_lost
         self.notes: list[Note] = []
         self.published: list[tuple[str, bytes]] = []
@@ -120,7 +123,7 @@ def publisher_of(sender: Sender) -> FakePublisher:
     return sender._publisher
 
 
-# ---- as fast as confirms come ---------------------------------------------------------------------------
+# ---- as fast as confirms come --------------------------------------------------------------------
 
 
 def test_the_load_generator_dates_each_message_with_the_current_time(tmp_path: Path) -> None:
@@ -142,7 +145,9 @@ def test_the_load_generator_splits_the_message_count_between_its_senders(tmp_pat
 
     found = play(make(tmp_path, count=7), broker)
     assert (
-        numbers(found, RecordKind.PUBLISHED, 0) == numbers(found, RecordKind.CONFIRMED, 0) == [1000, 1001, 1002, 1003]
+        numbers(found, RecordKind.PUBLISHED, 0)
+        == numbers(found, RecordKind.CONFIRMED, 0)
+        == [1000, 1001, 1002, 1003]
     )
     assert numbers(found, RecordKind.PUBLISHED, 1) == [1000, 1001, 1002]
 
@@ -174,10 +179,12 @@ def test_the_load_generator_stops_publishing_while_its_socket_is_full(tmp_path: 
     play(make(tmp_path, window=3), broker)
 
 
-# ---- the broker dies ------------------------------------------------------------------------------------
+# ---- the broker dies -----------------------------------------------------------------------------
 
 
-def test_the_load_generator_resends_unconfirmed_messages_in_order_after_a_reconnect(tmp_path: Path) -> None:
+def test_the_load_generator_resends_unconfirmed_messages_in_order_after_a_reconnect(
+    tmp_path: Path,
+) -> None:
     async def broker(load: Load, commands: Commands) -> None:
         sender = load.senders[0]
         await until(lambda: sender.in_flight == 4)
@@ -194,7 +201,9 @@ def test_the_load_generator_resends_unconfirmed_messages_in_order_after_a_reconn
         assert [note.number for note in again.notes] == [1005, 1006, 1007, 1008]
         for old, (_, new) in zip(bodies, again.published, strict=True):
             renumber = {str(1001 + i).encode(): str(1005 + i).encode() for i in range(4)}
-            assert len(old) == len(new) and any(old.replace(a, b) == new for a, b in renumber.items())
+            assert len(old) == len(new) and any(
+                old.replace(a, b) == new for a, b in renumber.items()
+            )
         commands.add(STOP)
         await until(lambda: sender.remaining == 0)
         for publisher in FakePublisher.made:
@@ -202,7 +211,11 @@ def test_the_load_generator_resends_unconfirmed_messages_in_order_after_a_reconn
 
     found = play(make(tmp_path, clients=2, window=4), broker)
     assert numbers(found, RecordKind.PUBLISHED) == [1000, 1001, 1002, 1003, 1004]
-    assert numbers(found, RecordKind.RESENT) == [1005, 1006, 1007, 1008] == numbers(found, RecordKind.CONFIRMED)[1:]
+    assert (
+        numbers(found, RecordKind.RESENT)
+        == [1005, 1006, 1007, 1008]
+        == numbers(found, RecordKind.CONFIRMED)[1:]
+    )
 
 
 def test_the_load_generator_reconnects_and_resends_when_confirms_stop(tmp_path: Path) -> None:
@@ -233,8 +246,12 @@ def test_the_load_generator_resends_a_nacked_message(tmp_path: Path) -> None:
             each.answer(each.in_flight)
 
     found = play(make(tmp_path, count=4), broker)
-    assert numbers(found, RecordKind.NACKED) == [1000] and numbers(found, RecordKind.RESENT) == [1002]
-    published, again = (next(record for record in found if record.number == number) for number in (1000, 1002))
+    assert numbers(found, RecordKind.NACKED) == [1000] and numbers(found, RecordKind.RESENT) == [
+        1002
+    ]
+    published, again = (
+        next(record for record in found if record.number == number) for number in (1000, 1002)
+    )
     assert again.nanoseconds == published.nanoseconds, "it waits since it was due"
     assert numbers(found, RecordKind.CONFIRMED) == [1001, 1002]
 
@@ -245,13 +262,17 @@ def test_an_aborted_load_generator_does_not_wait_for_outstanding_confirms(tmp_pa
         commands.add(END)
 
     found = play(make(tmp_path, count=4), broker)
-    assert len(numbers(found, RecordKind.PUBLISHED)) == 2 and not numbers(found, RecordKind.CONFIRMED)
+    assert len(numbers(found, RecordKind.PUBLISHED)) == 2 and not numbers(
+        found, RecordKind.CONFIRMED
+    )
 
 
-# ---- at a rate ------------------------------------------------------------------------------------------
+# ---- at a rate -----------------------------------------------------------------------------------
 
 
-def test_the_load_generator_schedules_at_a_fixed_rate_regardless_of_the_broker(tmp_path: Path) -> None:
+def test_the_load_generator_schedules_at_a_fixed_rate_regardless_of_the_broker(
+    tmp_path: Path,
+) -> None:
     begun = 0.0
 
     async def broker(load: Load, commands: Commands) -> None:
@@ -276,7 +297,9 @@ def test_the_load_generator_schedules_at_a_fixed_rate_regardless_of_the_broker(t
     sent = sorted(record.nanoseconds for record in found if record.kind == RecordKind.PUBLISHED)
     assert 100 <= len(sent) <= 400
     gaps = [b - a for a, b in zip(sent, sent[1:], strict=False)]
-    assert max(abs(gap - 2_500_000) for gap in gaps) < 10_000, "due times are the clock's, not the broker's"
+    assert max(abs(gap - 2_500_000) for gap in gaps) < 10_000, (
+        "due times are the clock's, not the broker's"
+    )
 
 
 def test_each_burst_command_schedules_all_its_messages_at_the_same_instant(tmp_path: Path) -> None:
@@ -297,10 +320,12 @@ def test_each_burst_command_schedules_all_its_messages_at_the_same_instant(tmp_p
     assert numbers(found, RecordKind.PUBLISHED) == numbers(found, RecordKind.CONFIRMED)
 
 
-# ---- what is journaled ----------------------------------------------------------------------------------
+# ---- what is journaled ---------------------------------------------------------------------------
 
 
-def test_the_load_generator_records_the_expected_inbox_of_each_valid_message(tmp_path: Path) -> None:
+def test_the_load_generator_records_the_expected_inbox_of_each_valid_message(
+    tmp_path: Path,
+) -> None:
     async def broker(load: Load, _: Commands) -> None:
         await until(lambda: sum(p.in_flight for p in FakePublisher.made) == 200)
         for publisher in FakePublisher.made:
@@ -308,7 +333,11 @@ def test_the_load_generator_records_the_expected_inbox_of_each_valid_message(tmp
 
     load = make(tmp_path, count=200, invalid_share=0.3)
     found = play(load, broker)
-    places = {record.place for record in found if record.kind == RecordKind.PUBLISHED and record.client == 0}
+    places = {
+        record.place
+        for record in found
+        if record.kind == RecordKind.PUBLISHED and record.client == 0
+    }
     assert places == {NOWHERE, load.job.inboxes.index("fr.health.bench.c001.in.message")}
     keys = {key for publisher in FakePublisher.made for key, _ in publisher.published}
     assert keys == {f"fr.health.bench.c00{n}.out.message" for n in (0, 1)}

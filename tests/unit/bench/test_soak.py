@@ -1,4 +1,5 @@
-"""A soak fails on a slope, of memory or descriptors, and on a process that went, and not on noise."""
+"""A soak fails on a slope, of memory or descriptors, and on a process that went, and not on
+noise."""
 
 from collections.abc import Callable, Iterator
 from random import Random
@@ -7,7 +8,9 @@ from bench.soak import Sample, find_growth
 from router.settings.sections import MIB
 
 
-def samples(memory: Callable[[float], float], files: Callable[[float], float] = lambda _: 20) -> Iterator[Sample]:
+def samples(
+    memory: Callable[[float], float], files: Callable[[float], float] = lambda _: 20
+) -> Iterator[Sample]:
     """An hour, a sample every ten seconds; the functions are of the hours past."""
     for second in range(0, 3600, 10):
         yield Sample(float(second), 7, int(memory(second / 3600) * MIB), int(files(second / 3600)))
@@ -17,7 +20,10 @@ def test_the_leak_detector_ignores_noise_and_warm_up_growth() -> None:
     chance = Random(1)
     assert list(find_growth(samples(lambda hours: 50 + chance.uniform(-3, 3)))) == []
     assert list(find_growth(samples(lambda hours: 50 if hours > 0.1 else 500 * hours))) == []
-    assert list(find_growth(samples(lambda hours: 50, lambda hours: 20 + chance.choice((0, 0, 0, 3))))) == []
+    assert (
+        list(find_growth(samples(lambda hours: 50, lambda hours: 20 + chance.choice((0, 0, 0, 3)))))
+        == []
+    )
 
 
 def test_the_leak_detector_finds_steady_growth_of_memory_or_file_descriptors() -> None:
@@ -34,6 +40,11 @@ def test_the_leak_detector_tolerates_slight_growth_of_a_small_process() -> None:
 
 def test_the_leak_detector_reports_processes_that_exited_or_started_during_the_run() -> None:
     gone = [sample for sample in samples(lambda _: 50) if sample.seconds < 2000]
-    other = [Sample(s.seconds, 8, s.rss_bytes, 20) for s in samples(lambda _: 50) if s.seconds >= 2000]
-    assert [text.split(" was ")[0] for text in find_growth(gone + other)] == ["process 7", "process 8"]
+    other = [
+        Sample(s.seconds, 8, s.rss_bytes, 20) for s in samples(lambda _: 50) if s.seconds >= 2000
+    ]
+    assert [text.split(" was ")[0] for text in find_growth(gone + other)] == [
+        "process 7",
+        "process 8",
+    ]
     assert list(find_growth([])) == ["no samples"]

@@ -19,7 +19,9 @@ FOUND = ResultSet(command="sweep", started="2026-01-01T00:00:00+0000", results=(
 def test_a_parameter_sweep_has_each_combination_once_and_keeps_the_other_options() -> None:
     points = combinations(OPTIONS, (1, 2), (16, 64, 256))
     assert len({(point.workers, point.prefetch) for point in points}) == len(points) == 6
-    assert {(point.messages, point.seed, point.forwarders) for point in points} == {(1000, 1, OPTIONS.forwarders)}
+    assert {(point.messages, point.seed, point.forwarders) for point in points} == {
+        (1000, 1, OPTIONS.forwarders)
+    }
 
 
 def test_the_parameter_sweep_table_shows_medians_ranges_and_losses() -> None:
@@ -29,7 +31,9 @@ def test_the_parameter_sweep_table_shows_medians_ranges_and_losses() -> None:
     assert "router round 1: lost=2" in bad and FOUND.faults == ("router round 1: lost=2",)
 
 
-def test_a_parameter_sweep_is_written_to_one_json_file_and_read_back_unchanged(tmp_path: Path) -> None:
+def test_a_parameter_sweep_is_written_to_one_json_file_and_read_back_unchanged(
+    tmp_path: Path,
+) -> None:
     path = write(FOUND, tmp_path)
     assert path.name.endswith("-sweep.json")
     assert msgspec.json.decode(path.read_bytes(), type=ResultSet) == FOUND

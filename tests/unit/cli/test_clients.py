@@ -7,9 +7,17 @@ from tests.support.shell import Shell
 
 @pytest.mark.parametrize(
     "arguments",
-    [("add", "fr.health.x", "--vhost", "v"), ("remove", "x"), ("block", "x"), ("list",), ("move", "x", "--to", "v")],
+    [
+        ("add", "fr.health.x", "--vhost", "v"),
+        ("remove", "x"),
+        ("block", "x"),
+        ("list",),
+        ("move", "x", "--to", "v"),
+    ],
 )
-def test_client_commands_report_an_unreachable_broker_in_one_line(shell: Shell, arguments: tuple[str, ...]) -> None:
+def test_client_commands_report_an_unreachable_broker_in_one_line(
+    shell: Shell, arguments: tuple[str, ...]
+) -> None:
     before = shell.directory.read_bytes()
     code, _, err = shell("clients", *arguments)
     assert code == 2 and err.startswith("hubex: ") and err.count("\n") == 1

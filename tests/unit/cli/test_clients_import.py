@@ -14,7 +14,12 @@ from router.core.directory.clients import Client, Format, Naming
 from router.core.directory.listing import Listing
 from router.core.directory.version import Content, Version, completed
 from router.core.directory.vhosts import FIRE, HEALTH, Vhost
-from router.directory.file import DirectoryFile, read_directory_file, write_directory, write_directory_file
+from router.directory.file import (
+    DirectoryFile,
+    read_directory_file,
+    write_directory,
+    write_directory_file,
+)
 from router.settings.pack_folders import shipped_packs
 from tests.support.national import ACTIVE, GPS, NEXSIS, RC, SMUR, V1, V2, V3, entry
 from tests.support.shell import Shell
@@ -26,7 +31,10 @@ WIDE = (
     "\ufeffclient_id;useXML;directCISU;editor;lrm_test;15-15;15-nexsis;15-smur;\r\n"
     f"{A};true;false;X;true;2.1,1.5;;1.7;\r\n"
 )
-SUPPORTED = f"common;ReferenceWrapper,ErrorWrapper\n{V3};CreateCaseHealthWrapper\n{ACTIVE};CreateCaseWrapper\n"
+SUPPORTED = (
+    "common;ReferenceWrapper,"
+    f"ErrorWrapper\n{V3};CreateCaseHealthWrapper\n{ACTIVE};CreateCaseWrapper\n"
+)
 HELM = f"""
 replicas: 2
 annuaire:
@@ -56,7 +64,12 @@ def run(shell: Shell, *texts: str | bytes, vhost: str = "") -> tuple[int, list[s
     """Import files whose names tell nothing of their form."""
     for at, text in enumerate(texts):
         (shell.folder / f"file{at}").write_bytes(text.encode() if isinstance(text, str) else text)
-    return shell("clients", "import", *(f"file{at}" for at in range(len(texts))), *(("--vhost", vhost) * bool(vhost)))
+    return shell(
+        "clients",
+        "import",
+        *(f"file{at}" for at in range(len(texts))),
+        *(("--vhost", vhost) * bool(vhost)),
+    )
 
 
 def imports(shell: Shell, *texts: str, vhost: str = "") -> str:
@@ -75,7 +88,9 @@ def client(shell: Shell, client_id: str) -> Client:
 
 def applied(shell: Shell, before: Version | None) -> Version:
     """Do to the file what `topology apply` does, and return the version in force."""
-    version = Version(number=1, by="", at=datetime.now(UTC), content=completed(content(shell), before))
+    version = Version(
+        number=1, by="", at=datetime.now(UTC), content=completed(content(shell), before)
+    )
     write_directory_file(shell.directory, DirectoryFile(1, version.content))
     return version
 
@@ -88,9 +103,22 @@ def route(version: Version, sent_on: str, party: str) -> str:
 # ---- the forms -----------------------------------------------------------------------------------
 
 
-def test_clients_import_creates_vhosts_clients_and_routes_in_an_empty_directory(shell: Shell) -> None:
-    first = entry(A, V3, V1, common_name=f"{A}.fr", editor="X", useXml=True, inhibitedUseCases=["ResourcesInfoWrapper"])
-    said = imports(shell, file_of(first, entry("fr.fire.sdisZ", RC), majorModelVersionPerVhost={V1: "v1", V2: "v2"}))
+def test_clients_import_creates_vhosts_clients_and_routes_in_an_empty_directory(
+    shell: Shell,
+) -> None:
+    first = entry(
+        A,
+        V3,
+        V1,
+        common_name=f"{A}.fr",
+        editor="X",
+        useXml=True,
+        inhibitedUseCases=["ResourcesInfoWrapper"],
+    )
+    said = imports(
+        shell,
+        file_of(first, entry("fr.fire.sdisZ", RC), majorModelVersionPerVhost={V1: "v1", V2: "v2"}),
+    )
     assert content(shell).vhosts == (
         Vhost(V1, "v1", HEALTH),
         Vhost(V2, "v2", HEALTH),
@@ -103,7 +131,9 @@ def test_clients_import_creates_vhosts_clients_and_routes_in_an_empty_directory(
         replace(routed, editor="X", format=Format.XML, logins=(f"{A}.fr",), declines=("RS-RI",)),
         replace(plain, id="fr.fire.sdisZ", format=Format.JSON, vhosts=(RC,)),
     )
-    assert f"published generation: {V3} is v3, {RC} is v3." in said and "GiB free on each node" in said
+    assert (
+        f"published generation: {V3} is v3, {RC} is v3." in said and "GiB free on each node" in said
+    )
     version = applied(shell, None)
     assert [route(version, sent_on, A) for sent_on in (V1, V2, V3, RC)] == [V1, V1, V3, V1]
 
@@ -119,19 +149,30 @@ def test_clients_import_keeps_yaml_versions_that_look_like_numbers_as_text(shell
     assert content(shell).vhost(ACTIVE) == Vhost(ACTIVE, "v3", FIRE)
 
 
-def test_clients_import_reads_vhosts_from_csv_version_columns_and_ignores_the_test_flag(shell: Shell) -> None:
+def test_clients_import_reads_vhosts_from_csv_version_columns_and_ignores_the_test_flag(
+    shell: Shell,
+) -> None:
     assert "lrm_test" in imports(shell, WIDE)
     vhosts = (V3, V1, SMUR)
-    assert client(shell, A) == Client(A, "X", Naming.FLAT, Format.XML, vhosts=vhosts, receives=vhosts, notices=False)
+    assert client(shell, A) == Client(
+        A, "X", Naming.FLAT, Format.XML, vhosts=vhosts, receives=vhosts, notices=False
+    )
 
 
 @pytest.mark.parametrize(
     "header", ["", "client_id;useXML;directCISU;editor\n", "CLIENT_ID;usexml;DirectCisu;editor;\n"]
 )
-def test_clients_import_puts_clients_of_a_csv_without_versions_on_the_given_vhost(shell: Shell, header: str) -> None:
-    write_directory(shell.directory, (), vhosts=(Vhost("v", "v3", HEALTH), Vhost("fire", "v3", FIRE)))
+def test_clients_import_puts_clients_of_a_csv_without_versions_on_the_given_vhost(
+    shell: Shell, header: str
+) -> None:
+    write_directory(
+        shell.directory, (), vhosts=(Vhost("v", "v3", HEALTH), Vhost("fire", "v3", FIRE))
+    )
     text = f"{header}{A};non;TRUE;X\n\n{B};1;false;Y\n"
-    assert "give --vhost" in run(shell, text)[2] and "unknown vhost 'y'" in run(shell, text, vhost="y")[2]
+    assert (
+        "give --vhost" in run(shell, text)[2]
+        and "unknown vhost 'y'" in run(shell, text, vhost="y")[2]
+    )
     imports(shell, text, vhost="v")
     assert [(each.vhosts, each.format) for each in content(shell).clients] == [
         (("v", "fire"), None),
@@ -148,23 +189,35 @@ def test_clients_import_reads_clients_and_the_public_listing_from_helm_values(sh
     )
     assert [each.id for each in content(shell).clients] == [A, NEXSIS]
     assert "replicas" in said and "isLinkedToNexsis" in said
-    assert f"- listing {A}" in imports(shell, HELM.replace("annuaire: {lrm: true, cap: true, cisu: false}", ""))
+    assert f"- listing {A}" in imports(
+        shell, HELM.replace("annuaire: {lrm: true, cap: true, cisu: false}", "")
+    )
 
 
-def test_clients_import_restricts_vhosts_to_their_supported_messages_and_warns_about_vehicles(shell: Shell) -> None:
-    text = "vhost;supported_messages\n" + SUPPORTED.replace("ErrorWrapper", "ErrorWrapper,EmsiWrapper")
+def test_clients_import_restricts_vhosts_to_their_supported_messages_and_warns_about_vehicles(
+    shell: Shell,
+) -> None:
+    text = "vhost;supported_messages\n" + SUPPORTED.replace(
+        "ErrorWrapper", "ErrorWrapper,EmsiWrapper"
+    )
     said = imports(shell, file_of(entry(A, V1)), f"{text}15-15_v9;EmsiWrapper")
     assert {each.name: each.use_cases for each in content(shell).vhosts} == {
         V1: (),
         V3: ("RS-EDA", "EMSI"),
         ACTIVE: ("RC-EDA", "EMSI"),
     }
-    assert f"correct that for: {ACTIVE}." in said and f"carries what it did: {V1}." in said and "15-15_v9" in said
+    assert (
+        f"correct that for: {ACTIVE}." in said
+        and f"carries what it did: {V1}." in said
+        and "15-15_v9" in said
+    )
     imports(shell, f"common;ReferenceWrapper,ErrorWrapper\n{V1};\n")
     assert content(shell).vhosts[0].use_cases == ("RC-REF", "RS-ERROR")
 
 
-def test_clients_import_gives_the_same_directory_for_files_imported_in_any_order(shell: Shell) -> None:
+def test_clients_import_gives_the_same_directory_for_files_imported_in_any_order(
+    shell: Shell,
+) -> None:
     first = entry(A, V3, V1, SMUR, common_name="a", useXML=True, inhibitedUseCases=["EmsiWrapper"])
     files = (file_of(first, entry(NEXSIS, RC), **TO_ACTIVE), WIDE, HELM, SUPPORTED)
     imports(shell, *files)
@@ -179,13 +232,18 @@ def test_clients_import_gives_the_same_directory_for_files_imported_in_any_order
 # ---- vhosts --------------------------------------------------------------------------------------
 
 
-def test_clients_import_keeps_a_custom_schema_pack_of_the_matching_major_version(shell: Shell) -> None:
+def test_clients_import_keeps_a_custom_schema_pack_of_the_matching_major_version(
+    shell: Shell,
+) -> None:
     (folder := shell.folder / "packs" / "3.4.1").mkdir(parents=True)
     (folder / "manifest.json").write_bytes((shipped_packs() / "v3" / "manifest.json").read_bytes())
     write_directory(shell.directory, (), vhosts=(Vhost(V3, "3.4.1", HEALTH),))
     imports(shell, file_of(entry(A, V3), majorModelVersionPerVhost={V3: "v3"}))
     assert content(shell).vhosts == (Vhost(V3, "3.4.1", HEALTH),)
-    assert "says v2, but its pack 3.4.1 is v3" in run(shell, file_of(majorModelVersionPerVhost={V3: "v2"}))[2]
+    assert (
+        "says v2, but its pack 3.4.1 is v3"
+        in run(shell, file_of(majorModelVersionPerVhost={V3: "v2"}))[2]
+    )
 
 
 def test_clients_import_leaves_existing_clients_on_their_only_vhost(shell: Shell) -> None:
@@ -200,7 +258,11 @@ def test_clients_import_leaves_existing_clients_on_their_only_vhost(shell: Shell
 @pytest.mark.parametrize(
     "text, vhosts, said",
     [
-        (file_of(entry(NEXSIS, ACTIVE, RC), vhostTargetPerHubexPartner={"fire": RC}), (ACTIVE, RC), "Partner says"),
+        (
+            file_of(entry(NEXSIS, ACTIVE, RC), vhostTargetPerHubexPartner={"fire": RC}),
+            (ACTIVE, RC),
+            "Partner says",
+        ),
         (file_of(entry(NEXSIS, RC, useXML=False), **TO_ACTIVE), (RC, ACTIVE), "always get XML"),
         (file_of(entry(A, V3), **TO_ACTIVE), (ACTIVE,), "It was added"),
         (file_of(entry(NEXSIS, RC, GPS)), (RC,), f"NexSIS is not on: {GPS}"),
@@ -213,14 +275,22 @@ def test_clients_import_makes_nexsis_the_partner_hub_of_the_fire_services(
 ) -> None:
     assert said in imports(shell, text)
     nexsis = client(shell, NEXSIS)
-    assert (nexsis.vhosts, nexsis.publish_keys, nexsis.users) == (vhosts, ("fr.fire.sga",), (NEXSIS,))
+    assert (nexsis.vhosts, nexsis.publish_keys, nexsis.users) == (
+        vhosts,
+        ("fr.fire.sga",),
+        (NEXSIS,),
+    )
     assert (nexsis.is_health, nexsis.reports, nexsis.wire_format) == (False, False, Format.XML)
     version = applied(shell, None)
-    assert {route(version, on, party) for on in vhosts for party in ("fr.fire.sdis1", "fr.cisu.x")} == {vhosts[-1]}
+    assert {
+        route(version, on, party) for on in vhosts for party in ("fr.fire.sdis1", "fr.cisu.x")
+    } == {vhosts[-1]}
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_clients_import_turns_the_entry_for_the_nexsis_routing_key_into_a_nexsis_login(shell: Shell) -> None:
+def test_clients_import_turns_the_entry_for_the_nexsis_routing_key_into_a_nexsis_login(
+    shell: Shell,
+) -> None:
     text = file_of(entry("fr.fire.sga", RC, common_name="sga"), entry(NEXSIS, ACTIVE))
     imports(shell, text)
     assert [(each.id, each.users, each.vhosts) for each in content(shell).clients] == [
@@ -229,18 +299,31 @@ def test_clients_import_turns_the_entry_for_the_nexsis_routing_key_into_a_nexsis
     assert imports(shell, text).endswith("nothing changed")
 
 
-def test_a_fire_service_linked_to_nexsis_is_reached_through_it_even_if_it_has_a_login(shell: Shell) -> None:
-    linked = {"cisuPerimeterVersions": ["1.9"], "isLinkedToNexsis": True, "annuaire": {"cisu": True}}
+def test_a_fire_service_linked_to_nexsis_is_reached_through_it_even_if_it_has_a_login(
+    shell: Shell,
+) -> None:
+    linked = {
+        "cisuPerimeterVersions": ["1.9"],
+        "isLinkedToNexsis": True,
+        "annuaire": {"cisu": True},
+    }
     behind, own = "fr.fire.sdis75", "fr.fire.sdis76"
     text = file_of(
-        *({"client_id": each} | linked for each in (A, behind, NEXSIS)), entry(own, RC, common_name="sdis", **linked)
+        *({"client_id": each} | linked for each in (A, behind, NEXSIS)),
+        entry(own, RC, common_name="sdis", **linked),
     )
     said = imports(shell, text)
     routes = applied(shell, None).content.routes(HUB)
-    assert [routes.describe(FIRE, each) for each in (A, behind, own)] == [RC, *[f"{RC} by {NEXSIS}"] * 2]
+    assert [routes.describe(FIRE, each) for each in (A, behind, own)] == [
+        RC,
+        *[f"{RC} by {NEXSIS}"] * 2,
+    ]
     assert routes.speaks_for(client(shell, NEXSIS), behind)
     assert behind in [each.id for each in content(shell).listings]
-    assert f"NexSIS sends and receives for: {behind}, {own}." in said and f"no route of: {A}, {NEXSIS}." in said
+    assert (
+        f"NexSIS sends and receives for: {behind}, {own}." in said
+        and f"no route of: {A}, {NEXSIS}." in said
+    )
     assert f"common_name of a fire service that NexSIS serves: {own}." in said
     assert imports(shell, text).endswith("nothing changed")
 
@@ -249,16 +332,24 @@ def test_clients_import_warns_that_the_legacy_direct_routing_flag_is_ignored(she
     entries = entry(A, V3, RC), entry(B, V3, directCisu=True), entry(C, V3, RC, directCISU=True)
     said = imports(shell, file_of(*entries, entry("fr.fire.sdis76", RC), **TO_ACTIVE))
     assert [route(applied(shell, None), ACTIVE, each) for each in (A, B, C)] == [RC, V3, RC]
-    assert "directCISU plays no part" in said and f"its inboxes there: {A}." in said and f"health models: {B}." in said
+    assert (
+        "directCISU plays no part" in said
+        and f"its inboxes there: {A}." in said
+        and f"health models: {B}." in said
+    )
     assert "nor send for it: fr.fire.sdis76." in said
 
 
 # ---- logins --------------------------------------------------------------------------------------
 
 
-def test_clients_import_adds_renames_and_removes_logins_from_additional_permissions(shell: Shell) -> None:
+def test_clients_import_adds_renames_and_removes_logins_from_additional_permissions(
+    shell: Shell,
+) -> None:
     def logins(**platform: object) -> list[tuple[str, ...]]:
-        imports(shell, file_of(entry(A, V3, common_name="a"), entry(B, V3), entry(C, V3, **platform)))
+        imports(
+            shell, file_of(entry(A, V3, common_name="a"), entry(B, V3), entry(C, V3, **platform))
+        )
         return [each.users for each in content(shell).clients]
 
     assert logins(common_name="c", additional_permissions=[A, B]) == [("a", "c"), (B, "c"), ("c",)]
@@ -269,9 +360,16 @@ def test_clients_import_adds_renames_and_removes_logins_from_additional_permissi
 
 
 def test_clients_import_resolves_short_client_ids_in_additional_permissions(shell: Shell) -> None:
-    imports(shell, f"client_id;CommonName;additionalPermissions;P: 15-15\n{A};a;;2.1\n{B};;;2.1\n{C};;samu76A;2.1")
+    imports(
+        shell,
+        "client_id;CommonName;additionalPermissions;P: "
+        f"15-15\n{A};a;;2.1\n{B};;;2.1\n{C};;samu76A;2.1",
+    )
     assert [each.users for each in content(shell).clients] == [("a", C), (B,), (C,)]
-    imports(shell, file_of({"client_id": "region", "common_name": C, "additional_permissions": ["samu76B"]}))
+    imports(
+        shell,
+        file_of({"client_id": "region", "common_name": C, "additional_permissions": ["samu76B"]}),
+    )
     assert [each.users for each in content(shell).clients] == [("a",), (B, C), (C,)]
 
 
@@ -279,7 +377,10 @@ def test_clients_import_resolves_short_client_ids_in_additional_permissions(shel
 
 
 def test_a_second_clients_import_shows_and_writes_the_changed_vhosts(shell: Shell) -> None:
-    imports(shell, file_of(entry(A, V1, inhibitedUseCases=["EmsiWrapper"]), entry(B, V1, V3), entry(C, V3)))
+    imports(
+        shell,
+        file_of(entry(A, V1, inhibitedUseCases=["EmsiWrapper"]), entry(B, V1, V3), entry(C, V3)),
+    )
     first = applied(shell, None)
     text = file_of(entry(A, V3, GPS, RC), entry(B, V3, V1), entry("fr.health.new", V2))
     said = imports(shell, text).splitlines()
@@ -290,16 +391,34 @@ def test_a_second_clients_import_shows_and_writes_the_changed_vhosts(shell: Shel
         f"route of {A}, 15-15: {V1} -> {V3}",
         f"  In the directory but not in the files; they stay until `hubex clients remove`: {C}.",
     } <= {*said}
-    assert read_directory_file(shell.directory).version == 1, "only `topology apply` makes a version"
+    assert read_directory_file(shell.directory).version == 1, (
+        "only `topology apply` makes a version"
+    )
     second = applied(shell, first)
-    assert [route(second, on, A) for on in (V1, RC, GPS)] == [V3, RC, GPS] and route(second, V2, B) == V1
+    assert [route(second, on, A) for on in (V1, RC, GPS)] == [V3, RC, GPS] and route(
+        second, V2, B
+    ) == V1
     before = shell.directory.stat().st_ino
-    assert imports(shell, text).endswith("nothing changed") and shell.directory.stat().st_ino == before
+    assert (
+        imports(shell, text).endswith("nothing changed") and shell.directory.stat().st_ino == before
+    )
 
 
-def test_a_second_clients_import_keeps_local_settings_that_the_imported_files_lack(shell: Shell) -> None:
-    own = Client(A, test=True, blocked=True, phone="15", groups=("west",), vhosts=(V1, "own"), logins=(A, "spare"))
-    write_directory(shell.directory, [own], vhosts=(Vhost(V1, "v1", HEALTH), Vhost("own", "v3", "15-GPS")))
+def test_a_second_clients_import_keeps_local_settings_that_the_imported_files_lack(
+    shell: Shell,
+) -> None:
+    own = Client(
+        A,
+        test=True,
+        blocked=True,
+        phone="15",
+        groups=("west",),
+        vhosts=(V1, "own"),
+        logins=(A, "spare"),
+    )
+    write_directory(
+        shell.directory, [own], vhosts=(Vhost(V1, "v1", HEALTH), Vhost("own", "v3", "15-GPS"))
+    )
     rule = '\n# ours\n[[sharing.rule]]\nname = "no"\nallow = false\nfrom = ["group:west"]\n'
     shell.directory.write_text(shell.directory.read_text() + rule)
     said = imports(shell, file_of(entry(A, V3)))
@@ -309,11 +428,15 @@ def test_a_second_clients_import_keeps_local_settings_that_the_imported_files_la
 
 
 def test_clients_import_summarises_three_hundred_new_clients_on_one_screen(shell: Shell) -> None:
-    said = imports(shell, file_of(*(entry(f"fr.health.samu{at}", V1, V3, lrm_test=True) for at in range(300))))
+    said = imports(
+        shell, file_of(*(entry(f"fr.health.samu{at}", V1, V3, lrm_test=True) for at in range(300)))
+    )
     assert "+ 300 clients" in said and "and 294 more" in said and len(said) < 80 * 24
 
 
-def test_clients_import_is_audited_once_and_refused_if_the_audit_log_is_unwritable(shell: Shell) -> None:
+def test_clients_import_is_audited_once_and_refused_if_the_audit_log_is_unwritable(
+    shell: Shell,
+) -> None:
     (audit := shell.folder / "audit.log").mkdir()
     code, _, err = run(shell, file_of(entry(A, V3)))
     assert code == 2 and "audit file" in err and not shell.directory.exists()
@@ -321,28 +444,45 @@ def test_clients_import_is_audited_once_and_refused_if_the_audit_log_is_unwritab
     for _ in range(2):
         imports(shell, file_of(entry(A, V3)))
     (line,) = map(json.loads, audit.read_text().splitlines())
-    assert (line["action"], line["changes"]) == ("clients import", [f"+ vhost {V3} (15-15, pack v3)", f"+ {A}"])
+    assert (line["action"], line["changes"]) == (
+        "clients import",
+        [f"+ vhost {V3} (15-15, pack v3)", f"+ {A}"],
+    )
 
 
 # ---- faults --------------------------------------------------------------------------------------
 
 WRONG: list[tuple[str | bytes, str]] = [
-    (file_of(entry(A, V3, allowedSenders=[B])), "allowedSenders is unknown; take it out if it does not decide who"),
+    (
+        file_of(entry(A, V3, allowedSenders=[B])),
+        "allowedSenders is unknown; take it out if it does not decide who",
+    ),
     (file_of(entry(A, V3, inhibitedUseCase=["EmsiWrapper"])), "(inhibitedUseCases?)"),
     (file_of(entry(A, V3, inhibitedUseCases=["PatientWrapper"])), "unknown class PatientWrapper"),
     (file_of(entry(A, V3, "15-moon_v1.0")), "'15-moon_v1.0' is of no known perimeter"),
     (file_of(entry(A, "15-15_v2.2")), "'15-15_v2.2' has no line in majorModelVersionPerVhost"),
     (file_of(entry(A)), "must list at least one perimeter"),
     (file_of(entry(B, V3), {"client_id": A}), f"has no perimeter: {A}"),
-    (file_of({"client_id": A, "perimeters": [{"name": "15-15", "versions": []}]}), "15-15 without a version"),
+    (
+        file_of({"client_id": A, "perimeters": [{"name": "15-15", "versions": []}]}),
+        "15-15 without a version",
+    ),
     (file_of({"client_id": A, "perimeters": [{"versions": ["2.1"]}]}), "without `name`"),
-    (file_of({"client_id": A, "perimeters": [{"name": "15-15", "versions": "2.1", "only": "x"}]}), "key only"),
+    (
+        file_of(
+            {"client_id": A, "perimeters": [{"name": "15-15", "versions": "2.1", "only": "x"}]}
+        ),
+        "key only",
+    ),
     (file_of(entry(A, V3, lrmPerimeterVersions=["1.5"])), "a second time, differently"),
     (file_of(entry(A, V3, useXML=True, useXml=False)), "a second time, differently"),
     (file_of(entry(A, V3, useXML="maybe")), "not true or false"),
     (file_of(entry(A, V3, editor=["X"])), "editor is not a text"),
     (file_of(entry(A, V3, annuaire={"moon": True})), "unknown perimeter moon"),
-    (file_of(entry(A, V3, additional_permissions=["nobody"])), "fr.health.nobody, which is no client"),
+    (
+        file_of(entry(A, V3, additional_permissions=["nobody"])),
+        "fr.health.nobody, which is no client",
+    ),
     (file_of(entry(A, V3), entry(A, V1)), f"listed twice: {A}"),
     (file_of({"editor": "X"}), "client_id is missing"),
     (file_of(entry("fr.health.a b", V3)), "no blank"),
@@ -352,7 +492,10 @@ WRONG: list[tuple[str | bytes, str]] = [
     (file_of(vhostTargetPerHubexPartners={"fire": RC}), "(vhostTargetPerHubexPartner?)"),
     (file_of(majorModelVersionPerVhost={V3: "v4"}), "has 'v4'"),
     (file_of(majorModelVersionPerVhost=[V3]), "not a table"),
-    (f"clients:\n- client_id: {A}\n  useXML: true\n  useXML: false\n", "line 4: the key useXML is there twice"),
+    (
+        f"clients:\n- client_id: {A}\n  useXML: true\n  useXML: false\n",
+        "line 4: the key useXML is there twice",
+    ),
     ("clients: [", "is not YAML"),
     ("clients: !!bool x", "is not YAML"),
     ("clients: 3", "not a list"),
@@ -360,7 +503,10 @@ WRONG: list[tuple[str | bytes, str]] = [
     (b"fr.x;true;true;\xe9\n", "is not UTF-8"),
     (f"client_id;15-15;blocked\n{A};2.1;true\n", "blocked is unknown"),
     (f"client_id;15-15;15-15\n{A};2.1;1.5\n", "column 15-15 is there twice"),
-    (f"client_id;15-15;\n{A};2.1;1.9\n{B}\n", "do not fit the columns client_id;15-15;: line 2, line 3"),
+    (
+        f"client_id;15-15;\n{A};2.1;1.9\n{B}\n",
+        "do not fit the columns client_id;15-15;: line 2, line 3",
+    ),
     (f"client_id;15-15\n{A};2.1 1.5\n", "which is no version"),
     ('a;true;false;X\n"b"c;true;false;X\n', "line 2: is not CSV"),
     (f"{SUPPORTED}{GPS},EmsiWrapper\n", "line 4 is not a vhost, a semicolon"),
@@ -369,7 +515,9 @@ WRONG: list[tuple[str | bytes, str]] = [
 
 
 @pytest.mark.parametrize("text, told", WRONG, ids=[told[:24] for _, told in WRONG])
-def test_clients_import_refuses_an_invalid_file_and_writes_nothing(shell: Shell, text: str | bytes, told: str) -> None:
+def test_clients_import_refuses_an_invalid_file_and_writes_nothing(
+    shell: Shell, text: str | bytes, told: str
+) -> None:
     code, out, err = run(shell, text)
     assert (code, out) == (2, []) and told in err
     assert not shell.directory.exists() and not (shell.folder / "audit.log").exists()
@@ -378,7 +526,9 @@ def test_clients_import_refuses_an_invalid_file_and_writes_nothing(shell: Shell,
 def test_clients_import_lists_all_errors_at_once_without_repeats(shell: Shell) -> None:
     imports(shell, WIDE)
     before = shell.directory.read_bytes()
-    text = file_of(entry(A, V3, V1, SMUR, useXML=False, x="1"), entry("hub.b", V3, "15-gps_v9", x="1"))
+    text = file_of(
+        entry(A, V3, V1, SMUR, useXML=False, x="1"), entry("hub.b", V3, "15-gps_v9", x="1")
+    )
     lines = run(shell, WIDE, text)[2].splitlines()[1:]
     parts = (f"what: {A}, hub.b", "useXML contradicts", "15-gps_v9", "are the hub's own")
     assert len(lines) == len(parts) and all(any(part in line for line in lines) for part in parts)
@@ -388,12 +538,16 @@ def test_clients_import_lists_all_errors_at_once_without_repeats(shell: Shell) -
 
 def imports_again(shell: Shell, *options: str) -> str:
     """Import the files of the last import with further options."""
-    code, out, err = shell("clients", "import", *sorted(file.name for file in shell.folder.glob("file?")), *options)
+    code, out, err = shell(
+        "clients", "import", *sorted(file.name for file in shell.folder.glob("file?")), *options
+    )
     assert (code, err) == (0, "")
     return "\n".join(out)
 
 
-def test_clients_import_refuses_to_leave_a_linked_fire_service_as_a_client_of_its_own(shell: Shell) -> None:
+def test_clients_import_refuses_to_leave_a_linked_fire_service_as_a_client_of_its_own(
+    shell: Shell,
+) -> None:
     sdis = "fr.fire.sdis76"
     imports(shell, file_of(entry(sdis, RC), **TO_ACTIVE))
     code, _, err = run(shell, file_of(entry(sdis, RC, isLinkedToNexsis=True), **TO_ACTIVE))
@@ -401,8 +555,13 @@ def test_clients_import_refuses_to_leave_a_linked_fire_service_as_a_client_of_it
 
 
 def test_clients_import_names_authorized_as_not_applied_and_says_how_to_block(shell: Shell) -> None:
-    said = imports(shell, file_of(entry(A, V3, authorized=False), entry(B, V3, authorized=True), entry(C, V3)))
-    assert "authorized: no public national code" in said and f"run `hubex clients block` for: {A}." in said
+    said = imports(
+        shell, file_of(entry(A, V3, authorized=False), entry(B, V3, authorized=True), entry(C, V3))
+    )
+    assert (
+        "authorized: no public national code" in said
+        and f"run `hubex clients block` for: {A}." in said
+    )
     assert [each.blocked for each in content(shell).clients] == [False] * 3
 
 
@@ -416,25 +575,48 @@ def test_clients_import_offers_to_let_vehicles_pass_and_keeps_that_correction(sh
         }
 
 
-def test_the_summary_of_an_import_says_that_notices_are_off_and_names_the_option_for_them(shell: Shell) -> None:
-    summary = imports(shell, file_of(entry(A, V3), **TO_ACTIVE)).partition("Summary to sign off:")[2]
-    assert "2 clients on 2 vhosts" in summary and "notices are off for 1 client" in summary and "--notices" in summary
+def test_the_summary_of_an_import_says_that_notices_are_off_and_names_the_option_for_them(
+    shell: Shell,
+) -> None:
+    summary = imports(shell, file_of(entry(A, V3), **TO_ACTIVE)).partition("Summary to sign off:")[
+        2
+    ]
+    assert (
+        "2 clients on 2 vhosts" in summary
+        and "notices are off for 1 client" in summary
+        and "--notices" in summary
+    )
     assert "are on for 1 client" in imports_again(shell, "--notices")
     assert (client(shell, A).notices, client(shell, NEXSIS).notices) == (True, False)
 
 
-def test_clients_import_warns_of_the_release_for_nexsis_until_a_pack_is_chosen(shell: Shell) -> None:
+def test_clients_import_warns_of_the_release_for_nexsis_until_a_pack_is_chosen(
+    shell: Shell,
+) -> None:
     assert "release 3.4.0" in imports(shell, file_of(entry(A, V3), **TO_ACTIVE))
-    for wrong, said in (("nexsis", "there is no pack"), ("v2", "needs a pack of the generation v3")):
+    for wrong, said in (
+        ("nexsis", "there is no pack"),
+        ("v2", "needs a pack of the generation v3"),
+    ):
         assert said in shell("clients", "import", "file0", "--nexsis-pack", wrong)[2]
     shutil.copytree(shipped_packs() / "v3", shell.folder / "packs" / "nexsis")
     assert "release 3.4.0" not in imports_again(shell, "--nexsis-pack", "nexsis")
     assert {each.name: each.pack for each in content(shell).vhosts} == {V3: "v3", ACTIVE: "nexsis"}
 
 
-@pytest.mark.parametrize(("home", "warning"), ((ACTIVE, "such as VECTEUR_SANTE, is left out"), (RC, "must use the")))
-def test_clients_import_names_the_samus_that_a_pack_for_nexsis_affects(shell: Shell, home: str, warning: str) -> None:
+@pytest.mark.parametrize(
+    ("home", "warning"), ((ACTIVE, "such as VECTEUR_SANTE, is left out"), (RC, "must use the"))
+)
+def test_clients_import_names_the_samus_that_a_pack_for_nexsis_affects(
+    shell: Shell, home: str, warning: str
+) -> None:
     shutil.copytree(shipped_packs() / "v3", shell.folder / "packs" / "nexsis")
-    assert warning not in imports(shell, file_of(entry(A, RC), vhostTargetPerHubexPartner={"fire": home}))
-    (line,) = (each for each in imports_again(shell, "--nexsis-pack", "nexsis").splitlines() if warning in each)
+    assert warning not in imports(
+        shell, file_of(entry(A, RC), vhostTargetPerHubexPartner={"fire": home})
+    )
+    (line,) = (
+        each
+        for each in imports_again(shell, "--nexsis-pack", "nexsis").splitlines()
+        if warning in each
+    )
     assert line.endswith(f": {A}.")

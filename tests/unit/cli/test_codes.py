@@ -10,19 +10,22 @@ from tests.support.conversions import SAMPLES
 from tests.support.shell import Shell
 from validators import load_pack
 
-NATIONAL = "\r\n".join((
-    "\ufeffChamp;Balise;Version code reçu;Code reçu;Libellé reçu;Version code transmis;Code;Libellé;Avis;;;",
-    "Motif;$.qualification.healthMotive;1.10;M11.00.00;Respiration;1.9;M31.11 ;Gêne ;OK;;;",
-    ";;;;;;;;;;;",
-    'Motif;$.qualification.healthMotive;1.9;M31.11;MotifGêne;1.10;M11.02.00;"Gêne; toux";OK;;;',
-    "Risque;$.qualification.riskThreat;1.9;R36;Foule;1.10;;;OK;;;",
-    "Risque;$.qualification.riskThreat;1.9;R35;Chien;1.10;R34;;OK;;;",
-    "Lieu;$.qualification.locationKind;1.9;L01.01.01;Maison;1.10;L01.01.02;Villa;OK;;;",
-    "Lieu;$.qualification.locationKind;1.9;L01.01.01;Maison;1.10;L01.01.03;Pavillon",
-    "Lieu;$.qualification.locationKind;1.8;L01.01.01;Maison;1.10;L01.01.04;Logis;OK;;;",
-    "Origine;$.qualification.origin;1.9;15;SAMU;1.10;18;SDIS;OK;;;",
-    "Lieu;$.qualification.locationKind;1.9;;Maison",
-))  # fmt: skip
+NATIONAL = "\r\n".join(
+    (
+        "\ufeffChamp;Balise;Version code reçu;Code reçu;Libellé reçu;Version code "
+        "transmis;Code;Libellé;Avis;;;",
+        "Motif;$.qualification.healthMotive;1.10;M11.00.00;Respiration;1.9;M31.11 ;Gêne ;OK;;;",
+        ";;;;;;;;;;;",
+        'Motif;$.qualification.healthMotive;1.9;M31.11;MotifGêne;1.10;M11.02.00;"Gêne; toux";OK;;;',
+        "Risque;$.qualification.riskThreat;1.9;R36;Foule;1.10;;;OK;;;",
+        "Risque;$.qualification.riskThreat;1.9;R35;Chien;1.10;R34;;OK;;;",
+        "Lieu;$.qualification.locationKind;1.9;L01.01.01;Maison;1.10;L01.01.02;Villa;OK;;;",
+        "Lieu;$.qualification.locationKind;1.9;L01.01.01;Maison;1.10;L01.01.03;Pavillon",
+        "Lieu;$.qualification.locationKind;1.8;L01.01.01;Maison;1.10;L01.01.04;Logis;OK;;;",
+        "Origine;$.qualification.origin;1.9;15;SAMU;1.10;18;SDIS;OK;;;",
+        "Lieu;$.qualification.locationKind;1.9;;Maison",
+    )
+)
 """Has the form of the national file, its oddities and some more."""
 ONE_MAP = "from,to,to_label\n"
 
@@ -40,7 +43,9 @@ def rc_eda(**qualification: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("given", ["maps", "maps/Export 2026.CSV"])
-def test_schemas_codes_imports_the_national_csv_and_reports_each_skipped_line(shell: Shell, given: str) -> None:
+def test_schemas_codes_imports_the_national_csv_and_reports_each_skipped_line(
+    shell: Shell, given: str
+) -> None:
     Path("maps").mkdir()
     Path("maps/Export 2026.CSV").write_bytes(NATIONAL.encode())
     code, out, _ = shell("schemas", "codes", given, "--name", "site")
@@ -62,7 +67,9 @@ def test_schemas_codes_imports_the_national_csv_and_reports_each_skipped_line(sh
 
 
 def test_hubex_convert_applies_the_code_maps_of_the_target_schema_pack(shell: Shell) -> None:
-    Path("from_rs_to_cisu_whats_happen.csv").write_text('"from","to","to_label"\n"C02.10.01","C02.10.00","Noyade"\n')
+    Path("from_rs_to_cisu_whats_happen.csv").write_text(
+        '"from","to","to_label"\n"C02.10.01","C02.10.00","Noyade"\n'
+    )
     assert shell("schemas", "codes", ".", "--name", "site")[0] == 0
     sent = rc_eda(whatsHappen={"code": "C02.10.01", "label": "Noyade"})
     for perimeter in ((), ("--to", "15-18")):
@@ -75,10 +82,21 @@ def test_hubex_convert_applies_the_code_maps_of_the_target_schema_pack(shell: Sh
 
 
 @pytest.mark.parametrize("to", ["v3", "15-15"])
-def test_hubex_convert_applies_the_code_maps_of_the_source_schema_pack(shell: Shell, to: str) -> None:
-    Path("from_cisu_to_rs_whats_happen.csv").write_text("\ufefffrom;to;to_label\nC04.07.00;C04.08.00;Incendie\n")
+def test_hubex_convert_applies_the_code_maps_of_the_source_schema_pack(
+    shell: Shell, to: str
+) -> None:
+    Path("from_cisu_to_rs_whats_happen.csv").write_text(
+        "\ufefffrom;to;to_label\nC04.07.00;C04.08.00;Incendie\n"
+    )
     assert shell("schemas", "codes", "from_cisu_to_rs_whats_happen.csv", "--name", "site")[0] == 0
-    case, _ = convert(shell, rc_eda(whatsHappen={"code": "C04.07.00", "label": "Feu"}), "--pack", "site", "--to", to)
+    case, _ = convert(
+        shell,
+        rc_eda(whatsHappen={"code": "C04.07.00", "label": "Feu"}),
+        "--pack",
+        "site",
+        "--to",
+        to,
+    )
     assert case["qualification"]["whatsHappen"]["code"] == "C04.08.00"
 
 
@@ -86,11 +104,23 @@ def test_hubex_convert_applies_the_code_maps_of_the_source_schema_pack(shell: Sh
     ("files", "pack", "fault"),
     [
         ({"from_cisu_to_rs_risk_threat": "code,new\n"}, "v3", "line 1 must be from,to,to_label"),
-        ({"from_cisu_to_rs_risk_threat": f"{ONE_MAP}R01,R02,a\nR01,R03,b"}, "v3", "line 3 gives R01 a second new code"),
-        ({"from_cisu_to_rs_risk_threat": f"{ONE_MAP}R01,2,a"}, "v3", "R01 becomes 2, which the models refuse"),
+        (
+            {"from_cisu_to_rs_risk_threat": f"{ONE_MAP}R01,R02,a\nR01,R03,b"},
+            "v3",
+            "line 3 gives R01 a second new code",
+        ),
+        (
+            {"from_cisu_to_rs_risk_threat": f"{ONE_MAP}R01,2,a"},
+            "v3",
+            "R01 becomes 2, which the models refuse",
+        ),
         ({"risks": ONE_MAP}, "v3", "risks is none of from_cisu_to_rs_whats_happen"),
         ({"all": NATIONAL}, "v2", "M11.00.00 becomes M31.11, which the models refuse"),
-        ({"all": NATIONAL, "from_cisu_to_rs_risk_threat": ONE_MAP}, "v3", "another file has the map"),
+        (
+            {"all": NATIONAL, "from_cisu_to_rs_risk_threat": ONE_MAP},
+            "v3",
+            "another file has the map",
+        ),
         ({"all": NATIONAL.partition("\n")[0]}, "v3", "no line has two versions"),
         ({"all": NATIONAL.replace("$.qualification.", "x")}, "v3", "no line has a code"),
     ],

@@ -24,7 +24,9 @@ needs_samples = pytest.mark.skipif(not SAMPLES.is_dir(), reason="no ../shared he
 
 
 @pytest.fixture
-def shell(tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes], monkeypatch: pytest.MonkeyPatch) -> Shell:
+def shell(
+    tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes], monkeypatch: pytest.MonkeyPatch
+) -> Shell:
     """Runs `hubex …` in an empty folder: exit code, output, errors."""
     monkeypatch.chdir(tmp_path)
 
@@ -35,7 +37,11 @@ def shell(tmp_path: Path, capfdbinary: pytest.CaptureFixture[bytes], monkeypatch
         sys.stdout.flush()
         out, err = capfdbinary.readouterr()
         code = ended.value.code
-        return code if isinstance(code, int) else 0 if code is None else 1, out.decode(), err.decode()
+        return (
+            code if isinstance(code, int) else 0 if code is None else 1,
+            out.decode(),
+            err.decode(),
+        )
 
     return run
 
@@ -52,14 +58,21 @@ def objects(out: str) -> list[dict[str, Any]]:
 # ---- validate ------------------------------------------------------------------------------------
 
 
-def test_hubex_validate_accepts_a_full_message_and_a_use_case_without_envelope(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_accepts_a_full_message_and_a_use_case_without_envelope(
+    shell: Shell, tmp_path: Path
+) -> None:
     body = put(tmp_path / "body", {"reference": own_bodies()["reference"]})
     code, out, err = shell("validate", str(OWN / "rc-eda.json"), body)
     assert (code, err) == (0, "")
-    assert out.splitlines() == [f"{OWN / 'rc-eda.json'} : valide, RC-EDA", f"{body} : valide, RC-REF"]
+    assert out.splitlines() == [
+        f"{OWN / 'rc-eda.json'} : valide, RC-EDA",
+        f"{body} : valide, RC-REF",
+    ]
 
 
-def test_hubex_validate_prints_each_error_in_the_requested_language_and_format(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_prints_each_error_in_the_requested_language_and_format(
+    shell: Shell, tmp_path: Path
+) -> None:
     file = put(tmp_path / "bad", {"technicalNoreq": {"integerField": "x", "beside": 1}})
     code, out, _ = shell("validate", "--lang", "en", file)
     assert code == 1
@@ -72,7 +85,12 @@ def test_hubex_validate_prints_each_error_in_the_requested_language_and_format(s
     (shown,) = objects(out)
     assert code == 1
     assert list(shown) == ["file", "valid", "model", "errors", "warnings"]
-    assert (shown["file"], shown["valid"], shown["model"], shown["warnings"]) == (file, False, "TECHNICAL_NOREQ", [])
+    assert (shown["file"], shown["valid"], shown["model"], shown["warnings"]) == (
+        file,
+        False,
+        "TECHNICAL_NOREQ",
+        [],
+    )
     assert [(error["path"], error["rule"]) for error in shown["errors"]] == [
         ("$.technicalNoreq.integerField", "type"),
         ("$.technicalNoreq.beside", "unknown"),
@@ -80,11 +98,13 @@ def test_hubex_validate_prints_each_error_in_the_requested_language_and_format(s
     assert shown["errors"][0]["message"] == "attendu : un nombre entier, trouvé : un texte"
 
 
-def test_hubex_validate_only_warns_about_a_code_outside_its_code_list(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_only_warns_about_a_code_outside_its_code_list(
+    shell: Shell, tmp_path: Path
+) -> None:
     message = own_message()
-    qualification = message["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]["createCase"][
-        "qualification"
-    ]
+    qualification = message["content"][0]["jsonContent"]["embeddedJsonContent"]["message"][
+        "createCase"
+    ]["qualification"]
     qualification["whatsHappen"]["code"] = "C99.99.99"
     code, out, _ = shell("validate", "--format", "json", put(tmp_path / "w", message))
     (shown,) = objects(out)
@@ -93,12 +113,19 @@ def test_hubex_validate_only_warns_about_a_code_outside_its_code_list(shell: She
     assert "C99.99.99" not in out
 
 
-def test_hubex_validate_warns_about_a_note_for_a_patient_who_is_not_in_the_case(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_warns_about_a_note_for_a_patient_who_is_not_in_the_case(
+    shell: Shell, tmp_path: Path
+) -> None:
     case = stories.content("chest-case", "fr.health.samu140")["createCaseHealth"]
     case["medicalNote"][0]["patientId"] += "9"
     code, out, _ = shell("validate", put(tmp_path / "whole", {"createCaseHealth": case}))
-    assert code == 0 and "avertissement : $.createCaseHealth.medicalNote[0].patientId : ce patient" in out
-    code, out, _ = shell("validate", "--format", "json", "--model", "RS-EDA", put(tmp_path / "bare", case))
+    assert (
+        code == 0
+        and "avertissement : $.createCaseHealth.medicalNote[0].patientId : ce patient" in out
+    )
+    code, out, _ = shell(
+        "validate", "--format", "json", "--model", "RS-EDA", put(tmp_path / "bare", case)
+    )
     (shown,) = objects(out)
     assert (code, shown["valid"]) == (0, True)
     assert [(each["rule"], each["path"]) for each in shown["warnings"]] == [
@@ -106,19 +133,25 @@ def test_hubex_validate_warns_about_a_note_for_a_patient_who_is_not_in_the_case(
     ]
 
 
-def test_hubex_validate_needs_the_model_option_for_a_body_without_a_root_key(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_needs_the_model_option_for_a_body_without_a_root_key(
+    shell: Shell, tmp_path: Path
+) -> None:
     good = put(tmp_path / "good", own_bodies()["reference"])
     bad = put(tmp_path / "bad", {**own_bodies()["reference"], "beside": 1})
     code, out, _ = shell("validate", "--format", "json", "--model", "RC-REF", good, bad)
     first, second = objects(out)
     assert code == 1 and first["valid"] and first["model"] == "RC-REF"
-    assert [(error["path"], error["rule"]) for error in second["errors"]] == [("$.beside", "unknown")]
+    assert [(error["path"], error["rule"]) for error in second["errors"]] == [
+        ("$.beside", "unknown")
+    ]
     assert shell("validate", good)[0] == 1
 
 
 def test_hubex_validate_continues_after_an_unreadable_file(shell: Shell, tmp_path: Path) -> None:
     good = put(tmp_path / "good", {"reference": own_bodies()["reference"]})
-    code, out, err = shell("validate", "--format", "json", str(tmp_path / "none"), str(tmp_path), good)
+    code, out, err = shell(
+        "validate", "--format", "json", str(tmp_path / "none"), str(tmp_path), good
+    )
     assert code == 2
     shown = objects(out)
     assert [each["valid"] for each in shown] == [False, False, True]
@@ -154,7 +187,9 @@ def test_validate_and_convert_read_standard_input_and_detect_the_format_from_con
         (b"[" * 5_000, "json"),
     ),
 )
-def test_validation_reports_an_error_instead_of_crashing_on_malformed_bytes(body: bytes, rule: str) -> None:
+def test_validation_reports_an_error_instead_of_crashing_on_malformed_bytes(
+    body: bytes, rule: str
+) -> None:
     document = judge(pack(), body)
     assert rule in {fault.rule for fault in document.faults}
     assert document.warnings == ()
@@ -175,26 +210,38 @@ def test_validate_and_convert_report_usage_errors_in_one_line(shell: Shell, tmp_
         assert shell(*incomplete)[0] == 2, incomplete
 
 
-def test_closed_or_full_standard_streams_give_a_one_line_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closed_or_full_standard_streams_give_a_one_line_error(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.delenv("PYTHONUNBUFFERED", raising=False)
     valid = str(OWN / "rc-eda.json")
     hubex = shlex.join((sys.executable, "-c", "from cli.app import main; main()"))
     for command, told in (
         (f"{hubex} validate - <&-", b"hubex: -: Bad file descriptor"),
         (f"{hubex} validate {valid} >&-", b"hubex: standard output is closed"),
-        (f"{hubex} validate {valid} > /dev/full", b"hubex: standard output: No space left on device"),
-        (f"{hubex} convert --to xml {valid} > /dev/full", b"hubex: standard output: No space left on device"),
+        (
+            f"{hubex} validate {valid} > /dev/full",
+            b"hubex: standard output: No space left on device",
+        ),
+        (
+            f"{hubex} convert --to xml {valid} > /dev/full",
+            b"hubex: standard output: No space left on device",
+        ),
     ):
         ended = subprocess.run(["sh", "-c", command], capture_output=True, cwd=tmp_path)
         assert (ended.returncode, ended.stderr.splitlines()) == (2, [told]), command
 
 
 def test_hubex_validate_uses_the_schemas_of_the_chosen_pack(shell: Shell) -> None:
-    codes = [shell("validate", "--pack", name, str(OWN / "rc-eda.json"))[0] for name in ("v1", "v3")]
+    codes = [
+        shell("validate", "--pack", name, str(OWN / "rc-eda.json"))[0] for name in ("v1", "v3")
+    ]
     assert codes == [1, 0]
 
 
-def test_hubex_validate_handles_two_thousand_files_in_one_call(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_validate_handles_two_thousand_files_in_one_call(
+    shell: Shell, tmp_path: Path
+) -> None:
     files = [put(tmp_path / f"{number}.json", own_message()) for number in range(2_000)]
     files.append(put(tmp_path / "bad.json", {}))
     code, out, err = shell("validate", "--format", "json", *files)
@@ -207,7 +254,9 @@ def test_hubex_validate_handles_two_thousand_files_in_one_call(shell: Shell, tmp
 # ---- convert -------------------------------------------------------------------------------------
 
 
-def test_hubex_convert_to_xml_and_back_gives_the_original_json(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_to_xml_and_back_gives_the_original_json(
+    shell: Shell, tmp_path: Path
+) -> None:
     for folder in ("xml", "json"):
         (tmp_path / folder).mkdir()
     values = {root: {root: body} for root, body in own_bodies().items() if root != "customContent"}
@@ -233,7 +282,9 @@ def test_hubex_convert_leaves_a_file_already_in_the_target_format_unchanged(shel
     assert shell("convert", "--to", "json", "-", stdin=text) == (0, text.decode(), "")
 
 
-def test_hubex_convert_reports_unconvertible_files_and_converts_the_rest(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_reports_unconvertible_files_and_converts_the_rest(
+    shell: Shell, tmp_path: Path
+) -> None:
     (tmp_path / "out").mkdir()
     refused = put(tmp_path / "refused.json", {"reference": {}})
     unwritable = put(tmp_path / "unwritable.json", {"customContent": {"no name": "x"}})
@@ -244,16 +295,22 @@ def test_hubex_convert_reports_unconvertible_files_and_converts_the_rest(shell: 
     assert "$.reference" in err and "$.customContent" in err
 
 
-def test_hubex_convert_fails_when_it_cannot_write_an_output_file(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_fails_when_it_cannot_write_an_output_file(
+    shell: Shell, tmp_path: Path
+) -> None:
     (tmp_path / "good.xml").mkdir()
     good = put(tmp_path / "good.json", {"reference": own_bodies()["reference"]})
     code, _, err = shell("convert", "--to", "xml", "--out", ".", good)
     assert code == 2 and "good.xml" in err
 
 
-def test_hubex_convert_lists_the_fields_lost_in_another_version_or_perimeter(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_lists_the_fields_lost_in_another_version_or_perimeter(
+    shell: Shell, tmp_path: Path
+) -> None:
     case = {"createCaseHealth": {**BODIES["RS-EDA"]["createCaseHealth"], "interventionType": "T4"}}
-    code, older, err = shell("convert", "--to", "v1", put(tmp_path / "case.json", wrapped(*next(iter(case.items())))))
+    code, older, err = shell(
+        "convert", "--to", "v1", put(tmp_path / "case.json", wrapped(*next(iter(case.items()))))
+    )
     assert code == 0 and "interventionType" in err
     (tmp_path / "older.json").write_text(older)
     assert shell("validate", "--pack", "v1", "older.json")[0] == 0
@@ -261,11 +318,17 @@ def test_hubex_convert_lists_the_fields_lost_in_another_version_or_perimeter(she
     assert code == 0 and "<createCase " in xml and "medicalNote" in err
 
 
-def test_hubex_convert_needs_the_vehicle_list_before_a_vehicle_status(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_needs_the_vehicle_list_before_a_vehicle_status(
+    shell: Shell, tmp_path: Path
+) -> None:
     (tmp_path / "out").mkdir()
     (tmp_path / "back").mkdir()
     state = {"datetime": "2024-05-18T18:20:00+02:00", "status": "DEPART"}
-    vehicle = {**BODIES["RS-RI"]["resourcesInfo"]["resource"][0], "vehicleType": "SMUR.VLM", "state": [state]}
+    vehicle = {
+        **BODIES["RS-RI"]["resourcesInfo"]["resource"][0],
+        "vehicleType": "SMUR.VLM",
+        "state": [state],
+    }
     listed = wrapped("resourcesInfo", {"caseId": "fr.health.samu440.C1", "resource": [vehicle]})
     changed = {"caseId": "fr.health.samu440.C1", "resourceId": vehicle["resourceId"]}
     status = wrapped("resourcesStatus", {**changed, "state": {**state, "status": "ARRIVEE"}})
@@ -284,23 +347,37 @@ def test_hubex_convert_needs_the_vehicle_list_before_a_vehicle_status(shell: She
         "one.json",
     ]
     _, both, _ = shell("convert", "--to", "15-15", made[0])
-    assert [list(use_case_in(line.encode())) for line in both.splitlines()] == [["resourcesInfo"], ["resourcesStatus"]]
+    assert [list(use_case_in(line.encode())) for line in both.splitlines()] == [
+        ["resourcesInfo"],
+        ["resourcesStatus"],
+    ]
 
 
-def test_hubex_convert_reports_a_use_case_that_has_no_conversion(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_reports_a_use_case_that_has_no_conversion(
+    shell: Shell, tmp_path: Path
+) -> None:
     engaged = put(tmp_path / "engaged.json", BODIES["RS-ER"])
-    assert "RS-ER has no conversion from v3 15-15 to v1 15-15" in shell("convert", "--to", "v1", engaged)[2]
+    assert (
+        "RS-ER has no conversion from v3 15-15 to v1 15-15"
+        in shell("convert", "--to", "v1", engaged)[2]
+    )
     assert shell("convert", "--to", "v1", "--to", "v2", engaged)[0] == 2
 
 
-def test_hubex_convert_adds_no_envelope_to_a_use_case_without_one(shell: Shell, tmp_path: Path) -> None:
-    code, out, err = shell("convert", "--to", "15-18", put(tmp_path / "case.json", BODIES["RS-EDA"]))
+def test_hubex_convert_adds_no_envelope_to_a_use_case_without_one(
+    shell: Shell, tmp_path: Path
+) -> None:
+    code, out, err = shell(
+        "convert", "--to", "15-18", put(tmp_path / "case.json", BODIES["RS-EDA"])
+    )
     assert (code, list(json.loads(out))) == (0, ["createCase"])
     assert "lost: " in err and "filled: " in err and "location.country" in err
     assert shell("validate", "-", stdin=out.encode())[0] == 0
 
 
-def test_hubex_convert_replaces_and_reports_a_character_that_xml_cannot_carry(shell: Shell, tmp_path: Path) -> None:
+def test_hubex_convert_replaces_and_reports_a_character_that_xml_cannot_carry(
+    shell: Shell, tmp_path: Path
+) -> None:
     bare = put(tmp_path / "bare.json", {"technicalNoreq": {"optionalStringField": "a\vb"}})
     code, out, err = shell("convert", "--to", "xml", bare)
     assert code == 0 and "a\nb" in out and "lost: optionalStringField" in err
@@ -311,7 +388,9 @@ def test_hubex_convert_replaces_and_reports_a_character_that_xml_cannot_carry(sh
 
 @needs_samples
 def test_hubex_validate_accepts_every_valid_published_sample(shell: Shell) -> None:
-    files = [path for folder in ("valid", "examples") for path in sorted((SAMPLES / folder).rglob("*.*"))]
+    files = [
+        path for folder in ("valid", "examples") for path in sorted((SAMPLES / folder).rglob("*.*"))
+    ]
     rooted = [str(path) for path in files if path.parent.name != "TECHNICAL"]
     bare = [str(path) for path in files if path.parent.name == "TECHNICAL"]
     assert len(rooted) > 100 and len(bare) == 2

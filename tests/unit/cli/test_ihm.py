@@ -10,7 +10,9 @@ from web.sandbox.downloads import note_download
 A, B = "fr.health.a", "fr.fire.b"
 
 
-def test_revoking_a_guest_lists_the_certificates_it_downloaded_even_without_an_invitation(shell: Shell) -> None:
+def test_revoking_a_guest_lists_the_certificates_it_downloaded_even_without_an_invitation(
+    shell: Shell,
+) -> None:
     audit, authority = Audit(shell.folder / "audit.log"), Authority(shell.folder / "pki")
     authority.init()
     identity = authority.issue(A).read_bytes()
@@ -23,13 +25,19 @@ def test_revoking_a_guest_lists_the_certificates_it_downloaded_even_without_an_i
     code, lines, _ = shell("ihm", "revoke", "marie")
     assert code == 0 and lines.count(f"    serial {serial}") == 1 and B not in "".join(lines)
     commands = [line.strip() for line in lines if line.startswith("  hubex")]
-    assert commands == [f"hubex pki revoke {A}", f"hubex pki issue {A}", f"hubex clients unblock {A}"]
+    assert commands == [
+        f"hubex pki revoke {A}",
+        f"hubex pki issue {A}",
+        f"hubex clients unblock {A}",
+    ]
 
     authority.revoke(A)
     assert shell("ihm", "revoke", "marie")[1][-1] == f"    serial {serial} (revoked or expired)"
 
 
-def test_revoking_a_guest_advises_blocking_a_client_whose_certificate_has_an_external_ca(shell: Shell) -> None:
+def test_revoking_a_guest_advises_blocking_a_client_whose_certificate_has_an_external_ca(
+    shell: Shell,
+) -> None:
     Audit(shell.folder / "audit.log").note("ihm kit", guest="marie", client=A, serial="1f")
     _, lines, _ = shell("ihm", "revoke", "marie")
     assert {"    serial 1f", f"  hubex clients block {A}"} <= set(lines)

@@ -24,7 +24,11 @@ from tests.support.shell import Shell
     ],
 )
 def test_local_up_enables_tls_by_default(
-    shell: Shell, monkeypatch: pytest.MonkeyPatch, options: tuple[str, ...], asked: Shape | None, otherwise: Shape
+    shell: Shell,
+    monkeypatch: pytest.MonkeyPatch,
+    options: tuple[str, ...],
+    asked: Shape | None,
+    otherwise: Shape,
 ) -> None:
     def opened(_root: Path, _name: str, shape: Shape | None, *, otherwise: Shape) -> LocalCluster:
         seen.append((shape, otherwise))

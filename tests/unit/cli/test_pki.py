@@ -38,13 +38,20 @@ def run(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.
 
 
 def test_pki_commands_create_a_ca_then_issue_list_and_check_certificates(run: Run) -> None:
-    told = "hubex: there is no authority in pki: `hubex pki init` makes one, `--folder` names another\n"
+    told = (
+        "hubex: there is no authority in pki: `hubex pki init` makes one, "
+        "`--folder` names another\n"
+    )
     assert run("issue", A)[2] == told
     assert run("init") == (0, ["pki: made; to be trusted: pki/ca.pem"], "")
     assert run("init")[1] == ["pki: is there already; to be trusted: pki/ca.pem"]
     assert run("issue", A) == (0, [f"pki/clients/{A}.pem"], "")
-    assert run("issue", "broker", "--host", "localhost", "--host", "127.0.0.1")[1] == ["pki/servers/broker.pem"]
-    code, lines, err = run("check", "--ca", "pki/ca.pem", f"pki/clients/{A}.pem", "pki/servers/broker.pem")
+    assert run("issue", "broker", "--host", "localhost", "--host", "127.0.0.1")[1] == [
+        "pki/servers/broker.pem"
+    ]
+    code, lines, err = run(
+        "check", "--ca", "pki/ca.pem", f"pki/clients/{A}.pem", "pki/servers/broker.pem"
+    )
     assert (code, err) == (0, "")
     assert [line.split(", until")[0] for line in lines] == [
         f"pki/clients/{A}.pem: {A}, client, by CN=hubex CA 1",
@@ -52,7 +59,10 @@ def test_pki_commands_create_a_ca_then_issue_list_and_check_certificates(run: Ru
     ]
     assert all(line.endswith(" 364 days left") or line.endswith(" 365 days left") for line in lines)
     code, listed, _ = run("list")
-    assert code == 0 and [line.split()[:2] for line in listed] == [[A, "client"], ["broker", "server"]]
+    assert code == 0 and [line.split()[:2] for line in listed] == [
+        [A, "client"],
+        ["broker", "server"],
+    ]
 
 
 def test_pki_check_lists_every_problem_and_exits_with_1(run: Run, tmp_path: Path) -> None:
@@ -62,10 +72,18 @@ def test_pki_check_lists_every_problem_and_exits_with_1(run: Run, tmp_path: Path
     stranger, letter = "pki/clients/fr.health.stranger.pem", tmp_path / "letter"
     letter.write_text("no certificate")
     os.chmod(stranger, 0o640)
-    code, lines, _ = run("check", "--ca", "pki/ca.pem", stranger, str(letter), "missing.pem", "pki/ca.pem")
+    code, lines, _ = run(
+        "check", "--ca", "pki/ca.pem", stranger, str(letter), "missing.pem", "pki/ca.pem"
+    )
     assert code == 1
     faults = [line for line in lines if "days left" not in line]
-    assert [fault.split(":")[0] for fault in faults[:5]] == [stranger, stranger, stranger, str(letter), "missing.pem"]
+    assert [fault.split(":")[0] for fault in faults[:5]] == [
+        stranger,
+        stranger,
+        stranger,
+        str(letter),
+        "missing.pem",
+    ]
     words = (
         "expired on",
         "is no login of the directory",
@@ -85,24 +103,34 @@ def test_pki_check_accepts_every_certificate_of_a_local_cluster(run: Run, tmp_pa
     cluster.certificates.make({"node": ("127.0.0.1",)})
     furnish(cluster)
     files = sorted(map(str, (cluster.folder / "pki").glob("*s/*.pem")))
-    assert {"hubex-router", "hubex-admin", "hubex-watch", "node"} < {Path(file).stem for file in files}
+    assert {"hubex-router", "hubex-admin", "hubex-watch", "node"} < {
+        Path(file).stem for file in files
+    }
     code, lines, err = run("check", "--config", str(cluster.folder / "hubex.toml"), *files)
     assert (code, len(lines), err) == (0, len(files), ""), lines
 
 
-def test_pki_commands_default_to_the_local_ca_that_the_broker_trusts(run: Run, tmp_path: Path) -> None:
+def test_pki_commands_default_to_the_local_ca_that_the_broker_trusts(
+    run: Run, tmp_path: Path
+) -> None:
     trusted = Authority(tmp_path / "own" / "pki")
     config = tmp_path / "own" / "hubex.toml"
     config.parent.mkdir()
     config.write_text('[broker]\nca_file = "pki/ca.pem"\ncertificate_file = "router.pem"\n')
     # Without books there, the authority is somebody else's. A second one is made only on request.
     assert "`--folder` names" in " ".join(run("init", "--config", str(config))[2].split())
-    assert run("init", "--config", str(config), "--folder", "pki")[1] == ["pki: made; to be trusted: pki/ca.pem"]
+    assert run("init", "--config", str(config), "--folder", "pki")[1] == [
+        "pki: made; to be trusted: pki/ca.pem"
+    ]
     trusted.init()
     assert run("issue", A, "--config", str(config)) == (0, [str(trusted.file(A))], "")
     assert run("renew", A, "--config", str(config)) == (0, [str(trusted.file(A))], "")
     assert len(run("list", "--config", str(config))[1]) == 2 and run("list")[1] == []
-    assert run("issue", A, "--config", str(config), "--folder", "pki") == (0, [f"pki/clients/{A}.pem"], "")
+    assert run("issue", A, "--config", str(config), "--folder", "pki") == (
+        0,
+        [f"pki/clients/{A}.pem"],
+        "",
+    )
 
 
 def test_pki_check_fails_without_a_ca_file(run: Run) -> None:
@@ -113,7 +141,9 @@ def test_pki_check_fails_without_a_ca_file(run: Run) -> None:
 def test_the_help_of_pki_renew_matches_the_pem_cache_interval_of_the_broker(run: Run) -> None:
     told = " ".join(" ".join(run("renew", "--help")[1]).split())
     assert "the broker within five seconds" in told
-    assert "ssl_pem_cache_clean 5000" in (CHECKOUT / "deploy/rabbitmq/rabbitmq-env.conf").read_text()
+    assert (
+        "ssl_pem_cache_clean 5000" in (CHECKOUT / "deploy/rabbitmq/rabbitmq-env.conf").read_text()
+    )
 
 
 def test_pki_commands_retire_the_old_ca_only_after_all_certificates_are_renewed(run: Run) -> None:
@@ -133,7 +163,10 @@ def test_pki_commands_retire_the_old_ca_only_after_all_certificates_are_renewed(
 def audited(folder: Path) -> list[dict[str, object]]:
     """The audit log without who and when."""
     lines = map(json.loads, (folder / "audit.log").read_text().splitlines())
-    return [{key: line[key] for key in line if key not in ("at", "user", "user_source", "account")} for line in lines]
+    return [
+        {key: line[key] for key in line if key not in ("at", "user", "user_source", "account")}
+        for line in lines
+    ]
 
 
 def test_pki_commands_audit_every_change_and_no_refused_command(run: Run, tmp_path: Path) -> None:
@@ -158,34 +191,58 @@ def test_pki_commands_audit_every_change_and_no_refused_command(run: Run, tmp_pa
     assert audited(tmp_path) == [
         {"action": "pki init", "authority": one},
         {"action": "pki issue", "client": A, "serial": serials[0], "authority": one, "hosts": []},
-        {"action": "pki issue", "server": "broker", "serial": serials[1], "authority": one, "hosts": ["localhost"]},
+        {
+            "action": "pki issue",
+            "server": "broker",
+            "serial": serials[1],
+            "authority": one,
+            "hosts": ["localhost"],
+        },
         {"action": "pki renew", "authority": two},
         {"action": "pki renew", "client": A, "serial": serials[2], "authority": two, "hosts": []},
-        {"action": "pki renew", "server": "broker", "serial": serials[3], "authority": two, "hosts": ["localhost"]},
+        {
+            "action": "pki renew",
+            "server": "broker",
+            "serial": serials[3],
+            "authority": two,
+            "hosts": ["localhost"],
+        },
         {"action": "pki revoke", "authorities": [one]},
         {"action": "pki revoke", "client": A, "serials": [serials[0], serials[2]]},
     ]
 
 
-def test_pki_commands_write_the_audit_log_next_to_the_given_configuration(run: Run, tmp_path: Path) -> None:
+def test_pki_commands_write_the_audit_log_next_to_the_given_configuration(
+    run: Run, tmp_path: Path
+) -> None:
     (tmp_path / "site").mkdir()
     (tmp_path / "site" / "hubex.toml").write_text("")
     run("init", "--config", "site/hubex.toml")
     assert audited(tmp_path / "site") == [{"action": "pki init", "authority": "hubex CA 1"}]
 
 
-def test_pki_commands_change_nothing_when_the_audit_log_is_unwritable(run: Run, tmp_path: Path) -> None:
+def test_pki_commands_change_nothing_when_the_audit_log_is_unwritable(
+    run: Run, tmp_path: Path
+) -> None:
     run("init")
     run("issue", A)
     files = {file: file.read_bytes() for file in (tmp_path / "pki").rglob("*") if file.is_file()}
     (tmp_path / "audit.log").unlink()
     (tmp_path / "audit.log").mkdir()
-    for arguments in (("issue", "other"), ("renew", A), ("renew", "--ca"), ("revoke", "--ca"), ("revoke", A)):
+    for arguments in (
+        ("issue", "other"),
+        ("renew", A),
+        ("renew", "--ca"),
+        ("revoke", "--ca"),
+        ("revoke", A),
+    ):
         code, _, err = run(*arguments)
         told = err.splitlines()
         assert code == 2 and "audit file" in told.pop()
         assert all("is not blocked" in line for line in told)  # no broker is there
-    assert {file: file.read_bytes() for file in (tmp_path / "pki").rglob("*") if file.is_file()} == files
+    assert {
+        file: file.read_bytes() for file in (tmp_path / "pki").rglob("*") if file.is_file()
+    } == files
     code, _, err = run("init", "--folder", "second")
     assert code == 2 and "audit file" in err and not (tmp_path / "second" / "books.json").exists()
 
@@ -195,12 +252,18 @@ def test_pki_revoke_updates_the_crl_even_when_the_broker_is_unreachable(run: Run
     run("init")
     run("issue", A)
     code, lines, err = run("revoke", A)
-    assert code == 2 and "cannot be reached" in err and lines[0] == f"{A}: 1 certificates revoked, pki/crl is new"
+    assert (
+        code == 2
+        and "cannot be reached" in err
+        and lines[0] == f"{A}: 1 certificates revoked, pki/crl is new"
+    )
     assert "revoked" in run("list")[1][0]
     assert run("revoke", A)[1][0] == f"{A}: no certificate was left to revoke, pki/crl is new"
 
 
-def test_pki_check_detects_a_revoked_certificate_a_mismatched_key_and_a_missing_crl(run: Run, tmp_path: Path) -> None:
+def test_pki_check_detects_a_revoked_certificate_a_mismatched_key_and_a_missing_crl(
+    run: Run, tmp_path: Path
+) -> None:
     """A revoked certificate, a key that is another's, and an authority whose list is not there."""
     run("init")
     run("issue", A)
@@ -230,7 +293,9 @@ def test_pki_check_detects_a_revoked_certificate_a_mismatched_key_and_a_missing_
     assert code == 1 and "unable to get certificate CRL" in lines[-1]
 
 
-@pytest.mark.parametrize(("keeper", "said"), (("mq1", "the machine mq1 keeps"), ("", "on the machine that does")))
+@pytest.mark.parametrize(
+    ("keeper", "said"), (("mq1", "the machine mq1 keeps"), ("", "on the machine that does"))
+)
 @pytest.mark.parametrize("command", (("renew", A), ("issue", A), ("init",), ("list",)))
 def test_pki_commands_on_a_machine_without_the_authority_say_where_they_work(
     run: Run, tmp_path: Path, command: tuple[str, ...], keeper: str, said: str
@@ -241,7 +306,9 @@ def test_pki_commands_on_a_machine_without_the_authority_say_where_they_work(
     (tmp_path / "tls" / "ca.pem").write_bytes(first.bundle.read_bytes())
     if keeper:
         (tmp_path / "tls" / "authority-machine").write_text(f"{keeper}\n")
-    settings = f'[broker]\nca_file = "tls/ca.pem"\ncertificate_file = "{first.issue("hubex-router")}"\n'
+    settings = (
+        f'[broker]\nca_file = "tls/ca.pem"\ncertificate_file = "{first.issue("hubex-router")}"\n'
+    )
     (tmp_path / "hubex.toml").write_text(settings)
 
     code, _, error = run(*command)

@@ -1,4 +1,5 @@
-"""`hubex route` on a directory of three vhosts: the inbox and the conversion, or the refusal and its rule."""
+"""`hubex route` on a directory of three vhosts: the inbox and the conversion, or the refusal and
+its rule."""
 
 import orjson
 import pytest
@@ -34,7 +35,9 @@ def _hub(shell: Shell, monkeypatch: pytest.MonkeyPatch) -> None:
 
     monkeypatch.setattr("cli.route.directory_in_force", directory_in_force)
     (shell.folder / "whole.json").write_bytes(sample_case())
-    (shell.folder / "bare.json").write_bytes(orjson.dumps({"createCase": case_of(orjson.loads(sample_case()))}))
+    (shell.folder / "bare.json").write_bytes(
+        orjson.dumps({"createCase": case_of(orjson.loads(sample_case()))})
+    )
 
 
 def route(shell: Shell, sender: str, recipient: str, *others: str) -> tuple[int, list[str]]:
@@ -42,11 +45,17 @@ def route(shell: Shell, sender: str, recipient: str, *others: str) -> tuple[int,
     return code, [" ".join(line.split()) for line in (*lines, *err.splitlines())]
 
 
-def test_hubex_route_shows_inbox_conversion_and_report_queue_for_each_vhost_of_the_sender(shell: Shell) -> None:
+def test_hubex_route_shows_inbox_conversion_and_report_queue_for_each_vhost_of_the_sender(
+    shell: Shell,
+) -> None:
     code, lines = route(shell, A, OLD)
     inbox, reports = f"inbox {OLD}.in.message in v2, json", f"reports to {A}.in.info in v3"
     assert code == 0 and lines[:4] == ["sent on v2 (15-15, v2)", inbox, "conversion none", reports]
-    assert lines[4:6] == ["sent on v3 (15-15, v3)", inbox] and "v2" in lines[6] and lines[7:] == [reports]
+    assert (
+        lines[4:6] == ["sent on v3 (15-15, v3)", inbox]
+        and "v2" in lines[6]
+        and lines[7:] == [reports]
+    )
 
 
 def test_hubex_route_names_the_sharing_rule_that_forbids_a_message(shell: Shell) -> None:
@@ -65,9 +74,13 @@ def test_hubex_route_says_that_a_refused_error_report_would_be_parked(shell: She
 
 
 @pytest.mark.parametrize("file", ("whole.json", "bare.json"))
-def test_hubex_route_shows_the_conversion_of_a_case_from_behind_a_partner_hub(shell: Shell, file: str) -> None:
+def test_hubex_route_shows_the_conversion_of_a_case_from_behind_a_partner_hub(
+    shell: Shell, file: str
+) -> None:
     code, lines = route(shell, "fr.fire.sdis-50", A, file)
-    assert code == 0 and lines[:2] == ["sent on fire (15-18, v3)", f"inbox {A}.in.message in v3"], lines
+    assert code == 0 and lines[:2] == ["sent on fire (15-18, v3)", f"inbox {A}.in.message in v3"], (
+        lines
+    )
     assert lines[2].startswith("conversion ") and "none" not in lines[2]
 
 

@@ -1,4 +1,5 @@
-"""`hubex run` up to the moment where the workers start: what is wrong with the configuration is one line."""
+"""`hubex run` up to the moment where the workers start: what is wrong with the configuration is one
+line."""
 
 import socket
 import subprocess
@@ -14,7 +15,8 @@ from cli.run import register
 
 @pytest.fixture
 def folder(tmp_path: Path) -> Path:
-    """A folder with everything that a hub needs, but for a free port: no clients, these are on the broker."""
+    """A folder with everything that a hub needs, but for a free port: no clients, these are on the
+    broker."""
     (tmp_path / "hubex.toml").touch()
     return tmp_path
 
@@ -35,10 +37,13 @@ def add(folder: Path, text: str) -> None:
 
 
 def test_the_supervisor_does_not_import_libraries_that_only_workers_need() -> None:
-    """Each of these takes a good part of the time that the supervisor needs for all its own imports."""
+    """Each of these takes a good part of the time that the supervisor needs for all its own
+    imports."""
     heavy = {"aiormq", "cryptography", "lxml", "validators"}
     code = "import sys, cli.run; print(*{name.partition('.')[0] for name in sys.modules})"
-    loaded = subprocess.run([sys.executable, "-c", code], stdout=subprocess.PIPE, text=True, check=True).stdout
+    loaded = subprocess.run(
+        [sys.executable, "-c", code], stdout=subprocess.PIPE, text=True, check=True
+    ).stdout
     assert "prometheus_client" in loaded.split() and not heavy & set(loaded.split())
 
 

@@ -20,7 +20,9 @@ Shell = Callable[..., tuple[int, list[str], list[str]]]
 
 
 @pytest.fixture
-def shell(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Shell:
+def shell(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> Shell:
     """Runs `hubex schemas …` in an empty folder: exit code, lines of output, lines of errors."""
     monkeypatch.chdir(tmp_path)
 
@@ -29,7 +31,11 @@ def shell(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytes
             command_line.assemble(["schemas"])(["schemas", *arguments])
         out, err = capsys.readouterr()
         code = ended.value.code
-        return (code if isinstance(code, int) else 0 if code is None else 1), out.splitlines(), err.splitlines()
+        return (
+            (code if isinstance(code, int) else 0 if code is None else 1),
+            out.splitlines(),
+            err.splitlines(),
+        )
 
     return run
 
@@ -37,7 +43,9 @@ def shell(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytes
 @pytest.fixture
 def models(tmp_path: Path) -> Path:
     """A folder of published models, with their XSDs."""
-    return written(published(shipped_packs() / "v3") | xsds(shipped_packs() / "v3"), tmp_path / "Models-26.1")
+    return written(
+        published(shipped_packs() / "v3") | xsds(shipped_packs() / "v3"), tmp_path / "Models-26.1"
+    )
 
 
 def release(folder: Path, like: str) -> Path:
@@ -65,7 +73,11 @@ def test_schemas_list_shows_every_pack_with_its_version_and_use_cases(shell: She
 
 
 def test_schemas_check_validates_all_packs_or_only_the_named_ones(shell: Shell) -> None:
-    assert shell("check") == (0, [f"v{n}: whole, {cases} use cases" for n, cases in ((1, 16), (2, 21), (3, 23))], [])
+    assert shell("check") == (
+        0,
+        [f"v{n}: whole, {cases} use cases" for n, cases in ((1, 16), (2, 21), (3, 23))],
+        [],
+    )
     assert shell("check", "v2", str(shipped_packs() / "v1"))[:2] == (
         0,
         ["v2: whole, 21 use cases", f"{shipped_packs() / 'v1'}: whole, 16 use cases"],
@@ -75,7 +87,10 @@ def test_schemas_check_validates_all_packs_or_only_the_named_ones(shell: Shell) 
 def test_schemas_check_lists_every_error_of_a_broken_pack(shell: Shell, tmp_path: Path) -> None:
     folder = Path(shutil.copytree(shipped_packs() / "v3", tmp_path / "packs" / "broken"))
     (folder / "RC-REF.schema.json").unlink()
-    change(folder / "RC-EDA.schema.json", lambda schema: schema["properties"]["caseId"].update(multipleOf=1))
+    change(
+        folder / "RC-EDA.schema.json",
+        lambda schema: schema["properties"]["caseId"].update(multipleOf=1),
+    )
     code, out, err = shell("check", "broken", "v3")
     assert (code, err) == (1, [])
     assert sorted(out) == [
@@ -84,7 +99,9 @@ def test_schemas_check_lists_every_error_of_a_broken_pack(shell: Shell, tmp_path
         "v3: whole, 23 use cases",
     ]
     code, out, _ = shell("list")
-    assert code == 1 and f"broken  broken, 2 faults: see `hubex schemas check broken`  {folder}" in out
+    assert (
+        code == 1 and f"broken  broken, 2 faults: see `hubex schemas check broken`  {folder}" in out
+    )
 
 
 def test_schemas_import_creates_a_usable_pack(shell: Shell, models: Path, tmp_path: Path) -> None:
@@ -106,7 +123,9 @@ def test_schemas_import_creates_a_usable_pack(shell: Shell, models: Path, tmp_pa
     assert shell("check", "models-26.1")[:2] == (0, ["models-26.1: whole, 23 use cases"])
 
 
-def test_schemas_import_creates_no_pack_unless_it_can_be_audited(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_creates_no_pack_unless_it_can_be_audited(
+    shell: Shell, models: Path, tmp_path: Path
+) -> None:
     audit = tmp_path / "audit.log"
     audit.mkdir()
     code, _, err = shell("import", str(models))
@@ -114,7 +133,11 @@ def test_schemas_import_creates_no_pack_unless_it_can_be_audited(shell: Shell, m
     audit.rmdir()
     assert shell("import", str(models))[0] == 0
     (line,) = map(json.loads, audit.read_text().splitlines())
-    assert [line[name] for name in ("action", "pack", "version")] == ["schemas import", "models-26.1", "1.9"]
+    assert [line[name] for name in ("action", "pack", "version")] == [
+        "schemas import",
+        "models-26.1",
+        "1.9",
+    ]
     assert line["folder"] == str(tmp_path / "packs")
 
 
@@ -132,15 +155,23 @@ def test_schemas_import_uses_the_configured_folder_and_the_given_name(
 
 
 @pytest.mark.parametrize(
-    ("like", "inside"), [("v1", "."), ("v2", "src/main/resources"), ("v1", "src/main/resources/json-schema")]
+    ("like", "inside"),
+    [("v1", "."), ("v2", "src/main/resources"), ("v1", "src/main/resources/json-schema")],
 )
 def test_schemas_import_finds_the_xsds_from_any_folder_of_a_release(
     shell: Shell, tmp_path: Path, like: str, inside: str
 ) -> None:
     folder = release(tmp_path / "V3-3.0.0", like)  # a name that misleads
     assert shell("import", str(folder / inside))[::2] == (0, [])
-    ours, theirs = load_pack(shipped_packs() / like).manifest, load_pack(tmp_path / "packs" / "v3-3.0.0").manifest
-    assert (theirs.generation, theirs.base_namespace, theirs.use_cases) == (like, ours.base_namespace, ours.use_cases)
+    ours, theirs = (
+        load_pack(shipped_packs() / like).manifest,
+        load_pack(tmp_path / "packs" / "v3-3.0.0").manifest,
+    )
+    assert (theirs.generation, theirs.base_namespace, theirs.use_cases) == (
+        like,
+        ours.base_namespace,
+        ours.use_cases,
+    )
 
 
 def test_schemas_import_of_old_schemas_without_xsds_requires_the_generation_option(
@@ -160,36 +191,52 @@ def test_schemas_import_takes_a_missing_xml_namespace_from_an_option(
 ) -> None:
     (models / "RS-ERROR.xsd").unlink()
     assert shell("import", str(models), "--namespace", "error=https://site.example/?v=1")[0] == 0
-    assert load_pack(tmp_path / "packs" / "models-26.1").manifest.use_cases[-1].namespace == "https://site.example/?v=1"
+    assert (
+        load_pack(tmp_path / "packs" / "models-26.1").manifest.use_cases[-1].namespace
+        == "https://site.example/?v=1"
+    )
 
 
-def test_schemas_import_warns_about_a_pack_without_an_error_report_schema(shell: Shell, models: Path) -> None:
-    change(models / "EDXL-DE-full.schema.json", lambda it: it["definitions"]["EmbeddedJsonContent"]["oneOf"].pop())
+def test_schemas_import_warns_about_a_pack_without_an_error_report_schema(
+    shell: Shell, models: Path
+) -> None:
+    change(
+        models / "EDXL-DE-full.schema.json",
+        lambda it: it["definitions"]["EmbeddedJsonContent"]["oneOf"].pop(),
+    )
     code, _, (line,) = shell("import", str(models))
-    assert code == 0 and "no vhost can use this pack: it cannot hold the hub's error reports" in line
+    assert (
+        code == 0 and "no vhost can use this pack: it cannot hold the hub's error reports" in line
+    )
 
 
 def test_an_imported_schema_release_converts_like_the_shipped_pack_of_its_major_version(
     shell: Shell, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert shell("import", str(release(tmp_path / "old", "v1")))[0] == 0
-    Packs(tmp_path / "packs").load("old")  # it refuses a pack that cannot hold the hub's error reports
+    # It refuses a pack that cannot hold the hub's error reports.
+    Packs(tmp_path / "packs").load("old")
     (tmp_path / "case.json").write_text(json.dumps(own_message()))
     results = []
     for pack in ("old", "v1"):
         with pytest.raises(SystemExit):
-            command_line.assemble(["convert"])(["convert", "case.json", "--to", pack, "--to", "xml"])
+            command_line.assemble(["convert"])(
+                ["convert", "case.json", "--to", pack, "--to", "xml"]
+            )
         results.append(capsys.readouterr().out)
     assert results[0] == results[1] and "<obsDatime>" in results[0]
 
 
-def test_schemas_import_lists_all_errors_and_writes_nothing(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_lists_all_errors_and_writes_nothing(
+    shell: Shell, models: Path, tmp_path: Path
+) -> None:
     (models / "RC-REF.schema.json").unlink()
     (models / "RS-SR.schema.json").write_text("{")
     code, out, err = shell("import", str(models))
     assert (code, out, len(err)) == (1, [], 3)
     assert err[1:] == [
-        f"{models}: {name}.schema.json: EDXL-DE-full.schema.json needs it" for name in ("RC-REF", "RS-SR")
+        f"{models}: {name}.schema.json: EDXL-DE-full.schema.json needs it"
+        for name in ("RC-REF", "RS-SR")
     ]
     shutil.copy(shipped_packs() / "v3" / "GEO-REQ.schema.json", models / "RC-REF.schema.json")
     change(models / "GEO-REQ.schema.json", lambda schema: schema.update(minProperties=1))
@@ -197,7 +244,8 @@ def test_schemas_import_lists_all_errors_and_writes_nothing(shell: Shell, models
     code, out, err = shell("import", str(models))
     assert (code, out) == (1, [])
     assert err == [
-        f"{models}: {name}.schema.json#: keyword 'minProperties' is not supported here" for name in ("RS-SR", "GEO-REQ")
+        f"{models}: {name}.schema.json#: keyword 'minProperties' is not supported here"
+        for name in ("RS-SR", "GEO-REQ")
     ]
     assert not list((tmp_path / "packs").iterdir())
 
@@ -209,7 +257,10 @@ def test_schemas_import_lists_all_errors_and_writes_nothing(shell: Shell, models
         (["import", "."], "has no *.schema.json"),
         (["import", "Models-26.1", "--generation", "v9"], "'v9' is none of v1, v2, v3"),
         (["import", "Models-26.1", "--namespace", "error="], "'' is no URI"),
-        (["import", "Models-26.1", "--namespace", "urn:a", "--namespace", "urn:b"], "the base is given twice"),
+        (
+            ["import", "Models-26.1", "--namespace", "urn:a", "--namespace", "urn:b"],
+            "the base is given twice",
+        ),
         (["import", "Models-26.1", "--name", "v3"], "pack 'v3' already exists"),
         (["import", "Models-26.1", "--name", "../x"], "'../x' is not a valid pack name"),
         (["check", "v9"], "v9: is neither a folder nor a pack"),
@@ -223,7 +274,9 @@ def test_schemas_commands_report_usage_errors_in_one_line_and_exit_with_2(
     assert (code, out, len(err)) == (2, [], 1) and err[0].startswith("hubex: ") and told in err[0]
 
 
-def test_schemas_import_does_not_overwrite_an_existing_pack(shell: Shell, models: Path, tmp_path: Path) -> None:
+def test_schemas_import_does_not_overwrite_an_existing_pack(
+    shell: Shell, models: Path, tmp_path: Path
+) -> None:
     assert shell("import", str(models))[0] == 0
     before = (tmp_path / "packs" / "models-26.1" / "manifest.json").stat().st_ino
     assert shell("import", str(models))[0] == 2

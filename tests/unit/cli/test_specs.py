@@ -28,14 +28,19 @@ def test_schemas_show_prints_the_fields_of_a_model_with_their_labels(shell: Shel
 
 def test_schemas_show_prints_the_xml_path_and_codes_of_a_field(shell: Shell) -> None:
     _, out, _ = shell("schemas", "show", "RC-EDA", "qualification.locationKind.code")
-    assert "  XML   /createCase/qualification/locationKind/code  urn:emergency:eda:1.9:createCase" in out
+    assert (
+        "  XML   /createCase/qualification/locationKind/code  urn:emergency:eda:1.9:createCase"
+        in out
+    )
     assert "  codes HubSante.lieu : un autre donne un avertissement" in out
     assert "    L01.01.00  Maison particulière, pavillon" in out
     _, out, _ = shell("schemas", "show", "RC-EDA", "qualification.victims.count")
     assert "  codes HubSante.nbVictimes : tout autre est refusé" in out
 
 
-def test_schemas_diff_counts_the_changes_and_fails_on_those_that_break_senders(shell: Shell) -> None:
+def test_schemas_diff_counts_the_changes_and_fails_on_those_that_break_senders(
+    shell: Shell,
+) -> None:
     code, out, _ = shell("schemas", "diff", "v2", "v3", "--lang", "en")
     assert code == 1 and out[0] == "v2 → v3"
     assert "  RS-ER resource.vehicleType  becomes required" in out
@@ -51,7 +56,10 @@ def test_schemas_diff_counts_the_changes_and_fails_on_those_that_break_senders(s
 
 
 def _count(changes: list[dict[str, Any]], senders: bool, recipients: bool) -> int:
-    return sum((each["breaks_senders"], each["breaks_recipients"]) == (senders, recipients) for each in changes)
+    return sum(
+        (each["breaks_senders"], each["breaks_recipients"]) == (senders, recipients)
+        for each in changes
+    )
 
 
 def test_schemas_diff_of_a_pack_with_itself_shows_no_change(shell: Shell) -> None:
@@ -62,15 +70,23 @@ def test_schemas_show_suggests_similar_names_for_an_unknown_model_or_field(shell
     code, _, err = shell("schemas", "show", "RC-EDB")
     assert code == 2 and err.startswith("hubex: pack 'v3' has no model 'RC-EDB': RC-EDA, ")
     code, _, err = shell("schemas", "show", "RC-EDA", "qualification.victim")
-    assert code == 2 and err.startswith("hubex: RC-EDA has no field 'qualification.victim': qualification.victims, ")
+    assert code == 2 and err.startswith(
+        "hubex: RC-EDA has no field 'qualification.victim': qualification.victims, "
+    )
     code, _, err = shell("schemas", "diff", "v2", "v4")
     assert code == 2 and err.endswith("there are: v1, v2, v3\n")
 
 
-def test_schemas_show_falls_back_to_field_names_when_a_pack_has_no_labels(shell: Shell, tmp_path: Path) -> None:
+def test_schemas_show_falls_back_to_field_names_when_a_pack_has_no_labels(
+    shell: Shell, tmp_path: Path
+) -> None:
     def bare(value: Any) -> Any:
         if isinstance(value, dict):
-            return {name: bare(each) for name, each in value.items() if name not in ("title", "description")}
+            return {
+                name: bare(each)
+                for name, each in value.items()
+                if name not in ("title", "description")
+            }
         return [bare(each) for each in value] if isinstance(value, list) else value
 
     folder = Path(shutil.copytree(shipped_packs() / "v3", tmp_path / "packs" / "bare"))
@@ -86,7 +102,8 @@ def test_hubex_asyncapi_prints_one_json_document(shell: Shell) -> None:
     assert code == 0 and made["asyncapi"] == "3.0.0" and made["servers"].keys() == {"v"}
     assert shell("asyncapi", "--pack", "v9")[0] == 2
     code, out, err = shell("asyncapi", "--client", "fr.health.a")
-    assert (code, out) == (2, []) and "127.0.0.1:1" in err  # a client's names are in the directory on the broker
+    # A client's names are in the directory on the broker.
+    assert (code, out) == (2, []) and "127.0.0.1:1" in err
 
 
 def test_specs_build_refuses_a_folder_that_is_not_empty(shell: Shell) -> None:

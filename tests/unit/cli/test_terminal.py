@@ -21,7 +21,9 @@ def at_a_terminal(*command: str) -> list[str]:
     """Return the lines that a command shows at a terminal of 80 columns."""
     ours, theirs = pty.openpty()
     shown = b""
-    with subprocess.Popen(command, env=os.environ | {"COLUMNS": "80", "TERM": "xterm"}, stdout=theirs, stderr=theirs):
+    with subprocess.Popen(
+        command, env=os.environ | {"COLUMNS": "80", "TERM": "xterm"}, stdout=theirs, stderr=theirs
+    ):
         os.close(theirs)
         with suppress(OSError):  # the end of a pseudo-terminal
             while data := os.read(ours, 65_536):
@@ -36,12 +38,17 @@ def python(code: str) -> tuple[str, ...]:
 
 def test_an_error_message_is_wrapped_on_a_terminal_but_not_in_a_pipe(tmp_path: Path) -> None:
     command = [*HUBEX, "health", "--config", str(Path("there is no such file " * 4) / "hubex.toml")]
-    shown, piped = at_a_terminal(*command), subprocess.run(command, capture_output=True, text=True, timeout=60).stderr
+    shown, piped = (
+        at_a_terminal(*command),
+        subprocess.run(command, capture_output=True, text=True, timeout=60).stderr,
+    )
     assert max(map(len, shown)) <= 80 < len(piped) and len(piped.splitlines()) == 1
     assert " ".join(shown).split() == piped.split()
 
 
-@pytest.mark.parametrize("line", ['{"a": "b c"} ' * 20, f"    ./hubex send --as {A}" * 4], ids=["body", "command"])
+@pytest.mark.parametrize(
+    "line", ['{"a": "b c"} ' * 20, f"    ./hubex send --as {A}" * 4], ids=["body", "command"]
+)
 def test_lines_meant_to_be_copied_are_not_wrapped_on_a_terminal(line: str) -> None:
     assert at_a_terminal(*python(f"say({line!r})")) == [line, ""]
 
@@ -55,8 +62,14 @@ def test_a_table_too_wide_for_the_terminal_is_printed_as_a_list_with_unbroken_id
 
 
 def test_long_text_in_a_table_wraps_within_its_column() -> None:
-    shown = at_a_terminal(*python("print_table([('DEGRADED', 'word ' * 30), ('UP', 'fine')], wrap_last=True)"))
-    assert max(map(len, shown)) <= 80 and shown[1].startswith(" " * 10 + "word") and shown[-2] == "UP        fine"
+    shown = at_a_terminal(
+        *python("print_table([('DEGRADED', 'word ' * 30), ('UP', 'fine')], wrap_last=True)")
+    )
+    assert (
+        max(map(len, shown)) <= 80
+        and shown[1].startswith(" " * 10 + "word")
+        and shown[-2] == "UP        fine"
+    )
 
 
 def test_the_progress_bar_is_shown_only_on_a_terminal() -> None:
@@ -66,7 +79,10 @@ def test_the_progress_bar_is_shown_only_on_a_terminal() -> None:
 
 
 def test_the_help_has_every_command_under_its_heading() -> None:
-    assert set(groups()) == {file.stem for file in Path(cli.__path__[0]).glob("*.py")} - {"__init__", "app"}
+    assert set(groups()) == {file.stem for file in Path(cli.__path__[0]).glob("*.py")} - {
+        "__init__",
+        "app",
+    }
     shown = subprocess.run([*HUBEX, "--help"], capture_output=True, text=True, timeout=60).stdout
     places = [shown.index(f"{heading} ") for heading in COMMANDS]
     assert places == sorted(places) and places[0] < shown.index(" demo ") < places[1]
@@ -81,7 +97,12 @@ def test_the_version_option_prints_the_installed_version() -> None:
 def test_commands_do_not_crash_on_a_terminal_without_unicode(encoding: str, tmp_path: Path) -> None:
     environment = os.environ | {"PYTHONIOENCODING": encoding}
     (tmp_path / "cut.xml").write_text("<a>")
-    for arguments, code, word in ((["--help"], 0, "Usage"), (["validate", str(tmp_path / "cut.xml")], 1, "refusé")):
-        done = subprocess.run([*HUBEX, *arguments], env=environment, capture_output=True, timeout=60)
+    for arguments, code, word in (
+        (["--help"], 0, "Usage"),
+        (["validate", str(tmp_path / "cut.xml")], 1, "refusé"),
+    ):
+        done = subprocess.run(
+            [*HUBEX, *arguments], env=environment, capture_output=True, timeout=60
+        )
         assert (done.returncode, done.stderr) == (code, b"")
         assert word.encode(encoding, "replace") in done.stdout

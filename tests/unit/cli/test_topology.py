@@ -24,14 +24,25 @@ def test_topology_commands_report_an_invalid_file_in_one_line_and_exit_with_2(
     (shell.folder / name).write_text(text)
     for command in COMMANDS:
         code, out, err = shell("topology", command)
-        assert (code, out) == (2, []) and err.startswith("hubex: ") and told in err and err.count("\n") == 1
+        assert (
+            (code, out) == (2, [])
+            and err.startswith("hubex: ")
+            and told in err
+            and err.count("\n") == 1
+        )
 
 
-def test_topology_commands_suggest_the_take_option_when_the_directory_file_is_missing(shell: Shell) -> None:
+def test_topology_commands_suggest_the_take_option_when_the_directory_file_is_missing(
+    shell: Shell,
+) -> None:
     shell.directory.unlink()
     for command in COMMANDS:
         code, _, err = shell("topology", command)
-        assert code == 2 and "clients.toml: does not exist; allowed: --take writes it" in err and err.count("\n") == 1
+        assert (
+            code == 2
+            and "clients.toml: does not exist; allowed: --take writes it" in err
+            and err.count("\n") == 1
+        )
 
 
 def test_topology_commands_report_an_unreachable_broker_in_one_line(shell: Shell) -> None:
@@ -44,7 +55,10 @@ def test_topology_commands_report_an_unreachable_broker_in_one_line(shell: Shell
 
 def test_the_take_and_replace_options_are_mutually_exclusive(shell: Shell) -> None:
     for command in COMMANDS:
-        assert shell("topology", command, "--take", "--replace")[::2] == (2, "hubex: --take or --replace, not both\n")
+        assert shell("topology", command, "--take", "--replace")[::2] == (
+            2,
+            "hubex: --take or --replace, not both\n",
+        )
 
 
 def test_topology_help_lists_all_its_subcommands(

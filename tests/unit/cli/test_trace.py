@@ -18,16 +18,24 @@ Late = Callable[..., tuple[int, list[str], str]]
 
 
 @pytest.fixture
-def late(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Late:
-    def run(verdicts: list[ClientStatus], *options: str, hears: bool = True) -> tuple[int, list[str], str]:
-        monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], verdicts))
+def late(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> Late:
+    def run(
+        verdicts: list[ClientStatus], *options: str, hears: bool = True
+    ) -> tuple[int, list[str], str]:
+        monkeypatch.setattr(
+            WatchClient, "summary", lambda _: Summary(hears, None, [], [], verdicts)
+        )
         (config := tmp_path / "hubex.toml").touch()
         return Shell(tmp_path, capsys)("trace", "--late", "--config", str(config), *options)
 
     return run
 
 
-def test_the_late_option_of_trace_lists_only_clients_with_waiting_or_overdue_messages(late: Late) -> None:
+def test_the_late_option_of_trace_lists_only_clients_with_waiting_or_overdue_messages(
+    late: Late,
+) -> None:
     code, out, _ = late([HUNG, AWAY, BUSY, BACK], "--json")
     assert (code, [json.loads(line)["client"] for line in out]) == (0, [HUNG.client, BACK.client])
     assert late([HUNG])[1][0] == "fr.health.hung: is connected and does not read"
@@ -40,5 +48,7 @@ def test_the_late_option_of_trace_fails_when_the_watch_is_not_up_to_date(late: L
 
 
 def test_the_late_option_of_trace_says_when_the_broker_cannot_be_queried(late: Late) -> None:
-    code, _, error = late([ClientStatus("fr.health.a", Reason.UNKNOWN, ("v",), 90.0, messages=None)])
+    code, _, error = late(
+        [ClientStatus("fr.health.a", Reason.UNKNOWN, ("v",), 90.0, messages=None)]
+    )
     assert code == 1 and "the broker cannot be asked" in error and "nothing is late" not in error

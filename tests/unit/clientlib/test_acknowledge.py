@@ -24,7 +24,9 @@ def test_an_acknowledgement_is_addressed_to_the_sender_and_references_its_messag
 
 def test_an_acknowledgement_has_exercise_status_only_for_an_exercise_message() -> None:
     def status(of: str) -> tuple[str, str]:
-        envelope = orjson.loads(acknowledgement(Summary("", "x_1", "x", status=of), ME, "u", NOW)[1])
+        envelope = orjson.loads(
+            acknowledgement(Summary("", "x_1", "x", status=of), ME, "u", NOW)[1]
+        )
         message = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
         return envelope["distributionStatus"], message["status"]
 
@@ -52,7 +54,10 @@ def test_the_sample_case_is_schema_valid() -> None:
 
 def test_the_sample_case_is_still_valid_with_a_new_id_and_addresses() -> None:
     assert (
-        load_pack(shipped_packs() / "v3").check_message(fresh_body(sample_case(), "fr.health.a", "fr.health.b")) == ()
+        load_pack(shipped_packs() / "v3").check_message(
+            fresh_body(sample_case(), "fr.health.a", "fr.health.b")
+        )
+        == ()
     )
 
 

@@ -21,7 +21,9 @@ async def failing() -> None:
 
 def test_cancelling_tasks_also_stops_those_that_swallow_the_first_cancellation() -> None:
     async def work() -> list[bool]:
-        tasks = [asyncio.create_task(each) for each in (deaf(2), deaf(0), failing(), asyncio.sleep(0))]
+        tasks = [
+            asyncio.create_task(each) for each in (deaf(2), deaf(0), failing(), asyncio.sleep(0))
+        ]
         await asyncio.sleep(0.01)
         await cancel_all(*tasks)
         return [task.cancelled() for task in tasks]

@@ -162,7 +162,9 @@ def test_the_repr_of_a_login_hides_its_password() -> None:
     assert "se/cr@t" not in repr(LOGIN)
 
 
-def test_a_client_connects_by_default_to_the_first_vhost_on_which_it_receives(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_connects_by_default_to_the_first_vhost_on_which_it_receives(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     clients = (
         Client("fr.health.a", receives=("one",)),
         Client("fr.health.b", vhosts=("two",)),

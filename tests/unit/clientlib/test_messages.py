@@ -60,16 +60,28 @@ def test_the_summary_of_an_acknowledgement_or_error_names_the_referenced_message
 
     assert of({"reference": {"distributionID": "x_1", "step": "RECU"}}) == "RECU x_1"
     code = {"statusCode": 400, "statusString": "EXPIRED"}
-    assert of({"error": {"errorCode": code, "referencedDistributionID": "x_1"}}) == "400 EXPIRED x_1"
+    assert (
+        of({"error": {"errorCode": code, "referencedDistributionID": "x_1"}}) == "400 EXPIRED x_1"
+    )
     assert of({"error": {"errorCode": 1, "referencedDistributionID": ["x"]}}) == ""
     assert of({"reference": "x"}) == ""
 
 
 @pytest.mark.parametrize(
     "body",
-    [b"", b"[]", b"null", b"3", b"\xff\xfe", b"{", b'{"content": {}}', b'{"content": [3]}', b'{"senderID": 3}',
-     b'{"descriptor": [], "distributionKind": "Unknown"}'],
-)  # fmt: skip
+    [
+        b"",
+        b"[]",
+        b"null",
+        b"3",
+        b"\xff\xfe",
+        b"{",
+        b'{"content": {}}',
+        b'{"content": [3]}',
+        b'{"senderID": 3}',
+        b'{"descriptor": [], "distributionKind": "Unknown"}',
+    ],
+)
 def test_the_summary_of_an_unreadable_body_has_empty_fields(body: bytes) -> None:
     read = summary(body)
     assert (read.content_type, read.kind, read.use_case, read.sender) == (JSON_TYPE, None, "", "")
@@ -78,7 +90,11 @@ def test_the_summary_of_an_unreadable_body_has_empty_fields(body: bytes) -> None
 def test_the_summary_of_an_xml_message_takes_the_envelopes_fields() -> None:
     read = summary(XML)
     assert (read.content_type, read.kind, read.use_case) == (XML_TYPE, "ack", "RC-REF")
-    assert (read.distribution_id, read.sender, read.recipient) == ("fr.health.b_7", "fr.health.b", "fr.health.c")
+    assert (read.distribution_id, read.sender, read.recipient) == (
+        "fr.health.b_7",
+        "fr.health.b",
+        "fr.health.c",
+    )
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
@@ -97,7 +113,11 @@ def test_the_client_library_parses_and_readdresses_every_variant_that_the_hub_de
         assert read == replace(expected, content_type=content_type, about=read.about), name
         if content_type == XML_TYPE:
             new = summary(pack().xml.read_message(readdress(body, FRESH, "z")).json)
-            assert (new.distribution_id, new.sender, new.recipient) == ("fr.health.a_1", "fr.health.a", "z"), name
+            assert (new.distribution_id, new.sender, new.recipient) == (
+                "fr.health.a_1",
+                "fr.health.a",
+                "z",
+            ), name
 
 
 def test_the_client_library_reads_broken_xml_partially_and_expands_no_entity() -> None:
@@ -135,7 +155,9 @@ def test_changing_only_the_recipient_keeps_the_id_and_sender_of_a_message() -> N
 
 def test_readdressing_adds_no_header_to_a_message_without_one() -> None:
     body = b'{"content": [{"jsonContent": {"embeddedJsonContent": {"message": {"error": {}}}}}]}'
-    message = orjson.loads(readdress(body, FRESH, ""))["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+    message = orjson.loads(readdress(body, FRESH, ""))["content"][0]["jsonContent"][
+        "embeddedJsonContent"
+    ]["message"]
     assert message == {"error": {}}
 
 
@@ -159,7 +181,10 @@ def test_the_client_library_writes_dates_in_the_format_of_the_schemas() -> None:
 
 
 def test_the_display_name_of_a_party_is_the_last_segment_of_its_id() -> None:
-    assert party("fr.fire.nexsis.sdis-50") == {"name": "sdis-50", "URI": "hubex:fr.fire.nexsis.sdis-50"}
+    assert party("fr.fire.nexsis.sdis-50") == {
+        "name": "sdis-50",
+        "URI": "hubex:fr.fire.nexsis.sdis-50",
+    }
     assert party("alone")["name"] == "alone"
 
 
@@ -178,5 +203,7 @@ def test_the_display_name_of_a_party_is_the_last_segment_of_its_id() -> None:
         ("fr.police.hub.pn75", "pn75"),
     ],
 )
-def test_a_short_name_drops_only_the_final_zero_of_a_samu_code_of_three_characters(client_id: str, name: str) -> None:
+def test_a_short_name_drops_only_the_final_zero_of_a_samu_code_of_three_characters(
+    client_id: str, name: str
+) -> None:
     assert short_name(client_id) == name

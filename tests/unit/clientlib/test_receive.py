@@ -27,7 +27,9 @@ def test_a_recv_output_line_has_the_message_ids_and_no_payload() -> None:
 
 def test_a_recv_output_line_shows_the_duplicate_and_redelivered_flags() -> None:
     line = format_received(received(b"{}", marked=True, redelivered=True), NOW, body=False)
-    assert line.endswith("?  ?  distributionId_could_not_be_extracted  POSSIBLE DUPLICATE  redelivered")
+    assert line.endswith(
+        "?  ?  distributionId_could_not_be_extracted  POSSIBLE DUPLICATE  redelivered"
+    )
 
 
 def test_recv_prints_the_body_when_asked() -> None:
@@ -35,13 +37,17 @@ def test_recv_prints_the_body_when_asked() -> None:
 
 
 def test_control_characters_in_a_message_cannot_forge_recv_output() -> None:
-    line = format_received(received(b'{"senderID":"a\\n04:05:07  forged\\u001b[2J\\u202e"}'), NOW, body=False)
+    line = format_received(
+        received(b'{"senderID":"a\\n04:05:07  forged\\u001b[2J\\u202e"}'), NOW, body=False
+    )
     assert "\n" not in line and "\x1b" not in line and "\u202e" not in line
     assert printable_body(b"a\r\nb\tc\x1b[0m\xff") == "a\nb\tc\ufffd[0m\ufffd"
     assert printable("a\ud800\tb") == "a? b"
 
 
-def test_a_client_that_gets_nothing_for_ten_minutes_subscribes_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_client_that_gets_nothing_for_ten_minutes_subscribes_again(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(module, "QUIET_SECONDS", 0.01)
     inboxes = Inboxes(None, None, Client("fr.health.a"))  # type: ignore[arg-type]  # it is asked before it is open
     with pytest.raises(BrokerRefusal) as refusal:

@@ -19,7 +19,9 @@ class Clock:
         return self.now
 
 
-def test_a_client_reconnects_indefinitely_after_a_lost_connection_and_reports_each_attempt() -> None:
+def test_a_client_reconnects_indefinitely_after_a_lost_connection_and_reports_each_attempt() -> (
+    None
+):
     said: list[str] = []
     clock = Clock()
     retries = Retries(said.append, for_ever=True, clock=clock)
@@ -35,8 +37,11 @@ def test_a_client_reconnects_indefinitely_after_a_lost_connection_and_reports_ea
 
 
 @pytest.mark.parametrize(("for_ever", "worked"), ((True, False), (False, False), (False, True)))
-def test_a_client_that_never_connected_gives_up_after_the_retry_period(for_ever: bool, worked: bool) -> None:
-    """The first connection may meet a balancer that is being replaced; the last try is when the time is up."""
+def test_a_client_that_never_connected_gives_up_after_the_retry_period(
+    for_ever: bool, worked: bool
+) -> None:
+    """The first connection may meet a balancer that is being replaced; the last try is when the
+    time is up."""
     said: list[str] = []
     clock = Clock()
     retries = Retries(said.append, for_ever, clock=clock)
@@ -49,9 +54,13 @@ def test_a_client_that_never_connected_gives_up_after_the_retry_period(for_ever:
         retries.pause_after(LOST)
 
 
-@pytest.mark.parametrize("error", [*(BrokerRefusal("no", code) for code in (312, 403, 404, 530)), ClientError("no")])
+@pytest.mark.parametrize(
+    "error", [*(BrokerRefusal("no", code) for code in (312, 403, 404, 530)), ClientError("no")]
+)
 @pytest.mark.parametrize("worked", (False, True))
-def test_a_permanent_broker_refusal_stops_reconnecting_at_once(error: ClientError, worked: bool) -> None:
+def test_a_permanent_broker_refusal_stops_reconnecting_at_once(
+    error: ClientError, worked: bool
+) -> None:
     retries = Retries(lambda _: None)
     if worked:
         retries.connected()
@@ -84,7 +93,9 @@ def test_retries_of_a_setup_step_stop_at_the_deadline() -> None:
         raise LOST
 
     async def tried() -> None:
-        await Retries(lambda _: None, for_ever=True).run(work, asyncio.get_running_loop().time() + 0.05)
+        await Retries(lambda _: None, for_ever=True).run(
+            work, asyncio.get_running_loop().time() + 0.05
+        )
 
     with pytest.raises(BrokerRefusal, match="lost"):
         asyncio.run(asyncio.wait_for(tried(), 5.0))

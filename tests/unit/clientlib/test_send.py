@@ -21,7 +21,9 @@ from tests.unit.admin.topology.support import version
 
 @pytest.mark.parametrize("naming", Naming)
 @pytest.mark.parametrize("kind", ["message", "ack", "info"])
-def test_send_uses_the_routing_key_for_the_naming_scheme_of_the_client(naming: Naming, kind: str) -> None:
+def test_send_uses_the_routing_key_for_the_naming_scheme_of_the_client(
+    naming: Naming, kind: str
+) -> None:
     client = Client("fr.health.a", naming=naming)
     key = publish_key(client, kind)
     assert key in client.publish_keys
@@ -68,7 +70,9 @@ class Broker:
             raise self.closed.pop(0)
         yield SimpleNamespace(channel=channel)
 
-    async def publish(self, _channel: object, _login: object, client: Client, kind: str, body: bytes) -> Sent:
+    async def publish(
+        self, _channel: object, _login: object, client: Client, kind: str, body: bytes
+    ) -> Sent:
         self.bodies.append(body)
         if self.answers:
             raise self.answers.pop(0)
@@ -89,14 +93,18 @@ def sent_to(broker: Broker, folder: Path, monkeypatch: pytest.MonkeyPatch, said:
     return asyncio.run(send(config, "fr.health.a", sample_case(), say=said.append))
 
 
-def test_send_republishes_an_unconfirmed_message_unchanged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_send_republishes_an_unconfirmed_message_unchanged(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     broker, said = Broker(BrokerRefusal("lost"), BrokerRefusal("lost")), list[str]()
     assert sent_to(broker, tmp_path, monkeypatch, said).distribution_id == "id"
     assert broker.bodies == [sample_case()] * 3
     assert [text.partition(";")[0] for text in said] == ["lost", "connected again"] * 2
 
 
-def test_send_retries_a_failed_first_connection(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_send_retries_a_failed_first_connection(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """It may meet a balancer that is being started again."""
     broker, said = Broker(closed=(BrokerRefusal("refused"), BrokerRefusal("reset"))), list[str]()
     assert sent_to(broker, tmp_path, monkeypatch, said).distribution_id == "id"

@@ -22,9 +22,12 @@ def found(log: LogTail, identifier: str, seconds: float = 0.2) -> str:
 
 def line(identifier: str, event: str = "received", queue: str = "dispatch.a") -> str:
     line = {
-        "@timestamp": "2026-01-01T00:00:00Z", "event.action": event, "hubex.distribution_id": identifier,
-        "hubex.queue": queue, "other": 1,
-    }  # fmt: skip
+        "@timestamp": "2026-01-01T00:00:00Z",
+        "event.action": event,
+        "hubex.distribution_id": identifier,
+        "hubex.queue": queue,
+        "other": 1,
+    }
     return json.dumps(line) + "\n"
 
 

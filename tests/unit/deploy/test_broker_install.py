@@ -1,4 +1,5 @@
-"""Which RabbitMQ local brokers run, and how it gets into the cache. A function stands in for each registry."""
+"""Which RabbitMQ local brokers run, and how it gets into the cache. A function stands in for each
+registry."""
 
 import asyncio
 import re
@@ -8,7 +9,13 @@ from pathlib import Path
 import pytest
 
 from deploy.local import BrokerNotFound, broker_command, broker_install
-from deploy.local.broker_command import LOCK, find_broker, pinned_folder, pinned_packages, pinned_version
+from deploy.local.broker_command import (
+    LOCK,
+    find_broker,
+    pinned_folder,
+    pinned_packages,
+    pinned_version,
+)
 
 pytestmark = pytest.mark.usefixtures("registry")
 
@@ -25,7 +32,8 @@ def lay_out(tools: Path, version: str) -> Path:
 
 
 class Registry:
-    """conda-forge. `error` is raised when the files are there and the installation is not finished."""
+    """conda-forge. `error` is raised when the files are there and the installation is not
+    finished."""
 
     def __init__(self) -> None:
         self.downloads = 0
@@ -67,7 +75,10 @@ def test_concurrent_first_runs_download_the_pinned_rabbitmq_once_and_prefer_it(
 ) -> None:
     lay_out(tmp_path / "machine/sbin", "3.10.8")
     with ThreadPoolExecutor() as pool:
-        assert [run.result() for run in [pool.submit(broker_install.main) for _ in range(2)]] == [0, 0]
+        assert [run.result() for run in [pool.submit(broker_install.main) for _ in range(2)]] == [
+            0,
+            0,
+        ]
     assert (registry.downloads, find_broker().version()) == (1, PINNED)
 
 
@@ -80,7 +91,9 @@ def test_an_interrupted_rabbitmq_installation_is_not_used_and_is_redone(registry
     assert (broker_install.main(), find_broker().version()) == (0, PINNED)
 
 
-@pytest.mark.parametrize("slow_seconds, downloads", [(0, 1), (600, 2)], ids=["slow failure", "quick failure"])
+@pytest.mark.parametrize(
+    "slow_seconds, downloads", [(0, 1), (600, 2)], ids=["slow failure", "quick failure"]
+)
 def test_a_failed_rabbitmq_download_falls_back_to_the_system_rabbitmq(
     registry: Registry,
     tmp_path: Path,
@@ -104,7 +117,9 @@ def test_rabbitmq_is_installed_from_apt_on_a_platform_without_a_pinned_build(
     registry: Registry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("platform.machine", lambda: "aarch64")
-    monkeypatch.setattr(broker_install, "_unpack_apt", lambda to, _: lay_out(to / "usr/lib/rabbitmq/bin", "3.10.8"))
+    monkeypatch.setattr(
+        broker_install, "_unpack_apt", lambda to, _: lay_out(to / "usr/lib/rabbitmq/bin", "3.10.8")
+    )
     assert (broker_install.main(), find_broker().version(), registry.downloads) == (0, "3.10.8", 0)
 
 
@@ -124,7 +139,10 @@ def test_a_failed_rabbitmq_installation_says_why_and_is_retried_next_time(
     "variable, command",
     [
         ("/opt/rabbitmq/sbin", ["/opt/rabbitmq/sbin/rabbitmqctl"]),
-        ("chroot /srv/r4 '/opt/rabbit mq/sbin/'", ["chroot", "/srv/r4", "/opt/rabbit mq/sbin/rabbitmqctl"]),
+        (
+            "chroot /srv/r4 '/opt/rabbit mq/sbin/'",
+            ["chroot", "/srv/r4", "/opt/rabbit mq/sbin/rabbitmqctl"],
+        ),
         ("chroot /srv/none", ["chroot", "/srv/none", "/usr/lib/rabbitmq/bin/rabbitmqctl"]),
     ],
 )
@@ -146,7 +164,9 @@ def test_a_command_prefix_in_the_environment_wraps_the_pinned_rabbitmq_and_its_e
     assert path.startswith(f"PATH={pinned_folder()}/lib/erlang/bin:")
 
 
-def test_a_configured_rabbitmq_folder_without_rabbitmq_raises_an_error(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_configured_rabbitmq_folder_without_rabbitmq_raises_an_error(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setenv("HUBEX_RABBITMQ", "/nowhere/sbin")
     with pytest.raises(BrokerNotFound, match="no RabbitMQ in /nowhere/sbin"):
         find_broker().version()

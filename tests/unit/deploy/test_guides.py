@@ -13,23 +13,38 @@ import yaml
 from cli.app import assemble
 
 ROOT = Path(__file__).parents[3]
-PAGES = sorted([ROOT / "README.md", *(ROOT / "docs").rglob("*.md"), *(ROOT / "deploy").glob("*.md")])
-TOP_FOLDERS = "|".join(each.name for each in ROOT.iterdir() if each.is_dir() and each.name[0].isalpha())
+PAGES = sorted(
+    [ROOT / "README.md", *(ROOT / "docs").rglob("*.md"), *(ROOT / "deploy").glob("*.md")]
+)
+TOP_FOLDERS = "|".join(
+    each.name for each in ROOT.iterdir() if each.is_dir() and each.name[0].isalpha()
+)
 PATH = re.compile(rf"(?<![\w/.~$:*-])(?:{TOP_FOLDERS})/[\w./*-]*[\w*]")
-MADE_BY_THE_READER = ("deploy/kubernetes/site", "deploy/kubernetes/components/pilot/made", "bench/results")
+MADE_BY_THE_READER = (
+    "deploy/kubernetes/site",
+    "deploy/kubernetes/components/pilot/made",
+    "bench/results",
+)
 COMMAND = re.compile(r"(?:^|[ (;'\"]|\./)hubex ([a-z][^|;&#>`\n]*)", re.M)
 
 
 def code_in(text: str) -> Iterator[str]:
     """Yield the blocks of commands, and all that stands between backticks."""
-    yield from (block.replace("\\\n", " ") for block in re.findall(r"(?ms)^ *```(?:sh|console)\n(.*?)^ *```$", text))
+    yield from (
+        block.replace("\\\n", " ")
+        for block in re.findall(r"(?ms)^ *```(?:sh|console)\n(.*?)^ *```$", text)
+    )
     prose = re.sub(r"(?ms)^ *```.*?^ *```$", "", text)
     yield from (" ".join(span.split()) for span in re.findall(r"`([^`]+)`", prose))
 
 
 def missing_paths(text: str) -> list[str]:
     named = (path for code in code_in(text) for path in PATH.findall(code))
-    return [path for path in named if not path.startswith(MADE_BY_THE_READER) and not list(ROOT.glob(path))]
+    return [
+        path
+        for path in named
+        if not path.startswith(MADE_BY_THE_READER) and not list(ROOT.glob(path))
+    ]
 
 
 @cache
@@ -47,8 +62,12 @@ def unknown_words(text: str) -> list[str]:
         if command is None:
             unknown.append(line)
         elif not command.context_settings.get("ignore_unknown_options"):
-            known = {name for each in command.params for name in (*each.opts, *each.secondary_opts)} | {"--help"}
-            unknown += [line for option in re.findall(r"(?<!\S)--[a-z-]+", line) if option not in known]
+            known = {
+                name for each in command.params for name in (*each.opts, *each.secondary_opts)
+            } | {"--help"}
+            unknown += [
+                line for option in re.findall(r"(?<!\S)--[a-z-]+", line) if option not in known
+            ]
     return unknown
 
 
@@ -60,7 +79,10 @@ def test_a_document_names_only_paths_commands_and_options_that_exist(page: Path)
 
 
 def test_the_search_finds_a_moved_file_an_unknown_command_and_an_unknown_option() -> None:
-    text = "```sh\npip install -r deploy/ansible/gone.lock\nhubex pki gone\n```\nRun `hubex health --gone`."
+    text = (
+        "```sh\npip install -r deploy/ansible/gone.lock\nhubex pki gone\n```\nRun `hubex "
+        "health --gone`."
+    )
     assert missing_paths(text) == ["deploy/ansible/gone.lock"]
     assert unknown_words(text) == ["pki gone", "health --gone"]
 
@@ -71,10 +93,17 @@ def test_the_guides_name_only_settings_that_the_playbook_has() -> None:
     known |= set(re.findall(r"hubex_\w+", (ansible / "inventory.yml").read_text()))
     guides = "".join(page.read_text() for page in (ROOT / "docs" / "how-to").glob("*.md"))
     named = set(re.findall(r"\bhubex_[a-z_]+", guides))
-    metrics = set(re.findall(r"hubex_\w+", (ROOT / "router" / "observe" / "catalogue.py").read_text()))
+    metrics = set(
+        re.findall(r"hubex_\w+", (ROOT / "router" / "observe" / "catalogue.py").read_text())
+    )
     assert named - known - metrics == set()
 
 
 def test_the_guide_adds_its_first_client_to_a_vhost_that_a_new_hub_has() -> None:
-    found = re.search(r"hubex clients add \S+ --vhost (\S+)", (ROOT / "docs/how-to/add-a-client.md").read_text())
-    assert found and f'name = "{found[1]}"' in (ROOT / "deploy/kubernetes/example/clients.toml").read_text()
+    found = re.search(
+        r"hubex clients add \S+ --vhost (\S+)", (ROOT / "docs/how-to/add-a-client.md").read_text()
+    )
+    assert (
+        found
+        and f'name = "{found[1]}"' in (ROOT / "deploy/kubernetes/example/clients.toml").read_text()
+    )

@@ -1,5 +1,6 @@
-"""Quick checks of deploy/kubernetes and deploy/compose.yaml, above all of what tests/deployed cannot show: limits,
-network policies, and the components whose programs it lacks."""
+"""Quick checks of deploy/kubernetes and deploy/compose.yaml, above all of what tests/deployed
+cannot show: limits, network policies, and the components whose programs it lacks.
+"""
 
 import re
 import tomllib
@@ -20,7 +21,11 @@ from tests.support.network_policies import may_reach
 from tests.unit.deploy.monitoring.deployed import PROMETHEUS, load
 
 pytestmark = pytest.mark.covers(
-    "deploy/kubernetes", "deploy/compose.yaml", "deploy/rabbitmq", "deploy/prometheus", "router/settings"
+    "deploy/kubernetes",
+    "deploy/compose.yaml",
+    "deploy/rabbitmq",
+    "deploy/prometheus",
+    "router/settings",
 )
 
 VERSION: Final = tomllib.loads((DEPLOY.parent / "pyproject.toml").read_text())["project"]["version"]
@@ -29,7 +34,9 @@ EXAMPLE: Final = DEPLOY / "kubernetes" / "example"
 OPTIONAL: Final = ("revocation-lists", "prometheus-operator", "grafana")
 COMPONENTS: Final = ("broker", "monitoring", "logs", "pages", *OPTIONAL)
 NAME: Final = "app.kubernetes.io/name"
-JOBS: Final = [job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"] if "dns_sd_configs" in job]
+JOBS: Final = [
+    job for job in load(PROMETHEUS / "prometheus.yml")["scrape_configs"] if "dns_sd_configs" in job
+]
 
 
 @pytest.fixture(scope="module")
@@ -48,7 +55,9 @@ def configuration(container: Object) -> Config:
 
 
 def ports(site: Cluster, pod: str) -> dict[str, int]:
-    listed = (port for name, each in site.containers() if name == pod for port in each.get("ports", ()))
+    listed = (
+        port for name, each in site.containers() if name == pod for port in each.get("ports", ())
+    )
     return {port["name"]: port["containerPort"] for port in listed}
 
 
@@ -67,7 +76,10 @@ def test_each_kustomize_component_builds_on_its_own(component: str, tmp_path: Pa
 
 def test_kubernetes_and_compose_pin_the_same_image_versions(site: Cluster) -> None:
     versions: dict[str, set[str]] = {}
-    for each in (*dict(load(DEPLOY / "compose.yaml")["services"]).values(), *(e for _, e in site.containers())):
+    for each in (
+        *dict(load(DEPLOY / "compose.yaml")["services"]).values(),
+        *(e for _, e in site.containers()),
+    ):
         program, _, version = each["image"].rpartition("/")[2].partition(":")
         versions.setdefault(program, set()).add(version)
     assert versions["hubex"] == {VERSION} and min(versions["rabbitmq"]).startswith("4.3.")
@@ -76,7 +88,11 @@ def test_kubernetes_and_compose_pin_the_same_image_versions(site: Cluster) -> No
 
 
 def test_broker_peer_discovery_on_kubernetes_retries_without_limit(site: Cluster) -> None:
-    (nodes,) = (each["data"]["nodes.conf"] for each in site.all("ConfigMap") if "nodes.conf" in each.get("data", ()))
+    (nodes,) = (
+        each["data"]["nodes.conf"]
+        for each in site.all("ConfigMap")
+        if "nodes.conf" in each.get("data", ())
+    )
     assert "cluster_formation.discovery_retry_limit = unlimited" in nodes.splitlines()
 
 
@@ -87,7 +103,9 @@ def test_router_containers_mount_only_their_own_secrets(site: Cluster) -> None:
     assert files == {"tls/ca.pem", "tls/hubex-router.pem", "monitor.password"}
     services = load(DEPLOY / "compose.yaml")["services"]
     assert services["router"]["volumes"] == ["router:/etc/hubex:ro", "packs:/packs:ro"]
-    (copied,) = re.findall(r"cp (?:--parents )?(.*) /srv/router\n", services["certificates"]["entrypoint"][-1])
+    (copied,) = re.findall(
+        r"cp (?:--parents )?(.*) /srv/router\n", services["certificates"]["entrypoint"][-1]
+    )
     assert set(copied.split()) == files
 
 
@@ -97,16 +115,32 @@ def secrets_of(pod: Object) -> Iterator[str]:
         sources = volume["projected"]["sources"] if "projected" in volume else [volume]
         for secret in (source["secret"] for source in sources if "secret" in source):
             name = secret.get("name") or secret["secretName"]
-            yield from (item["key"] for item in secret["items"]) if name == "hubex-passwords" else [name]
+            yield from (
+                (item["key"] for item in secret["items"]) if name == "hubex-passwords" else [name]
+            )
 
 
 def test_the_internet_facing_pod_has_no_administrator_secret_or_volume(site: Cluster) -> None:
     selector = site.get("Service", "test-interface")["spec"]["selector"]
-    (pod,) = (each["spec"] for _, each in site.pods() if selector.items() <= each["metadata"]["labels"].items())
-    assert set(secrets_of(pod)) == {"hubex-watch", "monitor", "watch-token", "test-clients", "hubex-login"}
+    (pod,) = (
+        each["spec"]
+        for _, each in site.pods()
+        if selector.items() <= each["metadata"]["labels"].items()
+    )
+    assert set(secrets_of(pod)) == {
+        "hubex-watch",
+        "monitor",
+        "watch-token",
+        "test-clients",
+        "hubex-login",
+    }
     assert not pod["automountServiceAccountToken"] and not re.search("secret(Key)?Ref", str(pod))
     assert [each["spec"] for _, each in site.pods() if "claimName" in str(each)] == [pod]
-    holders = {name for name, each in site.pods() if {"admin", "hubex-admin"} & set(secrets_of(each["spec"]))}
+    holders = {
+        name
+        for name, each in site.pods()
+        if {"admin", "hubex-admin"} & set(secrets_of(each["spec"]))
+    }
     assert holders == {"administration", "broker"} and not ports(site, "administration")
 
 
@@ -121,30 +155,44 @@ def test_each_deployment_has_one_container_and_is_evicted_from_a_dead_node_withi
 
 def test_no_container_runs_as_root(site: Cluster) -> None:
     jobs = (each["spec"]["jobTemplate"]["spec"]["template"] for each in site.all("CronJob"))
-    assert all(each["spec"]["securityContext"]["runAsNonRoot"] for each in (*dict(site.pods()).values(), *jobs))
+    assert all(
+        each["spec"]["securityContext"]["runAsNonRoot"]
+        for each in (*dict(site.pods()).values(), *jobs)
+    )
     assert not any("runAsNonRoot" in each["securityContext"] for _, each in site.containers())
     services = load(DEPLOY / "compose.yaml")["services"]
     users = {name: each["user"] for name, each in services.items() if "user" in each}
     assert users == {"broker": "999:999"}, "of the images, only RabbitMQ's would start as root"
 
 
-def test_router_pods_have_enough_memory_and_termination_grace_for_their_configuration(site: Cluster) -> None:
+def test_router_pods_have_enough_memory_and_termination_grace_for_their_configuration(
+    site: Cluster,
+) -> None:
     pod = dict(site.pods())["router"]["spec"]
     (router,) = pod["containers"]
     config, directory = configuration(router), read_directory_file(EXAMPLE / "clients.toml").content
-    workers, in_hand = config.workers.count, config.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES
+    workers, in_hand = (
+        config.workers.count,
+        config.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES,
+    )
     limit_bytes = int(router["resources"]["limits"]["memory"].removesuffix("Mi")) * 2**20
     assert workers and needed_bytes(workers, len(directory.vhosts), in_hand) <= limit_bytes
     assert pod["terminationGracePeriodSeconds"] > config.workers.drain_seconds + 5
     scaler = site.get("HorizontalPodAutoscaler", "router")["spec"]
     assert 2 <= scaler["minReplicas"] < scaler["maxReplicas"]
-    assert scaler["behavior"]["scaleDown"]["selectPolicy"] == "Disabled", "each router that it removed would page"
+    assert scaler["behavior"]["scaleDown"]["selectPolicy"] == "Disabled", (
+        "each router that it removed would page"
+    )
 
 
 def asked(site: Cluster) -> Iterator[tuple[str, str | None, int | None]]:
     """Yield the pod, host and port of all that the configurations name."""
     for pod, container in site.containers():
-        urls = [value for name, value in environment(container).items() if name.startswith("ELASTICSEARCH_")]
+        urls = [
+            value
+            for name, value in environment(container).items()
+            if name.startswith("ELASTICSEARCH_")
+        ]
         if "/hubex:" in container["image"]:
             config = configuration(container)
             urls += [config.management.url, *[config.elasticsearch.url] * (pod == "router")]
@@ -165,14 +213,26 @@ def test_services_and_network_policies_allow_exactly_the_needed_connections(site
     for pod, host, port in questions:
         assert host and port
         service = site.get("Service", host)["spec"]
-        (name,) = (name for name, labels in pods.items() if service["selector"].items() <= labels.items())
-        assert port in ports(site, name).values() and port in {each["port"] for each in service["ports"]}, host
+        (name,) = (
+            name for name, labels in pods.items() if service["selector"].items() <= labels.items()
+        )
+        assert port in ports(site, name).values() and port in {
+            each["port"] for each in service["ports"]
+        }, host
         assert may_reach(site, pods[pod], pods[name], port), (pod, host, port)
-        assert port == 5671 or not may_reach(site, {NAME: "stranger"}, pods[name], port), (host, port)
-    assert all(may_reach(site, pods["broker"], pods["broker"], port) for port in (4369, 6000, 6500, 25672, 35682))
+        assert port == 5671 or not may_reach(site, {NAME: "stranger"}, pods[name], port), (
+            host,
+            port,
+        )
+    assert all(
+        may_reach(site, pods["broker"], pods["broker"], port)
+        for port in (4369, 6000, 6500, 25672, 35682)
+    )
     for port in (5671, 15671, 15690):
         assert may_reach(site, pods["balancer"], pods["broker"], port)
-        assert not may_reach(site, {NAME: "stranger"}, pods["broker"], port), "nobody passes by the balancer"
+        assert not may_reach(site, {NAME: "stranger"}, pods["broker"], port), (
+            "nobody passes by the balancer"
+        )
 
 
 def test_every_ingress_uses_tls_and_leads_to_a_service_with_a_login(site: Cluster) -> None:
@@ -181,11 +241,15 @@ def test_every_ingress_uses_tls_and_leads_to_a_service_with_a_login(site: Cluste
         (path,) = rule["http"]["paths"]
         service = path["backend"]["service"]
         named = {port["name"] for port in site.get("Service", service["name"])["spec"]["ports"]}
-        assert service["port"]["name"] in named and ingress["spec"]["tls"][0]["hosts"] == [rule["host"]]
+        assert service["port"]["name"] in named and ingress["spec"]["tls"][0]["hosts"] == [
+            rule["host"]
+        ]
         assert service["name"] == "test-interface", "it has a login of its own"
 
 
-def test_the_pod_monitors_scrape_the_same_targets_as_the_prometheus_configuration(site: Cluster) -> None:
+def test_the_pod_monitors_scrape_the_same_targets_as_the_prometheus_configuration(
+    site: Cluster,
+) -> None:
     monitored = {
         each["relabelings"][0]["replacement"]: (
             ports(site, monitor["spec"]["selector"]["matchLabels"][NAME])[each["port"]],
@@ -196,16 +260,27 @@ def test_the_pod_monitors_scrape_the_same_targets_as_the_prometheus_configuratio
         for each in monitor["spec"]["podMetricsEndpoints"]
     }
     assert monitored == {
-        job["job_name"]: (job["dns_sd_configs"][0]["port"], job.get("metrics_path"), job.get("params")) for job in JOBS
+        job["job_name"]: (
+            job["dns_sd_configs"][0]["port"],
+            job.get("metrics_path"),
+            job.get("params"),
+        )
+        for job in JOBS
     }
 
 
 def test_the_kubernetes_rules_and_dashboards_match_the_shipped_files(site: Cluster) -> None:
-    for file in {PROMETHEUS / "recording.yml", *PROMETHEUS.glob("alerts/*")} - {PROMETHEUS / "alerts/monitoring.yml"}:
+    for file in {PROMETHEUS / "recording.yml", *PROMETHEUS.glob("alerts/*")} - {
+        PROMETHEUS / "alerts/monitoring.yml"
+    }:
         wanted = load(file)
-        for rule in (rule for group in wanted["groups"] for rule in group["rules"] if "alert" in rule):
+        for rule in (
+            rule for group in wanted["groups"] for rule in group["rules"] if "alert" in rule
+        ):
             told = rule["annotations"]
-            told["runbook_url"] = told["runbook_url"].replace("{{ $externalLabels.runbooks }}", RUNBOOKS)
+            told["runbook_url"] = told["runbook_url"].replace(
+                "{{ $externalLabels.runbooks }}", RUNBOOKS
+            )
         assert site.get("PrometheusRule", f"hubex-{file.stem}")["spec"] == wanted
     dashboards = {file.name: file.read_text() for file in (DEPLOY / "grafana").glob("*.json")}
     assert site.get("ConfigMap", "hubex-dashboards")["data"] == dashboards

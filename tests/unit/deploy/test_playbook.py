@@ -1,4 +1,5 @@
-"""What can be said of deploy/ansible without running it. tests/deployed/test_playbook.py runs it."""
+"""What can be said of deploy/ansible without running it. tests/deployed/test_playbook.py runs
+it."""
 
 import json
 import re
@@ -23,7 +24,9 @@ LAYOUT = yaml.safe_load((ROLE / "vars" / "main.yml").read_text())
 
 
 def tasks() -> Iterator[dict[str, Any]]:
-    to_visit = [task for file in (ROLE / "tasks").iterdir() for task in yaml.safe_load(file.read_text())]
+    to_visit = [
+        task for file in (ROLE / "tasks").iterdir() for task in yaml.safe_load(file.read_text())
+    ]
     for task in to_visit:
         if "block" in task:
             to_visit += task["block"]
@@ -32,12 +35,16 @@ def tasks() -> Iterator[dict[str, Any]]:
 
 
 def test_every_playbook_task_uses_a_builtin_ansible_module() -> None:
-    assert [task for task in tasks() if not any(key.startswith("ansible.builtin.") for key in task)] == []
+    assert [
+        task for task in tasks() if not any(key.startswith("ansible.builtin.") for key in task)
+    ] == []
 
 
 def test_each_shipped_file_that_the_playbook_names_exists() -> None:
     """Ansible passes over a pattern that finds nothing."""
-    assert [pattern for pattern in LAYOUT["shipped_folders"] if not list(DEPLOY.glob(pattern))] == []
+    assert [
+        pattern for pattern in LAYOUT["shipped_folders"] if not list(DEPLOY.glob(pattern))
+    ] == []
 
 
 def test_the_playbook_writes_only_keys_that_the_hub_knows() -> None:
@@ -46,16 +53,26 @@ def test_the_playbook_writes_only_keys_that_the_hub_knows() -> None:
 
 
 def test_the_playbook_sets_each_variable_that_the_balancer_reads() -> None:
-    read = set(re.findall(r"\$\{(HUBEX_[A-Z_]+)\}", (DEPLOY / "haproxy" / "haproxy.cfg").read_text()))
+    read = set(
+        re.findall(r"\$\{(HUBEX_[A-Z_]+)\}", (DEPLOY / "haproxy" / "haproxy.cfg").read_text())
+    )
     assert read == set(re.findall(r"(?m)^(\w+)=", (ROLE / "templates" / "haproxy.j2").read_text()))
 
 
-# ---- the checks before any change -----------------------------------------------------------------
+# ---- the checks before any change ----------------------------------------------------------------
 
 
 def listening(*ranges: str) -> dict[str, list[int]]:
     """Run the listener for one peer and the even ports, and return what it prints."""
-    command = [sys.executable, ROLE / "files" / "check_network.py", "listen", "127.0.0.1", "1", "0", *ranges]
+    command = [
+        sys.executable,
+        ROLE / "files" / "check_network.py",
+        "listen",
+        "127.0.0.1",
+        "1",
+        "0",
+        *ranges,
+    ]
     ports: dict[str, list[int]] = json.loads(subprocess.check_output(command, timeout=20))
     return ports
 
@@ -77,17 +94,27 @@ def test_the_network_check_names_a_clock_that_differs(monkeypatch: pytest.Monkey
 
 def test_the_playbook_checks_each_port_that_the_guide_opens_between_the_machines() -> None:
     guide = (DEPLOY.parent / "docs" / "how-to" / "install-on-machines.md").read_text()
-    opened = set(re.findall(r"\d{4,5}(?:-\d+)?", guide.partition("to clients.")[2].partition("The playbook")[0]))
-    assert opened == {*re.findall(r"\d{4,5}(?:-\d+)?", LAYOUT["ports_between_machines"]), str(LAYOUT["node_port"])}
+    opened = set(
+        re.findall(
+            r"\d{4,5}(?:-\d+)?", guide.partition("to clients.")[2].partition("The playbook")[0]
+        )
+    )
+    assert opened == {
+        *re.findall(r"\d{4,5}(?:-\d+)?", LAYOUT["ports_between_machines"]),
+        str(LAYOUT["node_port"]),
+    }
 
 
 def test_the_names_of_the_machines_go_into_the_templates_of_cloud_init_too() -> None:
     (naming,) = (task for task in tasks() if "ansible.builtin.blockinfile" in task)
     (finding,) = (task for task in tasks() if task.get("register") == "host_templates")
-    assert "host_templates" in naming["loop"] and "/etc/cloud/templates/hosts." in finding["ansible.builtin.shell"]
+    assert (
+        "host_templates" in naming["loop"]
+        and "/etc/cloud/templates/hosts." in finding["ansible.builtin.shell"]
+    )
 
 
-# ---- monitoring -----------------------------------------------------------------------------------
+# ---- monitoring ----------------------------------------------------------------------------------
 
 ADDRESSES = {"mq1": "10.0.0.11", "mq2": "10.0.0.12", "mq3": "fd00::13"}
 
@@ -107,7 +134,9 @@ def test_each_prometheus_scrapes_every_machine_and_alerts_every_alertmanager() -
 
 def test_the_alertmanager_has_each_shipped_receiver_and_only_the_sites_addresses() -> None:
     shipped = (DEPLOY / "alertmanager" / "alertmanager.yml").read_text()
-    config = monitoring.alertmanager_config(shipped, "", "team@example.org", {"smtp_smarthost": "mail:587"}, "")
+    config = monitoring.alertmanager_config(
+        shipped, "", "team@example.org", {"smtp_smarthost": "mail:587"}, ""
+    )
     names = [
         {each["name"] for each in receivers}
         for receivers in (config["receivers"], yaml.safe_load(shipped)["receivers"])

@@ -54,7 +54,11 @@ def test_a_failed_node_drain_is_retried_a_limited_number_of_times(
 
     monkeypatch.setattr(Node, "wait_serving", lambda *_: True)
     monkeypatch.setattr(Node, "tool", tool)
-    with pytest.raises(LocalClusterError, match="noproc") if failures == maintenance.DRAIN_TRIES else nullcontext():
+    with (
+        pytest.raises(LocalClusterError, match="noproc")
+        if failures == maintenance.DRAIN_TRIES
+        else nullcontext()
+    ):
         maintenance.drain(node, [node])
     assert asked[1:] == ["drain"] * min(failures + 1, maintenance.DRAIN_TRIES)
 
@@ -79,7 +83,9 @@ def test_generated_toml_settings_are_parsed_back_unchanged() -> None:
 def test_the_local_cluster_does_not_signal_a_process_with_another_tag_or_start_time() -> None:
     tag = f"test of {os.getpid()}"
     with subprocess.Popen(
-        [sys.executable, "-c", "input()"], stdin=subprocess.PIPE, env={processes.TAG: tag, processes.ROLE: "r"}
+        [sys.executable, "-c", "input()"],
+        stdin=subprocess.PIPE,
+        env={processes.TAG: tag, processes.ROLE: "r"},
     ) as child:
         (found,) = processes.find(tag)
         assert (found.pid, found.role) == (child.pid, "r")
@@ -104,7 +110,9 @@ def test_a_spawned_process_is_found_even_if_its_environment_is_briefly_unreadabl
     assert processes.wait_gone([found], tag, 10)
 
 
-@pytest.mark.parametrize("shape", [Shape(), Shape(3, lb=True), Shape(3, netns=True), Shape(3, netns=True, tls=True)])
+@pytest.mark.parametrize(
+    "shape", [Shape(), Shape(3, lb=True), Shape(3, netns=True), Shape(3, netns=True, tls=True)]
+)
 def test_the_generated_configuration_opts_into_plaintext_only_for_namespaces_without_tls(
     shape: Shape, tmp_path: Path
 ) -> None:
@@ -112,7 +120,9 @@ def test_the_generated_configuration_opts_into_plaintext_only_for_namespaces_wit
     if cluster.certificates:
         cluster.certificates.make({})
     config = load_config(cluster.write_config(tmp_path / "hubex.toml"), {})
-    assert config.broker.plain_amqp is config.management.plain_http is (shape.netns and not shape.tls)
+    assert (
+        config.broker.plain_amqp is config.management.plain_http is (shape.netns and not shape.tls)
+    )
 
 
 def test_local_nodes_get_the_requested_addresses() -> None:

@@ -1,9 +1,11 @@
-"""Inputs guided by coverage (atheris on libFuzzer) through the frame reader, decoders and decision, for `test_guided`.
+"""Inputs guided by coverage (atheris on libFuzzer) through the frame reader, decoders and decision,
+for `test_guided`.
 
     python -m tests.unit.fuzz.guided CORPUS [libFuzzer's options]
 
-The first byte of an input says what it is: frames of a broker, or a body in JSON or XML with its properties before it.
-What is raised, and what costs more than its share, ends the run: libFuzzer writes the input into a file and says which.
+The first byte of an input says what it is: frames of a broker, or a body in JSON or XML with its
+properties before it. What is raised, and what costs more than its share, ends the run: libFuzzer
+writes the input into a file and says which.
 """
 
 import sys

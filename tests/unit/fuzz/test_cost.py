@@ -1,4 +1,5 @@
-"""Bodies made to cost get their verdict, and none stalls the worker. `-rP` shows the costliest ones."""
+"""Bodies made to cost get their verdict, and none stalls the worker. `-rP` shows the costliest
+ones."""
 
 import gc
 import time
@@ -54,7 +55,9 @@ def decided(bomb: Bomb, sender: Client) -> tuple[Decision, float]:
 
 
 @pytest.mark.parametrize(
-    ("values", "recipient"), ((0, SAMU2), (MAX_VALUES, XML)), ids=("dense", "as many values as may be, to XML")
+    ("values", "recipient"),
+    ((0, SAMU2), (MAX_VALUES, XML)),
+    ids=("dense", "as many values as may be, to XML"),
 )
 def test_no_json_or_xml_bomb_stalls_the_worker(values: int, recipient: Client) -> None:
     costs: list[tuple[float, str]] = []
@@ -68,7 +71,9 @@ def test_no_json_or_xml_bomb_stalls_the_worker(values: int, recipient: Client) -
         code = int(decision.code) if isinstance(decision, Refuse) else TAKEN
         wanted = {300} if crowded else {bomb.code}
         # What XML cannot carry, or makes too large.
-        converted = {600} if bomb.code == TAKEN and recipient is XML or "carriage" in bomb.name else set()
+        converted = (
+            {600} if bomb.code == TAKEN and recipient is XML or "carriage" in bomb.name else set()
+        )
         if code not in wanted | converted or (
             crowded and isinstance(decision, Refuse) and str(MAX_VALUES) not in decision.cause
         ):
@@ -80,7 +85,12 @@ def test_no_json_or_xml_bomb_stalls_the_worker(values: int, recipient: Client) -
 
 
 def test_a_refusal_with_many_errors_lists_the_first_ones_and_stays_short() -> None:
-    named = {"alerts without anything", "numbers for texts", "right classes, each with an attribute", "unknown fields"}
+    named = {
+        "alerts without anything",
+        "numbers for texts",
+        "right classes, each with an attribute",
+        "unknown fields",
+    }
     for bomb in bombs(SAMU.id, SAMU2.id, pack(), Room(MAX_BYTES // 8, MAX_VALUES)):
         if bomb.name in named:
             named.remove(bomb.name)
@@ -105,7 +115,8 @@ def _patterns(node: Node, found: set[str], seen: set[int]) -> None:
 
 PIECES = ("a", "a.", "0", "fr.a", "2024-01-01T", "a@a.", "a.a.a.a.patient.", "+33")
 TEXT_CHARACTERS = 64 * 1024
-"""A sixteenth of the longest text there is. It takes 4 to 8 ms in linear time; with backtracking, minutes."""
+"""A sixteenth of the longest text there is. It takes 4 to 8 ms in linear time; with backtracking,
+minutes."""
 
 
 def test_no_schema_pattern_backtracks_catastrophically() -> None:
@@ -116,7 +127,8 @@ def test_no_schema_pattern_backtracks_catastrophically() -> None:
             _patterns(root, found, set())
     assert len(found) > 30
     texts = [(piece * (TEXT_CHARACTERS // len(piece)))[:-1] + "!" for piece in PIECES]
-    texts.append("".join(chr(0x4E00 + at % 20_000) for at in range(TEXT_CHARACTERS // 3)))  # three bytes each
+    # Three bytes each.
+    texts.append("".join(chr(0x4E00 + at % 20_000) for at in range(TEXT_CHARACTERS // 3)))
     for pattern in found:
         match = matcher(pattern)
         for text in texts:
@@ -130,7 +142,9 @@ def test_the_date_cache_does_not_store_very_long_dates() -> None:
 
     _parsed_once.cache_clear()
     for length in (100_000, 100_001):
-        assert parse_date_time("2024-03-12T08:11:02." + "5" * length + "+01:00") == 1710227462.555555
+        assert (
+            parse_date_time("2024-03-12T08:11:02." + "5" * length + "+01:00") == 1710227462.555555
+        )
     assert _parsed_once.cache_info().currsize == 0
     assert parse_date_time("2024-03-12T08:11:02+01:00") == 1710227462.0
     assert _parsed_once.cache_info().currsize == 1

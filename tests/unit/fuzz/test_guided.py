@@ -15,7 +15,8 @@ pytestmark = pytest.mark.covers("router/amqp", "router/core", "validators")
 MAX_BYTES = 20_000
 """Longer than the longest input that it begins with: what is large is `test_cost`'s."""
 BEGUN = 5_000
-"""It tries 3 000 to 4 000 a second; fewer than this in all, and it was not the hub that was tried."""
+"""It tries 3 000 to 4 000 a second; fewer than this in all, and it was not the hub that was
+tried."""
 
 
 def test_coverage_guided_fuzzing_finds_no_crash(scale: Scale, tmp_path: Path) -> None:
@@ -24,7 +25,11 @@ def test_coverage_guided_fuzzing_finds_no_crash(scale: Scale, tmp_path: Path) ->
     done = subprocess.run(
         [
             *(sys.executable, "-m", "tests.unit.fuzz.guided", str(tmp_path / "corpus")),
-            *(f"-max_total_time={seconds}", f"-max_len={MAX_BYTES}", f"-artifact_prefix={tmp_path}/"),
+            *(
+                f"-max_total_time={seconds}",
+                f"-max_len={MAX_BYTES}",
+                f"-artifact_prefix={tmp_path}/",
+            ),
             "-print_final_stats=1",
         ],
         cwd=Path(__file__).parents[3],

@@ -1,7 +1,9 @@
-"""Hostile inputs through the frame reader, the decision and its outputs, in process: 20 000, by night a million.
+"""Hostile inputs through the frame reader, the decision and its outputs, in process: 20 000, by
+night a million.
 
-Each gets exactly one decision, and outputs that a broker would take and a recipient can read; nothing is raised,
-nothing forged gets through, none stalls. An input is told by its seed: `hostile(Random(seed), …)`.
+Each gets exactly one decision, and outputs that a broker would take and a recipient can read;
+nothing is raised, nothing forged gets through, none stalls. An input is told by its seed:
+`hostile(Random(seed), …)`.
 """
 
 import time
@@ -25,8 +27,9 @@ from tests.unit.router.core.making import CLIENTS, pack
 pytestmark = pytest.mark.slow
 
 PARTS = 10
-"""So that a million takes no test as long as pytest waits before it tells where it hangs (5 minutes; telling that of a
-test that runs has crashed the interpreter)."""
+"""So that a million takes no test as long as pytest waits before it tells where it hangs (5
+minutes; telling that of a test that runs has crashed the interpreter).
+"""
 
 
 def through(seed: int) -> str:
@@ -36,8 +39,16 @@ def through(seed: int) -> str:
     given = hostile(rnd, sender, recipient, pack())
     roles = [role for role in Role if role is not Role.OVERDUE]  # only the watch writes there
     role = rnd.choice(roles) if rnd.randrange(4) == 0 else Role.DISPATCH
-    exchange = names.ENTRANCE if rnd.randrange(5) else rnd.choice((names.SHARD_EXCHANGE, *names.DEAD_QUEUES))
-    key = rnd.choice(sender.publish_keys) if rnd.randrange(10) else rnd.choice(("", "x", "fr.health.x.out.message"))
+    exchange = (
+        names.ENTRANCE
+        if rnd.randrange(5)
+        else rnd.choice((names.SHARD_EXCHANGE, *names.DEAD_QUEUES))
+    )
+    key = (
+        rnd.choice(sender.publish_keys)
+        if rnd.randrange(10)
+        else rnd.choice(("", "x", "fr.health.x.out.message"))
+    )
     redelivered, now = rnd.randrange(8) == 0, time.time()
     data = delivered(given, key, exchange, redelivered)
     with no_stall():
@@ -55,7 +66,8 @@ def through(seed: int) -> str:
 def test_each_fuzzed_delivery_gets_exactly_one_routing_decision(part: int, scale: Scale) -> None:
     short, long = 20_000 // PARTS, 1_000_000 // PARTS
     count = scale(short, long)
-    first = part * short if count == short else int(time.time()) * 1_000_000 + part * long  # others each night
+    # Others each night.
+    first = part * short if count == short else int(time.time()) * 1_000_000 + part * long
     became: dict[str, int] = {}
     for seed in range(first, first + count):
         try:

@@ -1,4 +1,5 @@
-"""The audit of the locked packages fails for a vulnerability, and when it is the tool that is broken."""
+"""The audit of the locked packages fails for a vulnerability, and when it is the tool that is
+broken."""
 
 import json
 import subprocess
@@ -55,7 +56,13 @@ def test_the_dependency_audit_only_warns_when_the_advisory_service_is_unreachabl
     assert returned == 0 and f"nothing was audited ({line})" in said
 
 
-@pytest.mark.parametrize("line", ("", "KeyError: 'vulns'", "ERROR:pip_audit._cli:invalid requirements input: x.lock"))
+@pytest.mark.parametrize(
+    "line", ("", "KeyError: 'vulns'", "ERROR:pip_audit._cli:invalid requirements input: x.lock")
+)
 def test_the_dependency_audit_fails_when_pip_audit_itself_breaks(tmp_path: Path, line: str) -> None:
     returned, said = verdict(tmp_path, "", line)
-    assert returned == 1 and f"pip-audit failed, and not for want of the advisory service ({line or 'no word'})" in said
+    assert (
+        returned == 1
+        and f"pip-audit failed, and not for want of the advisory service ({line or 'no word'})"
+        in said
+    )

@@ -1,4 +1,5 @@
-"""`./hubex`: what it installs, when it does not, and what it says when it cannot. Everything outside is a stub."""
+"""`./hubex`: what it installs, when it does not, and what it says when it cannot. Everything
+outside is a stub."""
 
 import os
 import shutil
@@ -10,7 +11,20 @@ import pytest
 
 ROOT = Path(__file__).parents[3]
 LOCKS = ("requirements/hub.lock", "requirements/build.lock", "requirements/dev.lock")
-REAL_TOOLS = ("sh", "cat", "dirname", "readlink", "sha256sum", "mkdir", "cp", "chmod", "id", "flock", "mktemp", "rm")
+REAL_TOOLS = (
+    "sh",
+    "cat",
+    "dirname",
+    "readlink",
+    "sha256sum",
+    "mkdir",
+    "cp",
+    "chmod",
+    "id",
+    "flock",
+    "mktemp",
+    "rm",
+)
 
 PYTHON = """#!/bin/sh
 # Is both the machine's python3 and, copied by `-m venv`, the one inside.
@@ -105,10 +119,13 @@ def test_the_launcher_installs_hashed_dependencies_and_runs_hubex_in_the_current
     pip = [line for line in calls.read_text().splitlines() if "pip install" in line]
     assert len(pip) == 2
     assert (
-        "--require-hashes -r" in pip[0] and "/requirements/hub.lock" in pip[0] and "requirements/build.lock" in pip[0]
+        "--require-hashes -r" in pip[0]
+        and "/requirements/hub.lock" in pip[0]
+        and "requirements/build.lock" in pip[0]
     )
     assert "--no-build-isolation -e" in pip[1]
-    # Otherwise pip 23 resolves anew what is required with an extra, and each release of such a package breaks the lock.
+    # Otherwise pip 23 resolves anew what is required with an extra, and each release of such a
+    # package breaks the lock.
     assert all("--no-deps" in line for line in pip)
 
 
@@ -124,8 +141,16 @@ def test_the_launcher_reinstalls_only_when_its_dependency_files_change(
     assert "pip install" in calls.read_text()
 
 
-def test_the_launcher_installs_dev_dependencies_only_for_test_and_bench(run: Run, calls: Path, checkout: Path) -> None:
-    for words, installed in (("demo", 0), ("test --help", 0), ("test", 1), ("bench micro", 0), ("test", 0)):
+def test_the_launcher_installs_dev_dependencies_only_for_test_and_bench(
+    run: Run, calls: Path, checkout: Path
+) -> None:
+    for words, installed in (
+        ("demo", 0),
+        ("test --help", 0),
+        ("test", 1),
+        ("bench micro", 0),
+        ("test", 0),
+    ):
         assert run(*words.split()).returncode == 0
         assert calls.read_text().count("requirements/dev.lock") == installed, words
     (checkout / LOCKS[-1]).write_text("# changed")
@@ -135,10 +160,14 @@ def test_the_launcher_installs_dev_dependencies_only_for_test_and_bench(run: Run
     assert calls.read_text().count("pip install") == 1
 
 
-def test_the_launcher_does_not_mark_a_failed_installation_as_complete(run: Run, calls: Path, checkout: Path) -> None:
+def test_the_launcher_does_not_mark_a_failed_installation_as_complete(
+    run: Run, calls: Path, checkout: Path
+) -> None:
     run("run")
     (checkout / "pyproject.toml").write_text("# changed")
-    _script(checkout / ".venv" / "bin" / "python", '#!/bin/sh\ncase "$*" in *install*) exit 1;; esac\n')
+    _script(
+        checkout / ".venv" / "bin" / "python", '#!/bin/sh\ncase "$*" in *install*) exit 1;; esac\n'
+    )
     done = run("run")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.splitlines()[-1] == "hubex: the dependencies could not be installed"
@@ -158,13 +187,17 @@ def test_the_launcher_explains_a_missing_venv_module(run: Run) -> None:
 
 
 @pytest.mark.parametrize("command", ["demo", "local up", "bench run"])
-def test_the_launcher_reports_a_missing_rabbitmq_for_commands_that_start_a_broker(run: Run, command: str) -> None:
+def test_the_launcher_reports_a_missing_rabbitmq_for_commands_that_start_a_broker(
+    run: Run, command: str
+) -> None:
     done = run(*command.split(), NO_BROKER="1")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.splitlines()[-1] == "hubex: RabbitMQ is not installed"
 
 
-def test_the_launcher_suggests_a_docker_command_when_rabbitmq_is_missing(run: Run, checkout: Path) -> None:
+def test_the_launcher_suggests_a_docker_command_when_rabbitmq_is_missing(
+    run: Run, checkout: Path
+) -> None:
     done = run("demo", "--once", NO_BROKER="1", stubs={"docker": "#!/bin/sh\n"})
     assert done.returncode == 2
     assert f"docker run --rm -it -v '{checkout}':/hubex" in done.stderr.splitlines()[-1]
@@ -173,7 +206,12 @@ def test_the_launcher_suggests_a_docker_command_when_rabbitmq_is_missing(run: Ru
 
 @pytest.mark.parametrize(
     "command, needed",
-    [("test", False), ("bench chaos --minutes 1", True), ("local up --nodes 3 --netns", True), ("local up", False)],
+    [
+        ("test", False),
+        ("bench chaos --minutes 1", True),
+        ("local up --nodes 3 --netns", True),
+        ("local up", False),
+    ],
 )
 def test_the_launcher_warns_about_missing_iproute2_only_for_commands_that_need_it(
     run: Run, command: str, needed: bool
@@ -183,8 +221,12 @@ def test_the_launcher_warns_about_missing_iproute2_only_for_commands_that_need_i
     assert "iproute2" not in run(*command.split(), stubs={"ip": "#!/bin/sh\n"}).stderr
 
 
-@pytest.mark.parametrize("command", ["topology plan", "local down", "local status", "bench micro", "test"])
-def test_the_launcher_runs_commands_that_start_no_broker_without_rabbitmq(run: Run, command: str) -> None:
+@pytest.mark.parametrize(
+    "command", ["topology plan", "local down", "local status", "bench micro", "test"]
+)
+def test_the_launcher_runs_commands_that_start_no_broker_without_rabbitmq(
+    run: Run, command: str
+) -> None:
     assert run(*command.split(), NO_BROKER="1").returncode == 0
 
 
@@ -201,16 +243,32 @@ service rabbitmq-server stop; systemctl preset rabbitmq-server
 """
 SERVICE_TOOLS = ("systemctl", "deb-systemd-invoke", "invoke-rc.d", "service", "update-rc.d")
 TOUCHED = '#!/bin/sh\necho "touched: $0 $*" >>"$CALLS"\n'
-INSTALLING = {"apt-get": APT, "apt-cache": "#!/bin/sh\n", "id": "#!/bin/sh\necho 0\n"} | dict.fromkeys(
-    SERVICE_TOOLS, TOUCHED
-)
+INSTALLING = {
+    "apt-get": APT,
+    "apt-cache": "#!/bin/sh\n",
+    "id": "#!/bin/sh\necho 0\n",
+} | dict.fromkeys(SERVICE_TOOLS, TOUCHED)
 
 
 @pytest.mark.parametrize(
-    "words", ["", "--help", "-h", "test --help", "test -h", "test tests/broker --help", "demo --help", "local",
-              "local up --lb --netns --help", "bench", "bench chaos -h"],
-)  # fmt: skip
-def test_the_launcher_installs_no_system_package_when_asked_for_help(run: Run, calls: Path, words: str) -> None:
+    "words",
+    [
+        "",
+        "--help",
+        "-h",
+        "test --help",
+        "test -h",
+        "test tests/broker --help",
+        "demo --help",
+        "local",
+        "local up --lb --netns --help",
+        "bench",
+        "bench chaos -h",
+    ],
+)
+def test_the_launcher_installs_no_system_package_when_asked_for_help(
+    run: Run, calls: Path, words: str
+) -> None:
     done = run(*words.split(), NO_BROKER="1", stubs=INSTALLING)
     assert (done.returncode, done.stdout.count("ran in")) == (0, 1)
     assert "apt-get" not in calls.read_text() and "missing" not in done.stderr
@@ -218,18 +276,25 @@ def test_the_launcher_installs_no_system_package_when_asked_for_help(run: Run, c
     assert "apt-get" not in calls.read_text()
 
 
-def test_the_launcher_installs_system_packages_without_touching_services(run: Run, calls: Path, tmp_path: Path) -> None:
-    """Not by what packages call, nor afterwards; whoever calls the same tools elsewhere reaches them."""
+def test_the_launcher_installs_system_packages_without_touching_services(
+    run: Run, calls: Path, tmp_path: Path
+) -> None:
+    """Not by what packages call, nor afterwards; whoever calls the same tools elsewhere reaches
+    them."""
     run("bench", "chaos", stubs=INSTALLING, SCRIPTS=SCRIPTS, TMPDIR=str(tmp_path))
     said = calls.read_text()
-    (line,) = (line for line in said.splitlines() if line.startswith("apt-get") and " iproute2" in line)
+    (line,) = (
+        line for line in said.splitlines() if line.startswith("apt-get") and " iproute2" in line
+    )
     # Nor is a running service given another version, or removed for a package's sake.
     assert "--no-upgrade --no-remove" in line
     assert "touched" not in said
     assert not list(tmp_path.glob("tmp.*")), "its own tools are gone"
 
 
-def test_the_launcher_installs_no_system_package_without_root_or_sudo(run: Run, calls: Path) -> None:
+def test_the_launcher_installs_no_system_package_without_root_or_sudo(
+    run: Run, calls: Path
+) -> None:
     stubs = {"apt-get": APT, "id": "#!/bin/sh\necho 1000\n", "sudo": "#!/bin/sh\nexit 1\n"}
     done = run("bench", "chaos", stubs=stubs)
     assert "apt-get" not in calls.read_text()

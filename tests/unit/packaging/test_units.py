@@ -1,4 +1,5 @@
-"""The services of deploy/systemd: taken by systemd, hardened, and those that the runbooks call for."""
+"""The services of deploy/systemd: taken by systemd, hardened, and those that the runbooks call
+for."""
 
 import re
 import shutil
@@ -13,15 +14,21 @@ from router.settings.config import Config
 
 DEPLOY = Path(__file__).parents[3] / "deploy"
 COMMANDS = (DEPLOY / "commands.sh").read_text(encoding="utf-8")
-UNITS = {file.stem: file.read_text(encoding="utf-8") for file in (DEPLOY / "systemd").glob("*.service")}
+UNITS = {
+    file.stem: file.read_text(encoding="utf-8") for file in (DEPLOY / "systemd").glob("*.service")
+}
 EXPOSURE_MAX = 20
 """Of 100, systemd's own measure; a service without any of it has 96."""
 
-needs_systemd = pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="there is no systemd here")
+needs_systemd = pytest.mark.skipif(
+    not shutil.which("systemd-analyze"), reason="there is no systemd here"
+)
 
 
 def analyze(*arguments: str | Path) -> None:
-    done = subprocess.run(["systemd-analyze", *map(str, arguments)], capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        ["systemd-analyze", *map(str, arguments)], capture_output=True, text=True, timeout=60
+    )
     assert done.returncode == 0 and not done.stderr, done.stdout + done.stderr
 
 
@@ -31,7 +38,9 @@ def test_runbook_commands_name_exactly_the_shipped_systemd_units() -> None:
 
 
 def test_the_backup_unit_runs_the_script_that_the_playbook_installs() -> None:
-    (script,) = re.findall(r"^ExecStart=/bin/sh /usr/local/share/hubex/(.+)$", UNITS["hubex-backup"], re.MULTILINE)
+    (script,) = re.findall(
+        r"^ExecStart=/bin/sh /usr/local/share/hubex/(.+)$", UNITS["hubex-backup"], re.MULTILINE
+    )
     assert (DEPLOY / "ansible" / "hubex" / "files" / script).is_file()
 
 
@@ -49,10 +58,16 @@ def test_the_systemd_unit_signals_only_the_supervisor_and_allows_time_to_drain()
 
 @needs_systemd
 @pytest.mark.parametrize("name", UNITS)
-def test_each_systemd_unit_passes_verification_and_the_security_threshold(name: str, tmp_path: Path) -> None:
+def test_each_systemd_unit_passes_verification_and_the_security_threshold(
+    name: str, tmp_path: Path
+) -> None:
     unit = tmp_path / f"{name}.service"
     # Its program is not installed here, nor is its user.
-    unit.write_text(re.sub(r"User=\w+", "User=daemon", UNITS[name]).replace("/opt/hubex/bin/hubex", sys.executable))
+    unit.write_text(
+        re.sub(r"User=\w+", "User=daemon", UNITS[name]).replace(
+            "/opt/hubex/bin/hubex", sys.executable
+        )
+    )
     timers = [shutil.copy(timer, tmp_path) for timer in (DEPLOY / "systemd").glob(f"{name}.timer")]
     analyze("verify", "--man=no", unit, *timers)
     analyze("security", "--offline=yes", f"--threshold={EXPOSURE_MAX}", unit)

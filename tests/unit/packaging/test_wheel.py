@@ -41,7 +41,17 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def installed(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The wheel in a folder of its own, which comes before the checkout on the path."""
     folder = tmp_path_factory.mktemp("installed")
-    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--no-index", "--target", str(folder)]
+    pip = [
+        sys.executable,
+        "-m",
+        "pip",
+        "install",
+        "--quiet",
+        "--no-deps",
+        "--no-index",
+        "--target",
+        str(folder),
+    ]
     subprocess.run([*pip, str(wheel)], check=True, capture_output=True)
     return folder
 
@@ -61,7 +71,9 @@ def _files_of_the_checkout() -> set[str]:
         file.relative_to(ROOT).as_posix()
         for package in PACKAGES
         for file in (ROOT / package).rglob("*")
-        if file.is_file() and "__pycache__" not in file.parts and ROOT / "bench/results" not in file.parents
+        if file.is_file()
+        and "__pycache__" not in file.parts
+        and ROOT / "bench/results" not in file.parents
     }
 
 
@@ -70,7 +82,10 @@ def test_every_file_of_every_package_is_in_the_wheel(wheel: Path) -> None:
     assert _files_of_the_checkout() - held == set()
     for pack in ("v1", "v2", "v3"):
         for part in ("", "codes/", "nomenclatures/"):
-            assert any(name.startswith(f"schemas/{pack}/{part}") and name.endswith(".json") for name in held)
+            assert any(
+                name.startswith(f"schemas/{pack}/{part}") and name.endswith(".json")
+                for name in held
+            )
 
 
 def test_the_wheel_contains_nothing_but_packages_editors_pages_and_metadata(wheel: Path) -> None:
@@ -88,13 +103,17 @@ def test_the_installed_wheel_provides_the_hubex_command(installed: Path) -> None
         assert command in done.stdout
 
 
-def test_the_wheel_and_its_command_have_the_version_of_pyproject(wheel: Path, installed: Path) -> None:
+def test_the_wheel_and_its_command_have_the_version_of_pyproject(
+    wheel: Path, installed: Path
+) -> None:
     version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     assert wheel.name == f"hubex-{version}-py3-none-any.whl"
     assert _hubex(installed, "--version").stdout == f"hubex {version}\n"
 
 
-def test_hubex_test_from_an_installed_wheel_says_that_the_tests_are_not_included(installed: Path) -> None:
+def test_hubex_test_from_an_installed_wheel_says_that_the_tests_are_not_included(
+    installed: Path,
+) -> None:
     done = _hubex(installed, "test")
     assert (done.returncode, done.stdout) == (2, "")
     assert done.stderr.startswith("hubex: there are no tests here")
@@ -102,6 +121,9 @@ def test_hubex_test_from_an_installed_wheel_says_that_the_tests_are_not_included
 
 
 def test_the_installed_wheel_includes_the_protocol_and_the_french_pages(installed: Path) -> None:
-    show = "from web.sandbox.specs import documents as d; print(d.__file__, d.read_protocol('en'), d.french_pages())"
+    show = (
+        "from web.sandbox.specs import documents as d; print(d.__file__, d.read_protocol('en'), "
+        "d.french_pages())"
+    )
     shown = subprocess.check_output([sys.executable, "-c", show], cwd=installed, text=True)
     assert shown.startswith(str(installed)) and "## Publishing" in shown and "## Publier" in shown

@@ -33,7 +33,11 @@ def test_starting_on_a_full_disk_leaves_no_truncated_bytecode_that_breaks_the_ne
         "import cli.app, router.process.worker",
     ]
     done = subprocess.run(
-        command, cwd=ROOT, env=os.environ | {"PYTHONPYCACHEPREFIX": "/mnt"}, capture_output=True, text=True
+        command,
+        cwd=ROOT,
+        env=os.environ | {"PYTHONPYCACHEPREFIX": "/mnt"},
+        capture_output=True,
+        text=True,
     )
     assert done.returncode == 0, done.stderr[-300:]
 
@@ -43,6 +47,10 @@ def test_bytecode_caching_stays_enabled_when_the_disk_has_room() -> None:
     if free.f_bavail * free.f_frsize < 2**30:
         pytest.skip("the disk of this checkout is nearly full")
     code = "import sys, router; print(sys.dont_write_bytecode)"
-    environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}
-    said = subprocess.run([sys.executable, "-c", code], cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True)
+    environment = {
+        name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"
+    }
+    said = subprocess.run(
+        [sys.executable, "-c", code], cwd=ROOT, env=environment, stdout=subprocess.PIPE, text=True
+    )
     assert said.stdout == "False\n"

@@ -16,7 +16,9 @@ NEIGHBOURS = [
 
 
 @pytest.mark.parametrize("name, neighbour", NEIGHBOURS)
-def test_a_permission_pattern_matches_its_exact_name_and_no_similar_one(name: str, neighbour: str) -> None:
+def test_a_permission_pattern_matches_its_exact_name_and_no_similar_one(
+    name: str, neighbour: str
+) -> None:
     pattern = re.compile(names.exactly(name))
     assert pattern.search(name)
     for other in (neighbour, name + ".x", "x." + name, name + "0", "0" + name, ""):
@@ -24,10 +26,18 @@ def test_a_permission_pattern_matches_its_exact_name_and_no_similar_one(name: st
 
 
 @pytest.mark.parametrize("name, neighbour", NEIGHBOURS)
-def test_a_permission_pattern_of_several_names_matches_exactly_those_names(name: str, neighbour: str) -> None:
+def test_a_permission_pattern_of_several_names_matches_exactly_those_names(
+    name: str, neighbour: str
+) -> None:
     pattern = re.compile(names.exactly(f"{name}.ack", f"{name}.info"))
     assert pattern.search(f"{name}.ack") and pattern.search(f"{name}.info")
-    for other in (name, f"{neighbour}.ack", f"x{name}.ack", f"{name}.infos", f"{name}.ack|{name}.info"):
+    for other in (
+        name,
+        f"{neighbour}.ack",
+        f"x{name}.ack",
+        f"{name}.infos",
+        f"{name}.ack|{name}.info",
+    ):
         assert not pattern.search(other), other
 
 
@@ -85,7 +95,9 @@ def test_retry_queues_are_named_after_their_delay() -> None:
         "hub.retry.10s": 10_000,
         "hub.retry.60s": 60_000,
     }
-    assert [delay.ttl_ms for delay in names.RETRY_QUEUES] == sorted(delay.ttl_ms for delay in names.RETRY_QUEUES)
+    assert [delay.ttl_ms for delay in names.RETRY_QUEUES] == sorted(
+        delay.ttl_ms for delay in names.RETRY_QUEUES
+    )
 
 
 def test_every_hub_header_has_the_reserved_prefix_that_is_stripped_from_client_messages() -> None:

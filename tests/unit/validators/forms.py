@@ -1,7 +1,8 @@
 """The forms in which a message may be written (docs/reference/validation.md).
 
-Both `test_semantics.py` check the hub with these tables, and the clients are tested with all of them that it takes
-(`accepted`). So put a new form here: then the hub cannot take what its clients do not.
+Both `test_semantics.py` check the hub with these tables, and the clients are tested with all of
+them that it takes (`accepted`). So put a new form here: then the hub cannot take what its clients
+do not.
 """
 
 import json
@@ -10,7 +11,16 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from tests.unit.validators.support import OWN, dumped, envelope_of, header, own_bodies, own_message, pack, wrapped
+from tests.unit.validators.support import (
+    OWN,
+    dumped,
+    envelope_of,
+    header,
+    own_bodies,
+    own_message,
+    pack,
+    wrapped,
+)
 
 # ---- JSON ----------------------------------------------------------------------------------------
 
@@ -18,7 +28,8 @@ TAKEN = ""
 
 
 def whole(message: str, encoding: str = "utf-8") -> bytes:
-    """A message whose `message` object is this JSON text; `HEADER` stands for the header's fields."""
+    """A message whose `message` object is this JSON text; `HEADER` stands for the header's
+    fields."""
     text = message.replace("HEADER", json.dumps(header())[1:-1])
     return dumped(envelope_of("@")).decode().replace('"@"', text).encode(encoding)
 
@@ -42,7 +53,12 @@ ENTRIES = [
     (5, whole(f'{{"customContent": {{"x": {"[" * 700 + "]" * 700}}}}}'), True, TAKEN),
     (6, whole('{"technicalNoreq": {}}', "utf-16"), True, "utf8"),
     (7, whole('{"technicalNoreq": {}, "reference": {}}'), False, "use_case"),
-    (7, whole(f'{{HEADER, "technicalNoreq": {{}}, "reference": {REFERENCE_BODY}}}'), False, "use_case"),
+    (
+        7,
+        whole(f'{{HEADER, "technicalNoreq": {{}}, "reference": {REFERENCE_BODY}}}'),
+        False,
+        "use_case",
+    ),
     (8, noreq('"integerField": "x", "integerField": 1'), True, TAKEN),
     (8, noreq('"integerField": 1, "integerField": "x"'), False, "type"),
     (8, b'{"senderID": "fr.health.x",' + noreq("")[1:], True, "repeated"),
@@ -63,8 +79,12 @@ ENTRIES = [
 ]
 JSON_SPELLINGS: dict[str, Callable[[str], str]] = {
     "reversed": lambda text: json.dumps(dict(reversed(json.loads(text).items()))),
-    "indented": lambda text: f"\n {json.dumps(json.loads(text), indent=1)}\n".replace("\n", "\r\n\t"),
-    "escapes": lambda text: text.replace('"d', r'"\u0064').replace("fr.", r"\u0066r.").replace("/", r"\/"),
+    "indented": lambda text: f"\n {json.dumps(json.loads(text), indent=1)}\n".replace(
+        "\n", "\r\n\t"
+    ),
+    "escapes": lambda text: (
+        text.replace('"d', r'"\u0064').replace("fr.", r"\u0066r.").replace("/", r"\/")
+    ),
 }
 
 # ---- XML -----------------------------------------------------------------------------------------
@@ -90,12 +110,24 @@ ALIAS = b"urn:emergency:cisu:3.0"
 
 
 PARTS = [
-    ("</distributionKind>", "behind", '<extension xmlns="urn:oasis:names:tc:emergency:edxl:extension:1.0"/>'),
+    (
+        "</distributionKind>",
+        "behind",
+        '<extension xmlns="urn:oasis:names:tc:emergency:edxl:extension:1.0"/>',
+    ),
     ("<language>", "before", "<combinedConfidentiality>Unclassified</combinedConfidentiality>"),
     ("</language>", "behind", "<senderRole><x/></senderRole><recipientRole/><keyword/><keyword/>"),
-    ("</explicitAddress>", "behind", "<targetAreas/><urgency>Immediate</urgency><incidentID>1</incidentID><link/>"),
+    (
+        "</explicitAddress>",
+        "behind",
+        "<targetAreas/><urgency>Immediate</urgency><incidentID>1</incidentID><link/>",
+    ),
     ("</contentObject>", "behind", "<link/>"),
-    ("<contentXML>", "before", "<contentDescriptor><contentDescription>x</contentDescription></contentDescriptor>"),
+    (
+        "<contentXML>",
+        "before",
+        "<contentDescriptor><contentDescription>x</contentDescription></contentDescriptor>",
+    ),
     ("</contentXML>", "behind", "<other><x/></other>"),
     ("<embeddedXMLContent>", "before", "<keyXMLContent><x/></keyXMLContent>"),
     ("</content>", "behind", "<other><x/></other>"),
@@ -136,7 +168,9 @@ ENCODINGS = ["UTF-8", "utf-8", "utf8", "US-ASCII", "utf-16", "UTF-16"]
 
 
 def with_part(place: str, side: str, part: str) -> bytes:
-    return own().decode().replace(place, place + part if side == "behind" else part + place).encode()
+    return (
+        own().decode().replace(place, place + part if side == "behind" else part + place).encode()
+    )
 
 
 def indented(text: str) -> str:
@@ -159,19 +193,33 @@ XML_SPELLINGS: dict[str, Callable[[str], str]] = {
     "30 indented on Windows": lambda text: indented(text).replace("\n", "\r\n"),
     "30 blanks as references": lambda text: text.replace("<senderID>", "<senderID>&#13;&#x20;"),
     "18 alias": lambda text: text.replace('"urn:emergency:eda:1.9"', f'"{ALIAS.decode()}"'),
-    "22 schemaLocation": lambda text: text.replace("<edxlDistribution ", f"<edxlDistribution {_HINT} "),
+    "22 schemaLocation": lambda text: text.replace(
+        "<edxlDistribution ", f"<edxlDistribution {_HINT} "
+    ),
     "23 comments behind texts": _texts(r"\g<0><!-- a --><?b c?>"),
-    "23 decoys": lambda text: text.replace("<distributionID>", f"<!--{_DECOY}--><?distributionID x?><distributionID>"),
+    "23 decoys": lambda text: text.replace(
+        "<distributionID>", f"<!--{_DECOY}--><?distributionID x?><distributionID>"
+    ),
     "23 comment first": _prolog("\n <!-- <!DOCTYPE x> --><?b?>"),
     "27 sections": _texts(r"<![CDATA[\g<0>]]>"),
-    "29 decoys": lambda text: text.replace("<contentXML>", f"<contentXML><keyXMLContent>{_DECOY}</keyXMLContent>"),
-    **{f"24 {name}": _prolog(f"\ufeff<?xml version='1.0' encoding='{name}'?>") for name in ENCODINGS},
-    "24 long declaration": _prolog(f'<?xml version="1."{" " * 200}encoding="utf-16" standalone="yes" ?>'),
-    "prefixes": lambda text: re.sub(r"<(/?)(?=\w)", r"<\1é.1:", text).replace("xmlns=", "xmlns:é.1="),
+    "29 decoys": lambda text: text.replace(
+        "<contentXML>", f"<contentXML><keyXMLContent>{_DECOY}</keyXMLContent>"
+    ),
+    **{
+        f"24 {name}": _prolog(f"\ufeff<?xml version='1.0' encoding='{name}'?>")
+        for name in ENCODINGS
+    },
+    "24 long declaration": _prolog(
+        f'<?xml version="1."{" " * 200}encoding="utf-16" standalone="yes" ?>'
+    ),
+    "prefixes": lambda text: re.sub(r"<(/?)(?=\w)", r"<\1é.1:", text).replace(
+        "xmlns=", "xmlns:é.1="
+    ),
     "references": lambda text: text.replace(">fr.", ">&#102;&#x72;."),
     "blanks in tags": lambda text: re.sub(r"(</?\w+)>", "\\1\n >", text),
 }
-"""Other ways to write the same message. A name begins with its entry of docs/reference/validation.md, if it has one."""
+"""Other ways to write the same message. A name begins with its entry of
+docs/reference/validation.md, if it has one."""
 
 # ---- all that the hub takes ----------------------------------------------------------------------
 
@@ -185,14 +233,20 @@ def accepted() -> Iterator[tuple[str, bytes]]:
     for name, value in {"case": dumped(own_message()), **_answers()}.items():
         xml = pack().xml.write_message(value).decode()
         yield from ((f"{how}, {name}", spell(xml).encode()) for how, spell in XML_SPELLINGS.items())
-        yield from ((f"{how}, {name}", spell(value.decode()).encode()) for how, spell in JSON_SPELLINGS.items())
+        yield from (
+            (f"{how}, {name}", spell(value.decode()).encode())
+            for how, spell in JSON_SPELLINGS.items()
+        )
     refusal, report = (pack().xml.write_message(_answers()[name]) for name in ("refusal", "report"))
     yield "31 alias", report.replace(b"eda:1.9:error", b"")
     yield "indented reference", re.sub(rb"(?<=<distributionID>)[^<]+", rb"\n \g<0>\n", refusal)
     for text, _ in BOOLEANS:
         yield "15 refused", refusal.replace(b">true<", f">{text}<".encode())
     for ending in ID_ENDINGS:
-        yield "unusual id", dumped(own_message() | {"distributionID": own_message()["distributionID"] + ending})
+        yield (
+            "unusual id",
+            dumped(own_message() | {"distributionID": own_message()["distributionID"] + ending}),
+        )
 
 
 def _answers() -> dict[str, bytes]:
@@ -202,13 +256,20 @@ def _answers() -> dict[str, bytes]:
 
     return {
         "refusal": answer("Ack", "reference", {"refused": True}),
-        "two acknowledgements": answer("Ack", "reference", {}, {"distributionID": "second", "step": "ERREUR"}),
+        "two acknowledgements": answer(
+            "Ack", "reference", {}, {"distributionID": "second", "step": "ERREUR"}
+        ),
         "report": answer("Error", "error", {}),
     }
 
 
 def _xml_contents() -> Iterator[tuple[str, bytes]]:
-    fields = {"integer": INTEGERS, "number": NUMBERS, "boolean": BOOLEANS, "optionalString": SECTIONS}
+    fields = {
+        "integer": INTEGERS,
+        "number": NUMBERS,
+        "boolean": BOOLEANS,
+        "optionalString": SECTIONS,
+    }
     for name, table in fields.items():
         for text, _ in table:
             yield f"15 {name}", in_message(bare(f"<{name}Field>{text}</{name}Field>").decode())
@@ -223,6 +284,12 @@ def _xml_contents() -> Iterator[tuple[str, bytes]]:
     for part in PARTS:
         yield "29 part", with_part(*part)
     for name in LINK_TEXTS:
-        yield "29 link", own().replace(b"<descriptor ", b'<descriptor xlink:%s="x" ' % name.encode())
+        yield (
+            "29 link",
+            own().replace(b"<descriptor ", b'<descriptor xlink:%s="x" ' % name.encode()),
+        )
     for sender in (sender for sender, faults in SENDERS if not faults):
-        yield "27 sender", own().replace(b"<senderID>fr.fire.nexsis.sdis-24<", f"<senderID>{sender}<".encode())
+        yield (
+            "27 sender",
+            own().replace(b"<senderID>fr.fire.nexsis.sdis-24<", f"<senderID>{sender}<".encode()),
+        )

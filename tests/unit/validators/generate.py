@@ -1,4 +1,5 @@
-"""Random values of a model, and mutations that may break them: the food of the differential tests."""
+"""Random values of a model, and mutations that may break them: the food of the differential
+tests."""
 
 import copy
 import re
@@ -31,11 +32,30 @@ BAD_DATES = [
     "0000-01-01T00:00:00+00:00",
 ]
 DATES_WITHOUT_PATTERN = ["2024-03-12t08:15:30.25z", "2024-03-12T08:15:30Z"]
-ODD = [None, True, False, 0, -1, 1.0, 1.5, 1e300, 2**63, 2**70, -(2**63), "", "x", [], [1], {}, {"x": 1}]
+ODD = [
+    None,
+    True,
+    False,
+    0,
+    -1,
+    1.0,
+    1.5,
+    1e300,
+    2**63,
+    2**70,
+    -(2**63),
+    "",
+    "x",
+    [],
+    [1],
+    {},
+    {"x": 1},
+]
 
 
 def odd(rnd: Random) -> Any:
-    """A value of no model; a copy, which further mutations may change without changing the list for all that follow."""
+    """A value of no model; a copy, which further mutations may change without changing the list for
+    all that follow."""
     return copy.deepcopy(rnd.choice(ODD))
 
 
@@ -57,7 +77,9 @@ def _text_of(parts: Any, rnd: Random) -> str:
     for kind, value in parts:
         if kind in (op.MAX_REPEAT, op.MIN_REPEAT):
             low, high, part = value
-            text += "".join(_text_of(part, rnd) for _ in range(rnd.randint(low, min(low + 3, high))))
+            text += "".join(
+                _text_of(part, rnd) for _ in range(rnd.randint(low, min(low + 3, high)))
+            )
         elif kind is op.SUBPATTERN:
             text += _text_of(value[-1], rnd)
         elif kind is op.BRANCH:
@@ -82,7 +104,10 @@ def _is_in(char: str, kind: Any, value: Any) -> bool:
         return value[0] <= ord(char) <= value[1]
     if kind is op.CATEGORY:
         letter = str(value).rpartition("_")[2][0].lower()
-        return re.match(rf"\{letter.upper() if 'NOT' in str(value) else letter}", char, re.ASCII) is not None
+        return (
+            re.match(rf"\{letter.upper() if 'NOT' in str(value) else letter}", char, re.ASCII)
+            is not None
+        )
     return kind is op.ANY or (ord(char) == value) is (kind is op.LITERAL)
 
 
@@ -99,7 +124,11 @@ def value_of(node: Node, rnd: Random) -> Any:
             high = min(3, node.max_items or 3)
             return [value_of(node.items, rnd) for _ in range(rnd.randint(node.min_items, high))]
         case Number(integer):
-            return rnd.choice([0, 7, -3, 1.0, 2**40]) if integer else rnd.choice([0, 1.5, -2, 1e5, 45.1839])
+            return (
+                rnd.choice([0, 7, -3, 1.0, 2**40])
+                if integer
+                else rnd.choice([0, 1.5, -2, 1e5, 45.1839])
+            )
         case Boolean():
             return rnd.random() < 0.5
         case Text():
@@ -125,7 +154,8 @@ def places(value: Any, found: list[tuple[Any, Any]] | None = None) -> list[tuple
 
 
 def mutated(value: Any, rnd: Random, times: int) -> Any:
-    """The value after so many changes, itself among what may be changed; None when it was dropped."""
+    """The value after so many changes, itself among what may be changed; None when it was
+    dropped."""
     holder = [value]
     for _ in range(times):
         mutate(holder, rnd)
@@ -146,12 +176,16 @@ def mutate(value: Any, rnd: Random) -> None:
         case "rename" if isinstance(holder, dict):
             holder[rnd.choice([key + "X", key.upper(), key[1:]])] = holder.pop(key)
         case "recode" if isinstance(holder[key], str):
-            holder[key] = rnd.choice([holder[key] + rnd.choice("xé\n.0"), holder[key].lower(), *WORDS])
+            holder[key] = rnd.choice(
+                [holder[key] + rnd.choice("xé\n.0"), holder[key].lower(), *WORDS]
+            )
         case "truncate" if isinstance(holder[key], (str, list)):
             holder[key] = holder[key][: len(holder[key]) // 2]
         case "nest":
             holder[key] = rnd.choice([[holder[key]], {"x": holder[key]}])
         case "add" if isinstance(holder[key], dict):
-            holder[key][rnd.choice(["extra", "createCase", "reference", "freetext", "a" * 80])] = odd(rnd)
+            holder[key][rnd.choice(["extra", "createCase", "reference", "freetext", "a" * 80])] = (
+                odd(rnd)
+            )
         case "date" if isinstance(holder[key], str) and "T" in holder[key]:
             holder[key] = rnd.choice(BAD_DATES + DATES_WITHOUT_PATTERN + DATES)

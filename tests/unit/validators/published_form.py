@@ -12,16 +12,28 @@ from validators.release import Options
 
 CLASSPATH = "classpath:/json-schema/schema#"
 PUBLISHED_ORDER = (
-    "senderID", "distributionID", "dateTimeSent", "dateTimeExpires", "content", "descriptor", "distributionKind",
-    "distributionStatus", "explicitAddress", "language", "explicitAddressScheme", "explicitAddressValue",
-)  # fmt: skip
+    "senderID",
+    "distributionID",
+    "dateTimeSent",
+    "dateTimeExpires",
+    "content",
+    "descriptor",
+    "distributionKind",
+    "distributionStatus",
+    "explicitAddress",
+    "language",
+    "explicitAddressScheme",
+    "explicitAddressValue",
+)
 
 
 def published(pack: Path) -> dict[str, Any]:
-    """Each file of the published form by name: lists within the models, the envelope's use cases as a `oneOf`."""
+    """Each file of the published form by name: lists within the models, the envelope's use cases as
+    a `oneOf`."""
     manifest = read_manifest((pack / "manifest.json").read_bytes())
     lists = {
-        f"{CODES_FOLDER}/{path.name}": json.loads(path.read_text()) for path in pack.glob(f"{CODES_FOLDER}/*.json")
+        f"{CODES_FOLDER}/{path.name}": json.loads(path.read_text())
+        for path in pack.glob(f"{CODES_FOLDER}/*.json")
     }
     files: dict[str, Any] = {}
     entries: list[ModelEntry | UseCase] = [manifest.header, *manifest.use_cases]
@@ -43,7 +55,10 @@ def published(pack: Path) -> dict[str, Any]:
 
 def xsd(root: str, namespace: str) -> bytes:
     """Return an XSD that declares one root element."""
-    schema = f'xmlns="http://www.w3.org/2001/XMLSchema" targetNamespace="{namespace}" elementFormDefault="qualified"'
+    schema = (
+        f'xmlns="http://www.w3.org/2001/XMLSchema" targetNamespace="{namespace}" '
+        'elementFormDefault="qualified"'
+    )
     return f'<schema {schema}><element name="{root}"/></schema>'.encode()
 
 
@@ -63,7 +78,10 @@ def add_model(files: dict[str, Any], model: str, root: str, schema: dict[str, An
 
 def run_import(files: dict[str, Any], declared: dict[str, bytes], **options: Any) -> Imported:
     """Import published JSON Schemas and the XSDs `declared` as the pack `next`."""
-    shipped = [read_manifest(path.read_bytes()) for path in sorted(PACK_FOLDER.parent.glob("*/manifest.json"))]
+    shipped = [
+        read_manifest(path.read_bytes())
+        for path in sorted(PACK_FOLDER.parent.glob("*/manifest.json"))
+    ]
     texts = {name: dumped(content) for name, content in files.items()}
     return import_models(texts | declared, "next", shipped, Options(**options))
 
@@ -83,7 +101,11 @@ def _with_lists(schema: Any, lists: dict[str, Any]) -> Any:
         return schema
     if schema.get("$ref") in lists:
         schema = lists[schema["$ref"]]
-    made = {key: _with_lists(value, lists) for key, value in schema.items() if key not in ("$id", "$schema")}
+    made = {
+        key: _with_lists(value, lists)
+        for key, value in schema.items()
+        if key not in ("$id", "$schema")
+    }
     if isinstance(made.get("type"), str):
         made |= {"x-health-only": False, "x-cols": 6, "example": "example.json#/somewhere"}
         if made["type"] == "object":
@@ -100,9 +122,14 @@ def _envelope(ours: dict[str, Any], lists: dict[str, Any], manifest: Manifest) -
     made["properties"]["content"] = {"$ref": "#/definitions/Content"}
     for place in (made, *definitions.values()):
         if fields := place.get("properties"):
-            place["properties"] = {name: fields[name] for name in sorted(fields, key=_published_place)}
+            place["properties"] = {
+                name: fields[name] for name in sorted(fields, key=_published_place)
+            }
     del definitions["Message"], made["type"]
-    branches = [_branch(case.root, case.file, case.header, manifest.header.file) for case in manifest.use_cases]
+    branches = [
+        _branch(case.root, case.file, case.header, manifest.header.file)
+        for case in manifest.use_cases
+    ]
     definitions["EmbeddedJsonContent"] = {"type": "object", "oneOf": branches}
     return {"$schema": "http://json-schema.org/draft-07/schema#", "$id": CLASSPATH, **made}
 

@@ -1,5 +1,6 @@
-"""Values as a JSON Schema file suggests them: its leaves by hypothesis-jsonschema, objects and lists around them by
-hypothesis itself (the library's own objects do not work with this hypothesis)."""
+"""Values as a JSON Schema file suggests them: its leaves by hypothesis-jsonschema, objects and
+lists around them by hypothesis itself (the library's own objects do not work with this hypothesis).
+"""
 
 import json
 from typing import Any
@@ -29,9 +30,15 @@ def strategy_of(pack: str, file: str) -> st.SearchStrategy[Any]:
             return st.fixed_dictionaries(required, optional=fields)
         if part.get("type") == "array":
             low = part.get("minItems", 0)
-            return st.lists(made(part["items"]), min_size=low, max_size=min(part.get("maxItems", low + 2), low + 2))
+            return st.lists(
+                made(part["items"]),
+                min_size=low,
+                max_size=min(part.get("maxItems", low + 2), low + 2),
+            )
         if part.get("format") == "date-time":  # hardly any date-time that it draws fits the pattern
             return st.sampled_from(DATES) | from_schema({"type": "string", "format": "date-time"})
-        return from_schema({name: part[name] for name in ("type", "enum", "pattern") if name in part})
+        return from_schema(
+            {name: part[name] for name in ("type", "enum", "pattern") if name in part}
+        )
 
     return made(schema)

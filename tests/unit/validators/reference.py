@@ -1,5 +1,6 @@
-"""The reference: the jsonschema library over the pack's files, with our date-time as its format check and patterns read
-by hand-written code that shares nothing with ours."""
+"""The reference: the jsonschema library over the pack's files, with our date-time as its format
+check and patterns read by hand-written code that shares nothing with ours.
+"""
 
 import json
 import re
@@ -20,14 +21,20 @@ _WORD = re.compile(r"[A-Za-z0-9_-]+\Z")
 def _is_id(text: str, low: int, high: int) -> bool:
     """`^([a-zA-Z0-9_-]+\\.?){low,high}$` without its backtracking."""
     words = text[:-1].split(".") if text.endswith(".") else text.split(".")
-    return all(_WORD.match(word) for word in words) and len(words) <= high and sum(map(len, words)) >= low
+    return (
+        all(_WORD.match(word) for word in words)
+        and len(words) <= high
+        and sum(map(len, words)) >= low
+    )
 
 
 def ecma_search(pattern: str, text: str) -> bool:
     bounds = re.fullmatch(r"\^\(\[a-zA-Z0-9_-\]\+\\\.\?\)\{(\d+),(\d+)\}\$", pattern)
     if bounds is not None:
         return _is_id(text, int(bounds[1]), int(bounds[2]))
-    translated = re.sub(r"(\[[^\]]*)\\d", r"\g<1>0-9", pattern).replace(r"\d", "[0-9]").replace("$", r"\Z")
+    translated = (
+        re.sub(r"(\[[^\]]*)\\d", r"\g<1>0-9", pattern).replace(r"\d", "[0-9]").replace("$", r"\Z")
+    )
     return re.search(translated, text) is not None
 
 
@@ -49,7 +56,8 @@ def reference(pack: str = "v3", file: str = "EDXL-DE.schema.json") -> Any:
         if path.name != "manifest.json" and path.parent.name != "nomenclatures":
             name = path.relative_to(folder).as_posix()
             contents = json.loads(path.read_text("utf-8"))
-            del contents["$schema"]  # with it, the library would go back to its own reading of patterns
+            # With it, the library would go back to its own reading of patterns.
+            del contents["$schema"]
             resource = Resource(contents=contents, specification=DRAFT7)
             registry = registry.with_resource(name, resource)
     formats = FormatChecker(formats=())

@@ -1,4 +1,5 @@
-"""What the validators' tests share: the pack, messages around a body, and the published samples when they are there."""
+"""What the validators' tests share: the pack, messages around a body, and the published samples
+when they are there."""
 
 import json
 from functools import cache
@@ -40,7 +41,9 @@ def case_of(value: Any) -> Any:
 
 
 def header() -> dict[str, Any]:
-    return {name: field for name, field in message_of(own_message()).items() if name != "createCase"}
+    return {
+        name: field for name, field in message_of(own_message()).items() if name != "createCase"
+    }
 
 
 def envelope_of(message: Any, **beside: Any) -> Any:

@@ -9,7 +9,14 @@ import pytest
 from tests.support.waiting import no_stall
 from tests.unit.validators.support import dumped, own_bodies, own_message, pack, wrapped
 from validators import ContentFaults
-from validators.accept import MODEL_DATE_TIME, Acceptor, StructMaker, are_date_times, generate_check, only_one
+from validators.accept import (
+    MODEL_DATE_TIME,
+    Acceptor,
+    StructMaker,
+    are_date_times,
+    generate_check,
+    only_one,
+)
 from validators.model import Array, Boolean, Node, Number, Object, Text
 
 
@@ -30,12 +37,20 @@ def test_the_fast_validator_allows_absent_optional_fields_but_never_null() -> No
     node = Object("a", {"must": Number(), "may": Text()}, frozenset(("must",)))
     assert decodes(node, b'{"must": 1}')
     assert decodes(node, b'{"must": 1, "may": ""}')
-    for refused in (b'{"may": ""}', b'{"must": null}', b'{"must": 1, "may": null}', b'{"must": 1, "other": 1}', b"[]"):
+    for refused in (
+        b'{"may": ""}',
+        b'{"must": null}',
+        b'{"must": 1, "may": null}',
+        b'{"must": 1, "other": 1}',
+        b"[]",
+    ):
         assert not decodes(node, refused)
 
 
 def test_the_fast_validator_handles_field_names_that_are_not_python_identifiers() -> None:
-    node = Object("class", {"class": Text(), "a-b": Text(), "1": Text(), "é": Text(), "__init__": Text()})
+    node = Object(
+        "class", {"class": Text(), "a-b": Text(), "1": Text(), "é": Text(), "__init__": Text()}
+    )
     assert decodes(node, '{"class": "", "a-b": "", "1": "", "é": "", "__init__": ""}'.encode())
 
 
@@ -56,18 +71,32 @@ def test_the_fast_validator_enforces_list_lengths_and_enum_values() -> None:
 def test_the_fast_validator_checks_date_times_and_defers_those_with_a_custom_pattern() -> None:
     assert decodes(Text(date_time=True), b'"2024-01-31T00:00:00.5Z"')
     assert not decodes(Text(date_time=True), b'"2024-01-32T00:00:00Z"')
-    assert not decodes(Text(pattern="^2024", date_time=True), b'"2024-01-31T00:00:00Z"')  # left to the slow path
+    # Left to the slow path.
+    assert not decodes(Text(pattern="^2024", date_time=True), b'"2024-01-31T00:00:00Z"')
 
 
 def test_batch_date_time_validation_finds_an_invalid_value_in_any_position() -> None:
     one = "2024-01-31T12:00:00+01:00"
     assert are_date_times([]) and are_date_times([one]) and are_date_times([one] * 50)
-    for wrong in ("", "\n", f"{one}\n", f"\n{one}", f"{one}\n{one}", one[:-1], f"{one}0", one.replace("31", "32")):
+    for wrong in (
+        "",
+        "\n",
+        f"{one}\n",
+        f"\n{one}",
+        f"{one}\n{one}",
+        one[:-1],
+        f"{one}0",
+        one.replace("31", "32"),
+    ):
         for texts in ([wrong], [one, wrong], [wrong, one], [one, wrong, one], [wrong, wrong]):
             assert not are_date_times(texts), texts
-    assert not are_date_times([one[:12], f"{one[12:]}\n{one}"]) and not are_date_times([f"{one}\n{one[:5]}", one[5:]])
+    assert not are_date_times([one[:12], f"{one[12:]}\n{one}"]) and not are_date_times(
+        [f"{one}\n{one[:5]}", one[5:]]
+    )
     stamp = Text(pattern=MODEL_DATE_TIME, date_time=True)
-    holder = Object("times", {"must": stamp, "may": stamp, "many": Array(stamp)}, frozenset(("must",)))
+    holder = Object(
+        "times", {"must": stamp, "may": stamp, "many": Array(stamp)}, frozenset(("must",))
+    )
     good, bad = f'"{one}"', f'"{one[:-1]}x"'
     for must, may, first, second in product((good, bad), repeat=4):
         text = f'{{"must":{must},"may":{may},"many":[{first},{second}]}}'.encode()
@@ -77,22 +106,36 @@ def test_batch_date_time_validation_finds_an_invalid_value_in_any_position() -> 
 def test_the_fast_validator_checks_string_patterns_in_nested_objects_and_lists() -> None:
     code = Text(pattern="^[A-Z]{2}$")
     inner = Object("inner", {"code": code, "free": Text()})
-    outer = Object("outer", {"one": inner, "many": Array(inner), "lists": Array(Array(code))}, frozenset(("one",)))
-    places = ('{"one":{"code":%s}}', '{"one":{},"many":[{},{"code":%s}]}', '{"one":{},"lists":[[],["AB",%s]]}')
+    outer = Object(
+        "outer",
+        {"one": inner, "many": Array(inner), "lists": Array(Array(code))},
+        frozenset(("one",)),
+    )
+    places = (
+        '{"one":{"code":%s}}',
+        '{"one":{},"many":[{},{"code":%s}]}',
+        '{"one":{},"lists":[[],["AB",%s]]}',
+    )
     for place in places:
-        assert decodes(outer, (place % '"XY"').encode()) and not decodes(outer, (place % '"xy"').encode())
+        assert decodes(outer, (place % '"XY"').encode()) and not decodes(
+            outer, (place % '"xy"').encode()
+        )
     assert decodes(outer, b'{"one":{"free":"xy"}}')
 
 
 def test_the_oneof_check_returns_a_choice_only_when_exactly_one_is_present() -> None:
-    made = msgspec.defstruct("Made", [("a", int | None, None), ("b", int | None, None), ("c", int | None, None)])
+    made = msgspec.defstruct(
+        "Made", [("a", int | None, None), ("b", int | None, None), ("c", int | None, None)]
+    )
     choose = only_one({"a": "A", "c": "C"})
     assert (choose(made(a=0)), choose(made(c=1)), choose(made(b=1, c=1))) == ("A", "C", "C")
     assert choose(made()) is choose(made(b=1)) is choose(made(a=1, c=1)) is None
 
 
 @pytest.mark.parametrize("width, depth", ((2, 20), (1, 40), (1, 120)))
-def test_the_fast_validator_defers_very_deep_schemas_to_the_full_validator(width: int, depth: int) -> None:
+def test_the_fast_validator_defers_very_deep_schemas_to_the_full_validator(
+    width: int, depth: int
+) -> None:
     node: Node = Text(pattern="^a$")
     for _ in range(depth):
         node = Object("level", {f"x{at}": Array(node) for at in range(width)})
@@ -127,14 +170,24 @@ def test_the_fast_validator_returns_the_use_cases_of_valid_content_and_none_othe
     header = Object("header", {"may": Text(), "id": Text()}, frozenset(("id",)), closed=False)
     leaf = Object("leaf", {"x": Number()})
     anything = Object("any", closed=False)
-    accept = Acceptor(header, {"a": ("A", True, leaf), "b": ("B", False, leaf), "c": ("C", False, anything)}).accept
+    accept = Acceptor(
+        header, {"a": ("A", True, leaf), "b": ("B", False, leaf), "c": ("C", False, anything)}
+    ).accept
     assert accept(content(b'{"id":"1","a":{}}')) == ("A",)
     assert accept(content(b'{"b":{"x":1}}')) == ("B",)
     assert accept(content(b'{"b":{}}')[:-1] + b"," + content(b'{"id":"","a":{}}')[1:]) == ("B", "A")
     for left in (
-        b'{"a":{}}', b'{"may":"","a":{}}', b'{"id":"1"}', b"{}", b'{"id":"1","a":{},"b":{}}', b'{"c":{}}',
-        b'{"id":"1","a":{},"c":{}}', b'{"id":"1","a":{},"x":1}', b'{"id":1,"a":{}}', b'{"id":"1","a":null}',
-    ):  # fmt: skip
+        b'{"a":{}}',
+        b'{"may":"","a":{}}',
+        b'{"id":"1"}',
+        b"{}",
+        b'{"id":"1","a":{},"b":{}}',
+        b'{"c":{}}',
+        b'{"id":"1","a":{},"c":{}}',
+        b'{"id":"1","a":{},"x":1}',
+        b'{"id":1,"a":{}}',
+        b'{"id":"1","a":null}',
+    ):
         assert accept(content(left)) is None, left
     for left in (b"", b"[]", b"{}", b"[null]", b'[{"jsonContent":{}}]', b"[" * 100_000):
         assert accept(left) is None
@@ -150,7 +203,8 @@ def test_the_fast_validator_defers_use_cases_whose_header_it_cannot_check() -> N
 
 @pytest.mark.parametrize("spoiled", (b"\xff", b"\xc3", b"\xed\xa0\x80"))
 def test_the_fast_validator_rejects_invalid_utf8_at_any_position(spoiled: bytes) -> None:
-    """The decoder looks into every byte, as long as no field is skipped: at each place of a message, by both."""
+    """The decoder looks into every byte, as long as no field is skipped: at each place of a
+    message, by both."""
     content = dumped(own_message()["content"])
     for at in range(len(content)):
         changed = content[:at] + spoiled + content[at + 1 :]
@@ -167,7 +221,13 @@ def _texts(value: Any, place: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]
     """The places of all texts in a value."""
     if isinstance(value, str):
         yield place
-    for key, inner in value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ():
+    for key, inner in (
+        value.items()
+        if isinstance(value, dict)
+        else enumerate(value)
+        if isinstance(value, list)
+        else ()
+    ):
         yield from _texts(inner, (*place, key))
 
 
@@ -176,7 +236,8 @@ UNLISTED = ("no code of any list", "C99.99.99", "L99.99.99", "R99", "M99.99")
 
 
 def test_fast_and_full_validation_give_the_same_errors_and_warnings() -> None:
-    """Every text of every sample replaced in turn: the fast judgement is that of `check` and `warnings`."""
+    """Every text of every sample replaced in turn: the fast judgement is that of `check` and
+    `warnings`."""
     warned = clean = 0
     for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
         for place in _texts(whole["content"]):

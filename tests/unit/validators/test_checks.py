@@ -31,7 +31,8 @@ JSON_FAULT = {("$", "json")}
 
 
 def refused(whole: Any) -> set[tuple[str, str]]:
-    """Path and rule of the faults of a message; the content's check gives those of the content too."""
+    """Path and rule of the faults of a message; the content's check gives those of the content
+    too."""
     faults = pack().check_message(dumped(whole))
     assert set(faults_of(content_bytes(whole))) <= set(faults)
     return at(faults)
@@ -55,7 +56,10 @@ def test_validation_checks_every_element_of_the_content() -> None:
     del case_of(first)["caseId"]
     assert refused(first) == {
         (".createCase.caseId", "required"),
-        ("$.content[1].jsonContent.embeddedJsonContent.message.reference.distributionID", "required"),
+        (
+            "$.content[1].jsonContent.embeddedJsonContent.message.reference.distributionID",
+            "required",
+        ),
     }
 
 
@@ -109,7 +113,9 @@ def test_a_message_with_a_malformed_content_list_is_refused() -> None:
         whole = {**own_message(), "content": content}
         assert pack().check_message(dumped(whole)) != ()
     for bad, rule in (([], "min_items"), ({}, "type"), (None, "type")):
-        assert at(pack().check_message(dumped({**own_message(), "content": bad}))) == {("$.content", rule)}
+        assert at(pack().check_message(dumped({**own_message(), "content": bad}))) == {
+            ("$.content", rule)
+        }
 
 
 def test_validation_rejects_content_with_no_use_case_or_with_two() -> None:
@@ -187,7 +193,9 @@ def test_extra_fields_are_accepted_only_where_the_schema_allows_them() -> None:
         (b"\xff\xfe[\x00]\x00", {("$", "utf8")}),
     ],
 )
-def test_malformed_content_is_rejected_with_the_expected_errors(content: bytes, expected: set[tuple[str, str]]) -> None:
+def test_malformed_content_is_rejected_with_the_expected_errors(
+    content: bytes, expected: set[tuple[str, str]]
+) -> None:
     assert at(faults_of(content)) == expected
     assert accept(content) is None
     assert pack().check_message(content) != ()
@@ -197,16 +205,31 @@ OPEN_PLACES = (
     b'[{"jsonContent":{"embeddedJsonContent":{"message":{"customContent":{"x":%s}}}}}]',
     b'[{"jsonContent":{"embeddedJsonContent":{"message":{"technicalNoreq":{},"x":%s}}}}]',
     b'[{"jsonContent":{"embeddedJsonContent":{"x":%s,"message":{"technicalNoreq":{}}}}}]',
-    b'[{"jsonContent":{"embeddedJsonContent":{"message":{"error":{"errorCode":{"statusCode":1,"statusString":""},'
+    b'[{"jsonContent":{"embeddedJsonContent":{"message":{"error":{"errorCode":{"statusCode":1,'
+    b'"statusString":""},'
     b'"errorCause":"","referencedDistributionID":"","sourceMessage":{"x":%s}}}}}}]',
 )
 
 
 @pytest.mark.parametrize("place", OPEN_PLACES)
 def test_invalid_json_is_rejected_even_inside_an_open_object(place: bytes) -> None:
-    for good in (b"1", b'"\xc3\xa9"', b"[[null]]", b"123456789012345678901234567890", b'"\\ud83d\\ude92"'):
+    for good in (
+        b"1",
+        b'"\xc3\xa9"',
+        b"[[null]]",
+        b"123456789012345678901234567890",
+        b'"\\ud83d\\ude92"',
+    ):
         assert faults_of(place % good) == (), good
-    for bad in (b"NaN", b"1e999", b'"\\ud800"', b'"\xff"', b'"\xed\xa0\x80"', b"9" * 400, b"[" * 5_000 + b"]" * 5_000):
+    for bad in (
+        b"NaN",
+        b"1e999",
+        b'"\\ud800"',
+        b'"\xff"',
+        b'"\xed\xa0\x80"',
+        b"9" * 400,
+        b"[" * 5_000 + b"]" * 5_000,
+    ):
         assert faults_of(place % bad) != (), bad
         assert accept(place % bad) is None
 
@@ -268,7 +291,8 @@ def test_fast_and_full_validation_agree_on_json_edge_cases(raw: str, accepted: b
 
 def test_validation_reports_too_many_items_and_nested_unknown_fields() -> None:
     whole = wrapped(
-        "technicalNoreq", {"arrayWithMaxLength": list("abcdef"), "objectLevel1": {"object1Level2": {"x": 1}}}
+        "technicalNoreq",
+        {"arrayWithMaxLength": list("abcdef"), "objectLevel1": {"object1Level2": {"x": 1}}},
     )
     assert refused(whole) == {
         (".technicalNoreq.arrayWithMaxLength", "max_items"),
@@ -312,7 +336,10 @@ def test_validation_lists_at_most_500_errors_and_counts_the_rest() -> None:
 
 def test_randomly_corrupted_messages_never_crash_validation(scale: Any) -> None:
     rnd = Random(11)
-    seeds = [dumped(own_message()), *(dumped(wrapped(root, body)) for root, body in own_bodies().items())]
+    seeds = [
+        dumped(own_message()),
+        *(dumped(wrapped(root, body)) for root, body in own_bodies().items()),
+    ]
     accepted = 0
     for _ in range(scale(4_000, 200_000)):
         body = bytearray(rnd.choice(seeds))

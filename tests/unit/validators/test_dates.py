@@ -62,7 +62,9 @@ def test_an_invalid_date_time_is_rejected_without_echoing_its_value(text: str) -
 
 
 @pytest.mark.parametrize("strict", [STRICT, STRICT_WITHOUT_FRACTION])
-def test_the_fast_date_regexes_match_exactly_the_valid_date_times_except_29_february(strict: str) -> None:
+def test_the_fast_date_regexes_match_exactly_the_valid_date_times_except_29_february(
+    strict: str,
+) -> None:
     takes = re.compile(strict).search
     for year in ("0000", "0001", "1999", "2024"):
         for month in range(14):
@@ -70,7 +72,14 @@ def test_the_fast_date_regexes_match_exactly_the_valid_date_times_except_29_febr
                 text = f"{year}-{month:02}-{day:02}T08:15:30+01:00"
                 expected = is_date_time(text) and (month, day) != (2, 29)
                 assert (takes(text) is not None) == expected, text
-    for clock in ("23:59:59+23:59", "24:00:00+01:00", "00:60:00+01:00", "00:00:60+01:00", "00:00:00+24:00", "0:00:00Z"):
+    for clock in (
+        "23:59:59+23:59",
+        "24:00:00+01:00",
+        "00:60:00+01:00",
+        "00:00:60+01:00",
+        "00:00:00+24:00",
+        "0:00:00Z",
+    ):
         text = f"2024-01-31T{clock}"
         assert (takes(text) is not None) == is_date_time(text), text
     assert takes("2024-01-31T00:00:00+01:00\n") is None

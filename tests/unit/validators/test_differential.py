@@ -1,8 +1,9 @@
-"""Three verdicts on the same values: the reference library, the accept path, the slow path with its faults.
+"""Three verdicts on the same values: the reference library, the accept path, the slow path with its
+faults.
 
-In the short form 2 000 cases of each model family (a model in all packs) and some hundred whole messages of each pack;
-200 000 a family in the nightly one. No disagreement is allowed: what `docs/reference/validation.md` lists is JSON texts
-that these generators do not write.
+In the short form 2 000 cases of each model family (a model in all packs) and some hundred whole
+messages of each pack; 200 000 a family in the nightly one. No disagreement is allowed: what
+`docs/reference/validation.md` lists is JSON texts that these generators do not write.
 """
 
 import copy
@@ -20,7 +21,17 @@ from examples import MESSAGES
 from tests.unit.validators.generate import DATES, mutate, mutated, value_of
 from tests.unit.validators.published_strategy import strategy_of
 from tests.unit.validators.reference import reference
-from tests.unit.validators.support import PACKS, REFERENCE, accept, dumped, faults_of, own_bodies, pack, read, slow
+from tests.unit.validators.support import (
+    PACKS,
+    REFERENCE,
+    accept,
+    dumped,
+    faults_of,
+    own_bodies,
+    pack,
+    read,
+    slow,
+)
 from validators import Fault
 from validators.manifest import UseCase
 from validators.reading import parse
@@ -53,19 +64,24 @@ def samples(name: str, root: str) -> list[Any]:
     if name != "v3":
         return []
     bodies = [read(path) for path in sorted((REFERENCE / "samples" / "examples").rglob("*.json"))]
-    return [body[root] for body in (own_bodies(), *read(CONVERTED).values(), *bodies) if root in body]
+    return [
+        body[root] for body in (own_bodies(), *read(CONVERTED).values(), *bodies) if root in body
+    ]
 
 
 # ---- one model -----------------------------------------------------------------------------------
 
 
 def judge(name: str, case: UseCase, value: Any) -> str:
-    """The one verdict of all on a use case's body: "accepted" (by the accept path), "valid" or "refused"."""
+    """The one verdict of all on a use case's body: "accepted" (by the accept path), "valid" or
+    "refused"."""
     text = dumped(value)
     expected = reference(name, case.file).is_valid(value)
     faults = pack(name).check_case(case.root, parse(text), "$")
     assert (faults == ()) == expected, faults
-    assert all(fault.rule != "model" for fault in faults), "the verdict refused and no fault was found"
+    assert all(fault.rule != "model" for fault in faults), (
+        "the verdict refused and no fault was found"
+    )
     message = {**(header(name) if case.header else {}), case.root: value}
     accepted = accept(dumped(content_of(message)), name)
     if accepted is None:
@@ -75,7 +91,9 @@ def judge(name: str, case: UseCase, value: Any) -> str:
 
 
 @pytest.mark.parametrize("family", FAMILIES)
-def test_both_validators_agree_with_the_jsonschema_library_on_each_use_case(family: str, scale: Scale) -> None:
+def test_both_validators_agree_with_the_jsonschema_library_on_each_use_case(
+    family: str, scale: Scale
+) -> None:
     cases = [(name, case) for name, case in CASES if case.model == family]
     count = scale(2_000, 200_000) // len(cases)
     for name, case in cases:
@@ -84,21 +102,32 @@ def test_both_validators_agree_with_the_jsonschema_library_on_each_use_case(fami
         seen: Counter[str] = Counter()
         for seed in range(count):
             rnd = Random(f"{name} {family} {seed}")
-            base = copy.deepcopy(rnd.choice(bases)) if bases and rnd.random() < 0.3 else value_of(node, rnd)
+            base = (
+                copy.deepcopy(rnd.choice(bases))
+                if bases and rnd.random() < 0.3
+                else value_of(node, rnd)
+            )
             # Of an open class only the root can be wrong.
-            value = mutated(base, rnd, rnd.choice((0, 0, 1, 1, 2, 3) if node.fields else (0, 2, 3, 4)))
+            value = mutated(
+                base, rnd, rnd.choice((0, 0, 1, 1, 2, 3) if node.fields else (0, 2, 3, 4))
+            )
             try:
                 seen[judge(name, case, value)] += 1
             except AssertionError as error:
-                raise AssertionError(f"{name} {case.model}, seed {seed}: {error}; {value!r}") from None
+                raise AssertionError(
+                    f"{name} {case.model}, seed {seed}: {error}; {value!r}"
+                ) from None
         assert seen["refused"] >= 0.2 * count, seen
         assert seen["valid"] + seen["accepted"] >= 0.2 * count, seen
         assert seen["accepted"] >= 0.1 * count or not node.fields, seen
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_both_validators_agree_with_jsonschema_on_values_generated_from_the_schemas(name: str, scale: Scale) -> None:
-    """Values drawn from the schema files by hypothesis-jsonschema: no code of ours has a say in them."""
+def test_both_validators_agree_with_jsonschema_on_values_generated_from_the_schemas(
+    name: str, scale: Scale
+) -> None:
+    """Values drawn from the schema files by hypothesis-jsonschema: no code of ours has a say in
+    them."""
     count = scale(15, 3_000)
     for case in pack(name).manifest.use_cases:
         seen = suggested(name, case, count)
@@ -109,7 +138,13 @@ def suggested(name: str, case: UseCase, count: int) -> Counter[str]:
     seen: Counter[str] = Counter()
     health = list(HealthCheck)
 
-    @settings(max_examples=count, deadline=None, database=None, derandomize=True, suppress_health_check=health)
+    @settings(
+        max_examples=count,
+        deadline=None,
+        database=None,
+        derandomize=True,
+        suppress_health_check=health,
+    )
     @given(strategy_of(name, case.file), st.integers(0, 2**32), st.integers(0, 2))
     def one(value: Any, seed: int, times: int) -> None:
         seen[judge(name, case, mutated(copy.deepcopy(value), Random(seed), times))] += 1
@@ -138,7 +173,9 @@ def some_message(name: str, rnd: Random) -> Any:
         whole["content"] *= 2
     # Most mutations aim below the message, where the models are.
     for _ in range(rnd.choice([0, 0, 1, 1, 2, 3])):
-        mutate(whole if rnd.random() < 0.3 else whole["content"] if "content" in whole else whole, rnd)
+        mutate(
+            whole if rnd.random() < 0.3 else whole["content"] if "content" in whole else whole, rnd
+        )
     return whole
 
 
@@ -147,7 +184,9 @@ def agree(name: str, whole: Any, seen: Counter[str]) -> None:
     seen["valid" if expected else "refused"] += 1
     faults = pack(name).check_message(dumped(whole))
     assert (faults == ()) == expected, faults
-    assert all(fault.rule != "model" for fault in faults), "the verdict refused and no fault was found"
+    assert all(fault.rule != "model" for fault in faults), (
+        "the verdict refused and no fault was found"
+    )
     if not isinstance(whole, dict) or "content" not in whole:
         return
     content = dumped(whole["content"])
@@ -160,11 +199,15 @@ def agree(name: str, whole: Any, seen: Counter[str]) -> None:
     if expected:
         assert not refused
     if refused:
-        assert set(judged) <= set(faults), "the faults of the content are among those of the message"
+        assert set(judged) <= set(faults), (
+            "the faults of the content are among those of the message"
+        )
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_both_validators_agree_with_the_jsonschema_library_on_whole_messages(name: str, scale: Scale) -> None:
+def test_both_validators_agree_with_the_jsonschema_library_on_whole_messages(
+    name: str, scale: Scale
+) -> None:
     seen: Counter[str] = Counter()
 
     @settings(max_examples=scale(600, 60_000), deadline=None, database=None, derandomize=True)

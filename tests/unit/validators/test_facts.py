@@ -1,4 +1,5 @@
-"""The pack against the tables of facts, and against the published samples, where they are at hand."""
+"""The pack against the tables of facts, and against the published samples, where they are at
+hand."""
 
 import csv
 from functools import cache
@@ -34,15 +35,19 @@ SHEETS = {
     "RS-RI": ("RS-RI", "RC-RI"),
     "RS-BPV": ("RS-BPV", "RS-RPIS", "RPIS"),
 }
-"""The models that a sheet of field_nomenclatures.csv describes, where it is not the one of its name."""
+"""The models that a sheet of field_nomenclatures.csv describes, where it is not the one of its
+name."""
 RENAMED = {
     "CISU-Code_Nature_de_fait": "HubSante.fait",
     "CISU-Code_Type_de_lieu": "HubSante.lieu",
     "CISU-Code_Motif_patient-victime": "HubSante.motif",
     "CISU-Code_Risque-Menace-Sensibilité": "HubSante.risque",
 }
-"""Lists of v2 under their names in v3, where no row tells which fields draw on them: those of v2 do."""
-pytestmark = pytest.mark.skipif(not MODELS.is_dir(), reason="the reference facts are not beside this checkout")
+"""Lists of v2 under their names in v3, where no row tells which fields draw on them: those of v2
+do."""
+pytestmark = pytest.mark.skipif(
+    not MODELS.is_dir(), reason="the reference facts are not beside this checkout"
+)
 
 
 @cache
@@ -81,7 +86,11 @@ def described(node: Node, required: bool) -> tuple[Any, ...]:
         case Object(name):
             kind = f"class:{name}"
         case Text():
-            kind, pattern, form = "string", node.pattern or "", "date-time" if node.date_time else ""
+            kind, pattern, form = (
+                "string",
+                node.pattern or "",
+                "date-time" if node.date_time else "",
+            )
             listed = ",".join(node.codes or ())
         case Number(integer):
             kind = "integer" if integer else "number"
@@ -89,7 +98,16 @@ def described(node: Node, required: bool) -> tuple[Any, ...]:
             kind = "boolean"
         case _:
             raise AssertionError(node)
-    return ("yes" if required else "no", "yes" if repeats else "no", low, high, kind, pattern, form, listed)
+    return (
+        "yes" if required else "no",
+        "yes" if repeats else "no",
+        low,
+        high,
+        kind,
+        pattern,
+        form,
+        listed,
+    )
 
 
 @pytest.mark.parametrize("name", PACKS)
@@ -99,22 +117,36 @@ def test_every_schema_field_matches_the_reference_tables(name: str) -> None:
         codes[row["list"]] = (*codes.get(row["list"], ()), row["code"])
     expected: dict[tuple[str, str], list[Any]] = {}
     for row in rows(name, "fields.csv"):
-        facts = [row[k] for k in ("required", "repeats", "min_items", "max_items", "type", "pattern", "format")]
+        facts = [
+            row[k]
+            for k in ("required", "repeats", "min_items", "max_items", "type", "pattern", "format")
+        ]
         listed = ",".join(codes[row["codes"]]) if row["codes"] else ""
-        expected.setdefault((row["model"], row["class"]), []).append((row["field"], (*facts, listed)))
+        expected.setdefault((row["model"], row["class"]), []).append(
+            (row["field"], (*facts, listed))
+        )
     models = roots(name)
     classes = {(model, "(root)"): node for model, node in models.items()}
     for model, root in models.items():
-        classes |= {(model, inner.name): inner for inner in classes_of(root, {}).values() if inner is not root}
+        classes |= {
+            (model, inner.name): inner
+            for inner in classes_of(root, {}).values()
+            if inner is not root
+        }
     table = rows(name, "classes.csv")
-    assert classes.keys() - {("EDXL-DE-envelope-only", "Message")} == {(row["model"], row["class"]) for row in table}
+    assert classes.keys() - {("EDXL-DE-envelope-only", "Message")} == {
+        (row["model"], row["class"]) for row in table
+    }
     for row in table:
         model, inside = row["model"], row["class"]
         node = classes[model, inside]
         assert node.closed is (row["unknown_fields"] == "closed"), (model, inside)
         if inside == "EmbeddedJsonContent":
             continue  # open; `message` is ours to check
-        found = [(field, described(inner, field in node.required)) for field, inner in node.fields.items()]
+        found = [
+            (field, described(inner, field in node.required))
+            for field, inner in node.fields.items()
+        ]
         wanted = expected.get((model, inside), [])
         if model.startswith("EDXL"):  # its order is the protocol's, for XML
             found.sort()
@@ -126,7 +158,8 @@ def test_every_schema_field_matches_the_reference_tables(name: str) -> None:
 def test_the_envelope_schema_lists_its_fields_in_protocol_order(name: str) -> None:
     envelope = roots(name)["EDXL-DE-envelope-only"]
     assert " ".join(envelope.fields) == (
-        "distributionID senderID dateTimeSent dateTimeExpires distributionStatus distributionKind descriptor content"
+        "distributionID senderID dateTimeSent dateTimeExpires distributionStatus distributionKind "
+        "descriptor content"
     )
     assert " ".join(classes_of(envelope, {})["Descriptor"].fields) == "language explicitAddress"
 
@@ -135,7 +168,11 @@ def test_the_envelope_schema_lists_its_fields_in_protocol_order(name: str) -> No
 def test_the_use_cases_of_each_schema_pack_match_the_reference_table(name: str) -> None:
     manifest = loaded(name).manifest
     base, aliases = BASES[name]
-    assert (manifest.pack, manifest.base_namespace, manifest.namespace_aliases) == (name, base, aliases)
+    assert (manifest.pack, manifest.base_namespace, manifest.namespace_aliases) == (
+        name,
+        base,
+        aliases,
+    )
     assert (manifest.header.model, manifest.header.root, manifest.header.namespace) == (
         "RC-DE",
         "distributionElement",
@@ -145,10 +182,16 @@ def test_the_use_cases_of_each_schema_pack_match_the_reference_table(name: str) 
         "edxlDistribution",
         "urn:oasis:names:tc:emergency:EDXL:DE:2.0",
     )
-    found = [(case.model, case.root, "yes" if case.header else "no", case.namespace) for case in manifest.use_cases]
+    found = [
+        (case.model, case.root, "yes" if case.header else "no", case.namespace)
+        for case in manifest.use_cases
+    ]
     table = rows(name, "use_cases.csv")
     # Free content has no namespace of its own in v1 and v2: it is in the message's.
-    wanted = [(row["model"], row["root_element"], row["rc_de_header"], row["xml_namespace"] or base) for row in table]
+    wanted = [
+        (row["model"], row["root_element"], row["rc_de_header"], row["xml_namespace"] or base)
+        for row in table
+    ]
     assert found == wanted
 
 
@@ -156,9 +199,9 @@ def lists(pack_name: str) -> dict[str, list[tuple[str, str]]]:
     """The nomenclatures of the table by name, without the version that v1 and v2 append to it."""
     found: dict[str, list[tuple[str, str]]] = {}
     for row in rows(pack_name, "nomenclatures.csv"):
-        found.setdefault(row["nomenclature"].rpartition("-v24")[0] or row["nomenclature"], []).append(
-            (row["code"], row["label"])
-        )
+        found.setdefault(
+            row["nomenclature"].rpartition("-v24")[0] or row["nomenclature"], []
+        ).append((row["code"], row["label"]))
     return found
 
 
@@ -169,7 +212,9 @@ def test_the_code_lists_of_each_schema_pack_match_the_reference_table(name: str)
     for path in (PACK_FOLDER.parent / name / "nomenclatures").iterdir():
         content = read(path)
         assert content.get("version", "") == versions[name]
-        found[content["nomenclature"]] = [(code["code"], code["label"]) for code in content["codes"]]
+        found[content["nomenclature"]] = [
+            (code["code"], code["label"]) for code in content["codes"]
+        ]
     assert found == lists(name)
 
 
@@ -188,22 +233,34 @@ def field_at(root: Object, path: str) -> Text | None:
 
 
 def drawn(pack_name: str) -> list[tuple[str, str, str]]:
-    """Sheet, path and list of each row of field_nomenclatures.csv; v3's completed as `RENAMED` says."""
+    """Sheet, path and list of each row of field_nomenclatures.csv; v3's completed as `RENAMED`
+    says."""
     tables = rows(pack_name, "field_nomenclatures.csv")
     if pack_name == "v3":
-        tables += [row for row in rows("v2", "field_nomenclatures.csv") if row["nomenclature"] in RENAMED]
+        tables += [
+            row for row in rows("v2", "field_nomenclatures.csv") if row["nomenclature"] in RENAMED
+        ]
     renamed = RENAMED if pack_name == "v3" else {}
-    return [(row["sheet"], row["path"], renamed.get(row["nomenclature"], row["nomenclature"])) for row in tables]
+    return [
+        (row["sheet"], row["path"], renamed.get(row["nomenclature"], row["nomenclature"]))
+        for row in tables
+    ]
 
 
-@pytest.mark.parametrize(("name", "rows_without_field_or_list"), [("v1", 23), ("v2", 23), ("v3", 15)])
+@pytest.mark.parametrize(
+    ("name", "rows_without_field_or_list"), [("v1", 23), ("v2", 23), ("v3", 15)]
+)
 def test_schema_fields_use_the_code_lists_named_in_the_reference_table(
     name: str, rows_without_field_or_list: int
 ) -> None:
     models, known = roots(name), lists(name)
     linked, nowhere = set(), set()
     for sheet, path, listed in drawn(name):
-        found = [field_at(models[model], path) for model in SHEETS.get(sheet, (sheet,)) if model in models]
+        found = [
+            field_at(models[model], path)
+            for model in SHEETS.get(sheet, (sheet,))
+            if model in models
+        ]
         texts = [text for text in found if text is not None and listed in known]
         assert {text.nomenclature for text in texts} <= {listed}, (sheet, path)
         linked |= {id(text) for text in texts}
@@ -240,10 +297,14 @@ WITH_WARNINGS = {
 def test_published_valid_samples_pass_validation_with_only_the_expected_warnings() -> None:
     """They are of v3, all of them."""
     warned = {}
-    paths = sorted(path for kind in ("examples", "valid") for path in SAMPLES.glob(f"{kind}/*/*.json"))
+    paths = sorted(
+        path for kind in ("examples", "valid") for path in SAMPLES.glob(f"{kind}/*/*.json")
+    )
     for path in paths:
         body = read(path)
-        root, inside = ("technical", body) if path.parent.name == "TECHNICAL" else next(iter(body.items()))
+        root, inside = (
+            ("technical", body) if path.parent.name == "TECHNICAL" else next(iter(body.items()))
+        )
         whole = body if "content" in body else wrapped(root, inside)
         assert pack().check_message(dumped(whole)) == (), path.name
         if path.parent.name not in ("RS-ERROR", "CustomContent"):  # they carry an open class

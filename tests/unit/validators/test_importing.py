@@ -33,12 +33,15 @@ def imported(files: dict[str, Any], like: str = "v3") -> dict[str, Any]:
 
 
 def facts(node: Node, seen: tuple[int, ...] = ()) -> Any:
-    """Everything that a model says, as plain data; nomenclatures are not published with the schemas."""
+    """Everything that a model says, as plain data; nomenclatures are not published with the
+    schemas."""
     if id(node) in seen:
         return "again"
     match node:
         case Object():
-            fields = [(name, facts(inner, (*seen, id(node)))) for name, inner in node.fields.items()]
+            fields = [
+                (name, facts(inner, (*seen, id(node)))) for name, inner in node.fields.items()
+            ]
             return ("root" if not seen else node.name, fields, sorted(node.required), node.closed)
         case Array():
             return ("array", facts(node.items, seen), node.min_items, node.max_items)
@@ -76,7 +79,11 @@ def test_an_imported_schema_pack_validates_like_the_shipped_one(tmp_path: Path) 
     ours = load_pack(PACK_FOLDER)
     theirs = load_pack(written(imported(published(PACK_FOLDER)), tmp_path / "next"))
     bodies = [own_message(), *(wrapped(root, body) for root, body in own_bodies().items())]
-    bodies += [{**own_message(), "surprise": 1}, {**own_message(), "distributionKind": "None"}, wrapped("nothing", {})]
+    bodies += [
+        {**own_message(), "surprise": 1},
+        {**own_message(), "distributionKind": "None"},
+        wrapped("nothing", {}),
+    ]
     bodies += [read(path) for path in sorted(REFERENCE.glob("samples/failing/EDXL-DE/*.json"))]
     for path in sorted(REFERENCE.glob("samples/examples/*/*.json")):
         body = read(path)
@@ -95,19 +102,24 @@ def test_schema_import_extracts_each_code_list_once_and_drops_vendor_annotations
     assert listed and len(bodies) == len(set(bodies))
     for name, content in made.items():
         text = json.dumps(content)
-        assert not any(word in text.replace('"x-note"', "") for word in ('"x-', '"example"', "classpath")), name
+        assert not any(
+            word in text.replace('"x-note"', "") for word in ('"x-', '"example"', "classpath")
+        ), name
         assert name.startswith("codes/") or '"enum"' not in text, name
 
 
 def test_schema_import_gives_the_same_manifest_for_equivalent_envelope_layouts() -> None:
-    """`./RC-DE.schema.json#`, the header and the case in one `allOf`, cases below a second `oneOf`."""
+    """`./RC-DE.schema.json#`, the header and the case in one `allOf`, cases below a second
+    `oneOf`."""
     plain = published(PACK_FOLDER)
     other = json.loads(json.dumps(plain))
     embedded = other["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"]
     branches = [branch for branch in embedded.pop("oneOf") if "allOf" in branch]
     bare = [
         branch
-        for branch in plain["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"]["oneOf"]
+        for branch in plain["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"][
+            "oneOf"
+        ]
         if "allOf" not in branch
     ]
     cases = [branch["allOf"][1]["properties"]["message"] for branch in branches]

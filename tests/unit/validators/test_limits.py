@@ -1,4 +1,5 @@
-"""Lengths, bounds and dates of a site's own model mean the same on every path, in JSON and in XML."""
+"""Lengths, bounds and dates of a site's own model mean the same on every path, in JSON and in
+XML."""
 
 from datetime import date
 from pathlib import Path
@@ -9,7 +10,14 @@ import pytest
 from jsonschema import Draft7Validator, FormatChecker
 
 from tests.support import xsd as derived
-from tests.unit.validators.published_form import add_model, published, run_import, written, xsd, xsds
+from tests.unit.validators.published_form import (
+    add_model,
+    published,
+    run_import,
+    written,
+    xsd,
+    xsds,
+)
 from tests.unit.validators.support import PACK_FOLDER, content_bytes, dumped, envelope_of, header
 from validators import Pack, load_pack, sentence
 from validators.documents import judge
@@ -28,7 +36,13 @@ FIELDS: dict[str, Any] = {
     "day": {"type": "string", "format": "date"},
     "recent": {"type": "string", "format": "date", "pattern": "^2024-[0-9]{2}-[0-9]{2}$"},
     "free": {"type": "integer", "minimum": 2, "maximum": 4},
-    "floor": {"type": "integer", "minimum": -1.5, "exclusiveMinimum": -3, "exclusiveMaximum": 2, "maximum": 2**40},
+    "floor": {
+        "type": "integer",
+        "minimum": -1.5,
+        "exclusiveMinimum": -3,
+        "exclusiveMaximum": 2,
+        "maximum": 2**40,
+    },
     "share": {"type": "number", "exclusiveMinimum": 0, "minimum": 0, "exclusiveMaximum": 1},
     "dose": {"type": "number", "minimum": 1e-7, "maximum": 2**53},
     "days": {"type": "array", "items": {"type": "string", "format": "date"}},
@@ -36,8 +50,34 @@ FIELDS: dict[str, Any] = {
 }
 COUNT = {"type": "integer", "minimum": 0}
 TEXTS = (
-    *("", " ", "  ", "a", "ab", "abc", "abcd", "abcde", "é", "éé", "e\u0301", "😀", "😀" * 4, "&", "x" * 39, "x" * 40),
-    *("2024-01-31", "2024-02-29", "2023-02-29", "2023-12-31", "2024-04-31", "0000-01-01", "2024-1-31", "20240131"),
+    *(
+        "",
+        " ",
+        "  ",
+        "a",
+        "ab",
+        "abc",
+        "abcd",
+        "abcde",
+        "é",
+        "éé",
+        "e\u0301",
+        "😀",
+        "😀" * 4,
+        "&",
+        "x" * 39,
+        "x" * 40,
+    ),
+    *(
+        "2024-01-31",
+        "2024-02-29",
+        "2023-02-29",
+        "2023-12-31",
+        "2024-04-31",
+        "0000-01-01",
+        "2024-1-31",
+        "20240131",
+    ),
     *("2024-W05-3", "2024-01-31Z", "2024-01-31+01:00", "2024-01-31T00:00:00+01:00", "٢٠٢٤-01-31"),
 )
 WHOLE = (-3, -2, -1, 0, 1, 2, 3, 4, 5)
@@ -45,13 +85,20 @@ NUMBERS = (*WHOLE, -0.0, 1e-8, 1e-7, 0.5, 1.0, 2**53, 2**53 + 1)
 
 
 def schema_of(fields: dict[str, Any]) -> dict[str, Any]:
-    return {"type": "object", "additionalProperties": False, "properties": fields, "definitions": {"count": COUNT}}
+    return {
+        "type": "object",
+        "additionalProperties": False,
+        "properties": fields,
+        "definitions": {"count": COUNT},
+    }
 
 
 def site(fields: dict[str, Any], folder: Path) -> Path:
     files = published(PACK_FOLDER)
     add_model(files, "BEDS", "beds", schema_of(fields))
-    return written(run_import(files, xsds(PACK_FOLDER) | {"BEDS.xsd": xsd("beds", NAMESPACE)}).files, folder)
+    return written(
+        run_import(files, xsds(PACK_FOLDER) | {"BEDS.xsd": xsd("beds", NAMESPACE)}).files, folder
+    )
 
 
 @pytest.fixture(scope="module")
@@ -69,7 +116,9 @@ def is_day(value: object) -> bool:
 
 
 @pytest.mark.parametrize("name", FIELDS)
-def test_length_range_and_date_limits_agree_with_jsonschema_in_json_and_xml(name: str, pack: Pack) -> None:
+def test_length_range_and_date_limits_agree_with_jsonschema_in_json_and_xml(
+    name: str, pack: Pack
+) -> None:
     formats = FormatChecker(formats=())
     formats.checks("date", raises=ValueError)(is_day)
     reference = Draft7Validator(schema_of(FIELDS), format_checker=formats)
@@ -94,19 +143,42 @@ def test_length_range_and_date_limits_agree_with_jsonschema_in_json_and_xml(name
 
 def test_whitespace_around_a_date_is_ignored_in_xml_and_rejected_in_json(pack: Pack) -> None:
     xml = f'<beds xmlns="{NAMESPACE}"><day>\n 2024-01-31 </day></beds>'.encode()
-    assert (judge(pack, xml).faults, judge(pack, xml).json) == ((), b'{"beds":{"day":"2024-01-31"}}')
+    assert (judge(pack, xml).faults, judge(pack, xml).json) == (
+        (),
+        b'{"beds":{"day":"2024-01-31"}}',
+    )
     assert pack.check_case("beds", {"day": "2024-01-31\n"}, "$")
 
 
 @pytest.mark.parametrize(
     ("name", "value", "french", "english"),
     [
-        ("ward", "Z", "texte trop court (longueur minimale : 2)", "text too short (minimum length: 2)"),
-        ("ward", "Dupont", "texte trop long (longueur maximale : 4)", "text too long (maximum length: 4)"),
+        (
+            "ward",
+            "Z",
+            "texte trop court (longueur minimale : 2)",
+            "text too short (minimum length: 2)",
+        ),
+        (
+            "ward",
+            "Dupont",
+            "texte trop long (longueur maximale : 4)",
+            "text too long (maximum length: 4)",
+        ),
         ("free", -77, "nombre trop petit (minimum : 2)", "number too small (minimum: 2)"),
         ("free", 77.0, "nombre trop grand (maximum : 4)", "number too large (maximum: 4)"),
-        ("share", -77, "nombre trop petit (attendu : plus de 0)", "number too small (expected: more than 0)"),
-        ("share", 77, "nombre trop grand (attendu : moins de 1)", "number too large (expected: less than 1)"),
+        (
+            "share",
+            -77,
+            "nombre trop petit (attendu : plus de 0)",
+            "number too small (expected: more than 0)",
+        ),
+        (
+            "share",
+            77,
+            "nombre trop grand (attendu : moins de 1)",
+            "number too large (expected: less than 1)",
+        ),
         (
             "day",
             "1961-02-30",
@@ -119,7 +191,10 @@ def test_a_limit_error_names_the_limit_and_not_the_value(
     pack: Pack, name: str, value: Any, french: str, english: str
 ) -> None:
     (fault,) = pack.check_case("beds", {name: value}, "$")
-    assert (sentence(fault, "fr"), sentence(fault, "en")) == (f"$.{name} : {french}", f"$.{name}: {english}")
+    assert (sentence(fault, "fr"), sentence(fault, "en")) == (
+        f"$.{name} : {french}",
+        f"$.{name}: {english}",
+    )
 
 
 @pytest.mark.parametrize(
@@ -136,7 +211,9 @@ def test_a_limit_error_names_the_limit_and_not_the_value(
         ({"type": "string", "format": "email"}, "format 'email' is not supported"),
     ],
 )
-def test_a_schema_with_an_invalid_limit_keyword_is_rejected(field: dict[str, Any], told: str) -> None:
+def test_a_schema_with_an_invalid_limit_keyword_is_rejected(
+    field: dict[str, Any], told: str
+) -> None:
     reader = SchemaReader("a", schema_of({"x": field}), {})
     reader.root()
     assert reader.faults == [f"a#/x: {told}"]
@@ -147,7 +224,11 @@ def test_the_specifications_show_the_limits_and_a_valid_example(folder: Path, pa
     body = example(models, "beds")
     assert body.keys() == FIELDS.keys() and pack.check_case("beds", body, "$") == ()
     lines = {" ".join(line.split()) for line in tree(models, "beds", "en", as_xml=False)}
-    assert lines >= {"ward 0..1 text (length ≥ 2, ≤ 4) ward", "day 0..1 date day", "share 0..1 number (> 0, < 1) share"}
+    assert lines >= {
+        "ward 0..1 text (length ≥ 2, ≤ 4) ward",
+        "day 0..1 date day",
+        "share 0..1 number (> 0, < 1) share",
+    }
 
 
 def test_the_schema_diff_says_whether_a_changed_limit_breaks_senders_or_recipients(
@@ -166,4 +247,6 @@ def test_the_schema_diff_says_whether_a_changed_limit_breaks_senders_or_recipien
         "share": (True, True),
         "day": (False, True),
     }
-    assert "changes its limits: minimum 2, maximum 4 → minimum 2" in [each.sentence("en") for each in changes]
+    assert "changes its limits: minimum 2, maximum 4 → minimum 2" in [
+        each.sentence("en") for each in changes
+    ]

@@ -1,4 +1,5 @@
-"""A code outside its nomenclature, where the schema lets it pass, is a warning: a path and a list, never the code."""
+"""A code outside its nomenclature, where the schema lets it pass, is a warning: a path and a list,
+never the code."""
 
 import json
 from pathlib import Path
@@ -7,7 +8,15 @@ from typing import Any
 import orjson
 import pytest
 
-from tests.unit.validators.support import case_of, content_bytes, envelope_of, header, own_message, pack, wrapped
+from tests.unit.validators.support import (
+    case_of,
+    content_bytes,
+    envelope_of,
+    header,
+    own_message,
+    pack,
+    wrapped,
+)
 from validators import Fault, sentence
 from validators.faults import MAX_FAULTS
 from validators.model import Array, Node, Object, Text
@@ -39,11 +48,15 @@ def test_a_code_outside_its_code_list_gives_a_warning_and_not_an_error() -> None
 
 def test_warnings_about_unknown_codes_in_a_list_give_the_index_of_each_item() -> None:
     whole = own_message()
-    case_of(whole)["qualification"]["riskThreat"] = [{"code": code, "label": "x"} for code in ("R01", "R98", "R99")]
+    case_of(whole)["qualification"]["riskThreat"] = [
+        {"code": code, "label": "x"} for code in ("R01", "R98", "R99")
+    ]
     warnings = pack().warnings(content_bytes(whole))
     place = f"{MESSAGE}.createCase.qualification.riskThreat"
     assert [warning.path for warning in warnings] == [f"{place}[1].code", f"{place}[2].code"]
-    assert {field_of(warning) for warning in warnings} == {"createCase.qualification.riskThreat.code"}
+    assert {field_of(warning) for warning in warnings} == {
+        "createCase.qualification.riskThreat.code"
+    }
 
 
 def test_unknown_codes_cause_warnings_in_a_use_case_without_envelope() -> None:
@@ -62,7 +75,13 @@ def test_unknown_codes_cause_warnings_in_every_element_of_the_content() -> None:
 
 @pytest.mark.parametrize(
     "content",
-    [b"{", b"\xff", b"[1]", b"{}", content_bytes(envelope_of({**header(), "createCase": {"qualification": [7]}}))],
+    [
+        b"{",
+        b"\xff",
+        b"[1]",
+        b"{}",
+        content_bytes(envelope_of({**header(), "createCase": {"qualification": [7]}})),
+    ],
 )
 def test_the_code_list_check_returns_no_warnings_for_malformed_content(content: bytes) -> None:
     assert pack().warnings(content) == ()
@@ -94,7 +113,9 @@ def test_unknown_codes_cause_warnings_in_recursive_objects_and_nested_lists() ->
 def test_unknown_codes_cause_warnings_in_deeply_nested_objects() -> None:
     low = Object("low", {"code": LISTED})
     high = Object("high", {"plain": Text(), "middle": Object("middle", {"low": low})})
-    assert [warning.path for warning in warnings({"middle": {"low": {"code": "x"}}}, high)] == ["$.middle.low.code"]
+    assert [warning.path for warning in warnings({"middle": {"low": {"code": "x"}}}, high)] == [
+        "$.middle.low.code"
+    ]
 
 
 def test_the_number_of_warnings_about_unknown_codes_is_limited() -> None:
@@ -104,7 +125,9 @@ def test_the_number_of_warnings_about_unknown_codes_is_limited() -> None:
 
 def read_text(schema: dict[str, Any]) -> Text:
     lists = {"L": frozenset(("A", "B ", "TSU"))}
-    reader = SchemaReader("file", {"type": "object", "properties": {"f": {"type": "string", **schema}}}, lists)
+    reader = SchemaReader(
+        "file", {"type": "object", "properties": {"f": {"type": "string", **schema}}}, lists
+    )
     node: Node = reader.root().fields["f"]
     assert isinstance(node, Text) and not reader.faults
     return node

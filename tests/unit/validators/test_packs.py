@@ -14,9 +14,12 @@ FOLDERS = [PACK_FOLDER.parent / name for name in ("v1", "v2", "v3")]
 
 
 @pytest.mark.parametrize(
-    ("name", "version", "use_cases"), [("v1", "2.0+24.08.20", 16), ("v2", "2.0+24.10.16", 21), ("v3", "1.9", 23)]
+    ("name", "version", "use_cases"),
+    [("v1", "2.0+24.08.20", 16), ("v2", "2.0+24.10.16", 21), ("v3", "1.9", 23)],
 )
-def test_each_shipped_schema_pack_loads_with_its_version_and_use_cases(name: str, version: str, use_cases: int) -> None:
+def test_each_shipped_schema_pack_loads_with_its_version_and_use_cases(
+    name: str, version: str, use_cases: int
+) -> None:
     loaded = load_pack(PACK_FOLDER.parent / name)
     assert (loaded.name, loaded.version) == (name, version)
     assert len(loaded.manifest.use_cases) == use_cases
@@ -30,7 +33,11 @@ def test_the_envelope_schema_and_the_pack_manifest_list_the_same_use_cases(folde
     assert one_root == {"oneOf": [{"required": [case.root]} for case in manifest.use_cases]}
     expected: list[Any] = []
     for case in manifest.use_cases:
-        leaf = {"type": "object", "required": [case.root], "properties": {case.root: {"$ref": case.file}}}
+        leaf = {
+            "type": "object",
+            "required": [case.root],
+            "properties": {case.root: {"$ref": case.file}},
+        }
         expected.append({"allOf": [{"$ref": manifest.header.file}, leaf]} if case.header else leaf)
     assert branches == {"oneOf": expected}
 
@@ -54,7 +61,14 @@ def test_shipped_schemas_contain_no_inline_enums(folder: Path) -> None:
 
 
 def test_loading_a_schema_keeps_the_order_of_its_fields() -> None:
-    assert list(pack()._header.node.fields) == ["messageId", "sender", "sentAt", "kind", "status", "recipient"]
+    assert list(pack()._header.node.fields) == [
+        "messageId",
+        "sender",
+        "sentAt",
+        "kind",
+        "status",
+        "recipient",
+    ]
 
 
 @pytest.fixture
@@ -79,23 +93,42 @@ def test_a_broken_schema_pack_is_rejected_with_all_its_errors(copied: Path) -> N
     (copied / "RC-REF.schema.json").unlink()
     (copied / "RS-SR.schema.json").write_text("{")
     (copied / "GEO-REQ.schema.json").write_text("[]")
-    edit(copied / "RC-EDA.schema.json", lambda s: s["properties"]["caseId"].update(pattern="(?=a)", multipleOf=1))
-    edit(copied / "RC-EDA.schema.json", lambda s: s["properties"]["location"].update({"$ref": "#/definitions/Nowhere"}))
+    edit(
+        copied / "RC-EDA.schema.json",
+        lambda s: s["properties"]["caseId"].update(pattern="(?=a)", multipleOf=1),
+    )
+    edit(
+        copied / "RC-EDA.schema.json",
+        lambda s: s["properties"]["location"].update({"$ref": "#/definitions/Nowhere"}),
+    )
     edit(copied / "RS-DR.schema.json", lambda s: s["required"].append("phantom"))
     edit(copied / "RS-RR.schema.json", lambda s: s["properties"]["caseId"].update(format="uuid"))
     edit(copied / "RS-ER.schema.json", lambda s: s.update(additionalProperties={"type": "string"}))
-    edit(copied / "RS-RI.schema.json", lambda s: s["properties"]["caseId"].update(type=["string", "null"]))
-    edit(copied / "RS-URL.schema.json", lambda s: s["properties"].update(code={"$ref": "codes/none.json"}))
+    edit(
+        copied / "RS-RI.schema.json",
+        lambda s: s["properties"]["caseId"].update(type=["string", "null"]),
+    )
+    edit(
+        copied / "RS-URL.schema.json",
+        lambda s: s["properties"].update(code={"$ref": "codes/none.json"}),
+    )
     edit(copied / "codes/RC-DE.root.status.json", lambda s: s.update(enum=[1]))
     edit(copied / "codes/RC-REF.root.step.json", lambda s: s.pop("enum"))
     (copied / "codes/RS-DR.root.status.json").write_text("{")
-    edit(copied / "RC-RI.schema.json", lambda s: s["properties"]["caseId"].update({"x-nomenclature": "None"}))
     edit(
-        copied / "RC-RI.schema.json", lambda s: s["properties"]["resource"].update({"x-nomenclature": "HubSante.fait"})
+        copied / "RC-RI.schema.json",
+        lambda s: s["properties"]["caseId"].update({"x-nomenclature": "None"}),
+    )
+    edit(
+        copied / "RC-RI.schema.json",
+        lambda s: s["properties"]["resource"].update({"x-nomenclature": "HubSante.fait"}),
     )
     (copied / "nomenclatures/HubSante.lieu.json").write_text("{")
     edit(copied / "nomenclatures/HubSante.role.json", lambda n: n.update(codes=[]))
-    edit(copied / "nomenclatures/HubSante.sexe.json", lambda n: n.update(nomenclature="HubSante.fait"))
+    edit(
+        copied / "nomenclatures/HubSante.sexe.json",
+        lambda n: n.update(nomenclature="HubSante.fait"),
+    )
     edit(copied / "nomenclatures/HubSante.motif.json", lambda n: n["codes"][3].pop("label"))
     found = faults(copied)
     for part in (
@@ -164,10 +197,18 @@ def test_a_pack_whose_envelope_schema_has_no_path_to_the_message_is_rejected(cop
     whole = envelope.read_text()
     for change, told in (
         (lambda s: s["required"].remove("content"), "'content' must be there and required"),
-        (lambda s: s["definitions"]["JsonContent"].pop("required"), "'embeddedJsonContent' must be there and required"),
-        (lambda s: s["definitions"]["ContentObject"].pop("properties"), "'jsonContent' is required and not described"),
         (
-            lambda s: s["definitions"]["EmbeddedJsonContent"]["properties"].update(message={"type": "object"}),
+            lambda s: s["definitions"]["JsonContent"].pop("required"),
+            "'embeddedJsonContent' must be there and required",
+        ),
+        (
+            lambda s: s["definitions"]["ContentObject"].pop("properties"),
+            "'jsonContent' is required and not described",
+        ),
+        (
+            lambda s: s["definitions"]["EmbeddedJsonContent"]["properties"].update(
+                message={"type": "object"}
+            ),
             "'message' must be the definition 'Message'",
         ),
     ):
@@ -178,7 +219,13 @@ def test_a_pack_whose_envelope_schema_has_no_path_to_the_message_is_rejected(cop
 
 def places(value: Any) -> list[tuple[Any, Any]]:
     """Every place of a JSON value: its container and its key."""
-    keys = list(value) if isinstance(value, dict) else range(len(value)) if isinstance(value, list) else ()
+    keys = (
+        list(value)
+        if isinstance(value, dict)
+        else range(len(value))
+        if isinstance(value, list)
+        else ()
+    )
     return [place for key in keys for place in [(value, key), *places(value[key])]]
 
 
@@ -202,11 +249,21 @@ def test_a_randomly_corrupted_schema_pack_either_loads_or_raises_a_pack_error(co
     chance = random.Random(3)
     refused = 0
     files = [
-        copied / name for name in ("manifest.json", "EDXL-DE.schema.json", "RC-DE.schema.json", "RS-SR.schema.json")
+        copied / name
+        for name in (
+            "manifest.json",
+            "EDXL-DE.schema.json",
+            "RC-DE.schema.json",
+            "RS-SR.schema.json",
+        )
     ]
     files += [
         copied / name
-        for name in ("RS-BPV.schema.json", "codes/RC-REF.root.step.json", "nomenclatures/HubSante.etat.json")
+        for name in (
+            "RS-BPV.schema.json",
+            "codes/RC-REF.root.step.json",
+            "nomenclatures/HubSante.etat.json",
+        )
     ]
     for path in files:
         whole = path.read_text()

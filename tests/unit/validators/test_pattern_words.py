@@ -26,8 +26,13 @@ def test_a_pattern_error_shows_a_matching_example_instead_of_the_regex(lang: Lan
     for pattern in (*SHIPPED, *IMPORTED):
         said = explanation(Fault("$", "pattern", pattern, "string"), lang)
         assert not set(said) & set("\\[]{}^$|*"), said
-        assert said.endswith(f" {example_of(pattern)}") and matcher(pattern)(example_of(pattern)), pattern
+        assert said.endswith(f" {example_of(pattern)}") and matcher(pattern)(example_of(pattern)), (
+            pattern
+        )
 
 
 def test_each_shipped_schema_pattern_has_its_own_plain_language_description() -> None:
-    assert SHIPPED and [each for each in SHIPPED if rule_of(each, "en") == rule_of(IMPORTED[0], "en")] == []
+    assert (
+        SHIPPED
+        and [each for each in SHIPPED if rule_of(each, "en") == rule_of(IMPORTED[0], "en")] == []
+    )

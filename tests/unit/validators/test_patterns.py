@@ -153,7 +153,9 @@ def test_hostile_strings_do_not_stall_the_pattern_matcher(pattern: str) -> None:
         "[[:alpha:]]",
     ],
 )
-def test_malformed_and_non_regular_patterns_are_rejected(pattern: str, capfd: pytest.CaptureFixture[str]) -> None:
+def test_malformed_and_non_regular_patterns_are_rejected(
+    pattern: str, capfd: pytest.CaptureFixture[str]
+) -> None:
     with pytest.raises(PatternError):
         matcher(pattern)
     assert capfd.readouterr().err == ""

@@ -1,4 +1,5 @@
-"""An import reads namespaces and generation from a release's files, asks where they do not tell, and never guesses."""
+"""An import reads namespaces and generation from a release's files, asks where they do not tell,
+and never guesses."""
 
 from typing import Any
 
@@ -19,7 +20,10 @@ def manifest(files: dict[str, Any], declared: dict[str, bytes], **options: Any) 
 
 
 def namespaces(files: dict[str, Any], declared: dict[str, bytes], **options: Any) -> dict[str, str]:
-    return {case["root"]: case["namespace"] for case in manifest(files, declared, **options)["use_cases"]}
+    return {
+        case["root"]: case["namespace"]
+        for case in manifest(files, declared, **options)["use_cases"]
+    }
 
 
 def fault(files: dict[str, Any], declared: dict[str, bytes], **options: Any) -> str:
@@ -38,18 +42,28 @@ def with_status() -> dict[str, Any]:
 
 def only(files: dict[str, Any], *models: str) -> dict[str, Any]:
     embedded = files["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"]
-    embedded["oneOf"] = [each for each in embedded["oneOf"] if any(f"'{m}.schema" in str(each) for m in models)]
+    embedded["oneOf"] = [
+        each for each in embedded["oneOf"] if any(f"'{m}.schema" in str(each) for m in models)
+    ]
     return files
 
 
 def test_schema_import_takes_the_namespace_of_a_new_use_case_from_its_xsd() -> None:
-    declared = xsds(V3) | {"other-name.xsd": xsd("resourcesStatusCisu", f"{NEW}:resourcesstatuscisu")}
-    assert namespaces(with_status(), declared)["resourcesStatusCisu"] == f"{NEW}:resourcesstatuscisu"
+    declared = xsds(V3) | {
+        "other-name.xsd": xsd("resourcesStatusCisu", f"{NEW}:resourcesstatuscisu")
+    }
+    assert (
+        namespaces(with_status(), declared)["resourcesStatusCisu"] == f"{NEW}:resourcesstatuscisu"
+    )
 
 
 @pytest.mark.parametrize("options", [{}, {"generation": "v3"}, {"base": NEW}])
-def test_schema_import_requires_a_namespace_option_for_a_new_use_case_without_xsd(options: dict[str, str]) -> None:
-    assert fault(with_status(), xsds(V3), **options).endswith("give --namespace resourcesStatusCisu=URI")
+def test_schema_import_requires_a_namespace_option_for_a_new_use_case_without_xsd(
+    options: dict[str, str],
+) -> None:
+    assert fault(with_status(), xsds(V3), **options).endswith(
+        "give --namespace resourcesStatusCisu=URI"
+    )
     given = {"resourcesStatusCisu": "urn:site"}
     assert namespaces(with_status(), xsds(V3), namespaces=given, **options).items() >= given.items()
 
@@ -63,14 +77,21 @@ def test_schema_import_uses_a_shipped_namespace_only_with_the_generation_option(
 
 
 def test_schema_import_prefers_the_xsd_named_after_the_use_case_for_its_namespace() -> None:
-    declared = xsds(V3) | {"RS-RI.xsd": xsd("resourcesInfo", "urn:own"), "A.xsd": xsd("resourcesInfo", "urn:stale")}
+    declared = xsds(V3) | {
+        "RS-RI.xsd": xsd("resourcesInfo", "urn:own"),
+        "A.xsd": xsd("resourcesInfo", "urn:stale"),
+    }
     assert namespaces(published(V3), declared, generation="v3")["resourcesInfo"] == "urn:own"
     declared["B.xsd"] = declared.pop("RS-RI.xsd")
-    assert fault(published(V3), declared) == "resourcesInfo: the XSDs disagree: A.xsd has urn:stale, B.xsd has urn:own"
+    assert (
+        fault(published(V3), declared)
+        == "resourcesInfo: the XSDs disagree: A.xsd has urn:stale, B.xsd has urn:own"
+    )
 
 
 @pytest.mark.parametrize(
-    ("text", "told"), [(b"<schema", "RS-RI.xsd: "), (xsd("resourcesInfo", ""), "RS-RI.xsd has no targetNamespace")]
+    ("text", "told"),
+    [(b"<schema", "RS-RI.xsd: "), (xsd("resourcesInfo", ""), "RS-RI.xsd has no targetNamespace")],
 )
 def test_schema_import_rejects_a_malformed_xsd(text: bytes, told: str) -> None:
     assert told in fault(published(V3), xsds(V3) | {"RS-RI.xsd": text})
@@ -79,20 +100,27 @@ def test_schema_import_rejects_a_malformed_xsd(text: bytes, told: str) -> None:
 @pytest.mark.parametrize(
     ("options", "told"),
     [
-        ({"generation": "v2"}, f"it is v1 by the namespace {OLD} and the field createCaseHealth.patient.idPat"),
+        (
+            {"generation": "v2"},
+            f"it is v1 by the namespace {OLD} and the field createCaseHealth.patient.idPat",
+        ),
         ({"generation": "v3"}, "--generation v3 contradicts the release"),
         ({"base": NEW}, f"--namespace {NEW} contradicts RC-DE.xsd, which has {OLD}"),
         ({"namespaces": {"error": "urn:x"}}, f"contradicts RS-ERROR.xsd, which has {OLD}:error"),
         ({"namespaces": {"eror": "urn:x"}}, "--namespace eror=…: no such use case"),
     ],
 )
-def test_schema_import_rejects_an_option_that_contradicts_the_files(options: dict[str, Any], told: str) -> None:
+def test_schema_import_rejects_an_option_that_contradicts_the_files(
+    options: dict[str, Any], told: str
+) -> None:
     assert told in fault(published(V1), xsds(V1), **options)
 
 
 @pytest.mark.parametrize("model", ["RS-EDA", "RC-EDA", "RS-RI", "RS-SR", "GEO-POS", "GEO-RES"])
 @pytest.mark.parametrize("name", ["v1", "v2"])
-def test_schema_import_distinguishes_v1_from_v2_by_any_one_renamed_field(name: str, model: str) -> None:
+def test_schema_import_distinguishes_v1_from_v2_by_any_one_renamed_field(
+    name: str, model: str
+) -> None:
     folder = PACK_FOLDER.with_name(name)
     assert manifest(only(published(folder), model), xsds(folder))["generation"] == name
 
@@ -128,7 +156,11 @@ def test_schema_import_requires_the_generation_option_for_a_custom_base_namespac
     declared = {name: text.replace(NEW.encode(), b"urn:site") for name, text in xsds(V3).items()}
     assert fault(published(V3), declared).endswith("give --generation v2|v3")
     made = manifest(published(V3), declared, generation="v3")
-    assert (made["base_namespace"], made["namespace_aliases"], made["generation"]) == ("urn:site", [], "v3")
+    assert (made["base_namespace"], made["namespace_aliases"], made["generation"]) == (
+        "urn:site",
+        [],
+        "v3",
+    )
 
 
 def test_schema_import_without_xsds_infers_the_version_from_base_namespace_and_fields() -> None:

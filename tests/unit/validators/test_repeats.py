@@ -1,4 +1,5 @@
-"""A field that stands twice is refused where the hub judges, however it is written; deeper, the last one counts."""
+"""A field that stands twice is refused where the hub judges, however it is written; deeper, the
+last one counts."""
 
 import json
 
@@ -21,7 +22,8 @@ CASES = {case.root for case in pack().manifest.use_cases}
 
 
 def is_judged(place: Place) -> bool:
-    """Whether the hub judges by it: the envelope, its address, the way to the message, the name of the use case."""
+    """Whether the hub judges by it: the envelope, its address, the way to the message, the name of
+    the use case."""
     in_envelope = len(place) == 1 or place[0] == "descriptor"
     return in_envelope or place == WAY[: len(place)] or (place[:-1] == WAY and place[-1] in CASES)
 
@@ -48,7 +50,9 @@ def test_the_fast_validator_rejects_a_duplicate_message_or_use_case_key() -> Non
     for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
         content = content_bytes(whole).decode()
         root = next(
-            name for name in whole["content"][0]["jsonContent"]["embeddedJsonContent"]["message"] if name in CASES
+            name
+            for name in whole["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+            if name in CASES
         )
         for name in ("jsonContent", "embeddedJsonContent", "message", root):
             spelled = f'"{name}"'
@@ -57,7 +61,9 @@ def test_the_fast_validator_rejects_a_duplicate_message_or_use_case_key() -> Non
             for again in (json.dumps(value), "{}"):
                 for before in (spelled, f'"\\u{ord(name[0]):04x}{name[1:]}"'):
                     text = f"{content[:start]}{before}:{again},{content[start:]}".encode()
-                    assert pack()._accept(text) is None and pack()._accept_listed(text) is None, name
+                    assert pack()._accept(text) is None and pack()._accept_listed(text) is None, (
+                        name
+                    )
                     assert "repeated" in {rule for _, rule in at(faults_of(text))}, name
 
 
@@ -72,7 +78,10 @@ def test_escaped_quotes_do_not_hide_a_duplicate_json_key() -> None:
 def test_duplicate_json_keys_are_listed_together_with_other_validation_errors() -> None:
     whole = own_message() | {"senderID": 7}
     body = doubled(whole, ("distributionID",), "x")
-    assert at(pack().check_message(body)) == {("$.distributionID", "repeated"), ("$.senderID", "type")}
+    assert at(pack().check_message(body)) == {
+        ("$.distributionID", "repeated"),
+        ("$.senderID", "type"),
+    }
 
 
 def test_the_fuzz_helper_detects_a_sender_forged_by_a_duplicate_json_key() -> None:

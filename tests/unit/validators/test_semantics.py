@@ -39,7 +39,10 @@ def test_the_published_envelope_schema_accepts_an_invalid_second_use_case() -> N
 
 
 def test_documented_cases_that_the_fast_validator_defers_pass_full_validation() -> None:
-    for body in (noreq('"integerField": 1.0'), noreq('"datetimeField": "2024-02-29T00:00:00+01:00"')):
+    for body in (
+        noreq('"integerField": 1.0'),
+        noreq('"datetimeField": "2024-02-29T00:00:00+01:00"'),
+    ):
         content = json.dumps(json.loads(body)["content"]).encode()
         assert accept(content) is None
         try:

@@ -38,7 +38,10 @@ def test_the_byte_order_mark_error_is_worded_in_french_and_english() -> None:
 @pytest.mark.parametrize(
     ("body", "words"),
     [
-        (gzip.compress(b"{}", mtime=0), "compressed (gzip): send it as it is, without content_encoding"),
+        (
+            gzip.compress(b"{}", mtime=0),
+            "compressed (gzip): send it as it is, without content_encoding",
+        ),
         (zlib.compress(b"<a/>" * 9), "compressed (deflate)"),
         ('{"a": 1}'.encode("utf-16"), "the body is UTF-16"),
         ('{"a": 1}'.encode("utf-16-le"), "the body is UTF-16"),
@@ -49,12 +52,23 @@ def test_the_byte_order_mark_error_is_worded_in_french_and_english() -> None:
         ('<?xml version="1.0" encoding="utf-16"?><a/>'.encode("utf-16"), "the body is UTF-16"),
         ('<?xml version="1.0"?><a/>'.encode("utf-16-le"), "the body is UTF-16"),
         (b'\n<?xml version="1.0"?><edxlDistribution/>', "blanks or a line end stand before <?xml"),
-        (b'\xef\xbb\xbf \r\n<?xml version="1.0"?><edxlDistribution/>', "blanks or a line end stand before <?xml"),
-        (b"<edxlDistribution>\n  <a></b>\n</edxlDistribution>", "no readable XML (expected: XML 1.0, line 2, column"),
-        (b'<?xml version="1.0" encoding="iso-8859-1"?><edxlDistribution/>', "declares another encoding"),
+        (
+            b'\xef\xbb\xbf \r\n<?xml version="1.0"?><edxlDistribution/>',
+            "blanks or a line end stand before <?xml",
+        ),
+        (
+            b"<edxlDistribution>\n  <a></b>\n</edxlDistribution>",
+            "no readable XML (expected: XML 1.0, line 2, column",
+        ),
+        (
+            b'<?xml version="1.0" encoding="iso-8859-1"?><edxlDistribution/>',
+            "declares another encoding",
+        ),
     ],
 )
-def test_the_error_for_malformed_bytes_says_what_is_wrong_with_them(body: bytes, words: str) -> None:
+def test_the_error_for_malformed_bytes_says_what_is_wrong_with_them(
+    body: bytes, words: str
+) -> None:
     (fault,) = judge(pack(), body).faults
     assert words in sentence(fault, "en"), sentence(fault, "en")
     assert sentence(fault, "fr") != sentence(fault, "en")
@@ -63,17 +77,22 @@ def test_the_error_for_malformed_bytes_says_what_is_wrong_with_them(body: bytes,
 def test_error_texts_distinguish_a_missing_use_case_from_several_use_cases() -> None:
     none = pack().check_message(dumped(envelope_of({})))
     several = pack().check_message(dumped(envelope_of({"technicalNoreq": {}, "customContent": {}})))
-    assert "no known use case" in sentence(none[0], "en") and "createCase" in sentence(none[0], "en")
+    assert "no known use case" in sentence(none[0], "en") and "createCase" in sentence(
+        none[0], "en"
+    )
     assert "plusieurs cas d'usage" in sentence(several[0], "fr")
 
 
 def test_error_cause_is_capped_and_counts_what_it_left_out() -> None:
     faults = [Fault(f"$.field{i}", "required", "string", "missing") for i in range(50)]
     assert error_cause(faults[:2], "en") == (
-        "$.field0: required field missing (expected: a text). $.field1: required field missing (expected: a text)."
+        "$.field0: required field missing (expected: a text). $.field1: "
+        "required field missing (expected: a text)."
     )
     few = error_cause(faults, "fr", limit=3)
-    assert few.count("champ obligatoire") == 3 and few.endswith("Autres erreurs non détaillées : 47.")
+    assert few.count("champ obligatoire") == 3 and few.endswith(
+        "Autres erreurs non détaillées : 47."
+    )
     for max_chars in (40, 100, 500, 1_000):
         text = error_cause([*faults, Fault("$", "more", "1000", "")], "en", 50, max_chars)
         assert len(text) <= max_chars
@@ -88,5 +107,6 @@ def test_the_error_cause_names_every_missing_field() -> None:
         del whole[name]
     text = error_cause(pack().check_message(dumped(whole)), "fr")
     assert all(
-        f"$.{name} : champ obligatoire absent" in text for name in ("senderID", "descriptor", "distributionKind")
+        f"$.{name} : champ obligatoire absent" in text
+        for name in ("senderID", "descriptor", "distributionKind")
     )

@@ -19,7 +19,9 @@ SDIS = "fr.fire.nexsis.sdis-50"
 CONTENT = Content((SAMU, HUB), vhosts=(Vhost("v", "v3"),))
 
 
-def event(identifier: str, at: float = NOW, action: str = "forwarded", **fields: Any) -> MessageEvent:
+def event(
+    identifier: str, at: float = NOW, action: str = "forwarded", **fields: Any
+) -> MessageEvent:
     """Return a case that the partner hub sends for SDIS 50."""
     way = {"sender": SDIS, "client": HUB.id, "recipient": SAMU.id, "queue": SAMU.inbox("message")}
     about = {"vhost": "v", "distribution_id": identifier, "kind": "Report", "use_case": "RC-EDA"}
@@ -28,7 +30,13 @@ def event(identifier: str, at: float = NOW, action: str = "forwarded", **fields:
 
 def answer(identifier: str, at: float = NOW + 1, **fields: Any) -> MessageEvent:
     """Return SAMU 50's acknowledgement."""
-    way = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("ack"), "kind": "Ack"}
+    way = {
+        "sender": SAMU.id,
+        "client": SAMU.id,
+        "recipient": SDIS,
+        "queue": HUB.inbox("ack"),
+        "kind": "Ack",
+    }
     return event(f"ack-{identifier}", at, references=identifier, **way | fields)
 
 

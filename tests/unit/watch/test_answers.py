@@ -9,7 +9,9 @@ from watch.store import Store
 OF_THREE = answer("1", more_references=(Reference("2"), Reference("3", refused=True)))
 
 
-def test_an_envelope_with_several_acknowledgements_ends_the_wait_of_each_message(store: Store) -> None:
+def test_an_envelope_with_several_acknowledgements_ends_the_wait_of_each_message(
+    store: Store,
+) -> None:
     take(store, *map(event, "1234"), OF_THREE)
     assert waiting_ids(store) == ["4"]
     assert [each[0] for each in store.waiting.failed()] == ["3"]
@@ -24,13 +26,26 @@ def test_a_trace_shows_each_message_that_one_envelope_answers(store: Store) -> N
 
 def test_only_a_refused_acknowledgement_of_the_recipient_is_noted(store: Store) -> None:
     refused = {"action": "refused", "status_code": 300}
-    take(store, *map(event, "123"), answer("1", **refused), answer("2", client="fr.health.other", **refused))
+    take(
+        store,
+        *map(event, "123"),
+        answer("1", **refused),
+        answer("2", client="fr.health.other", **refused),
+    )
     take(store, answer("3", action="retried", reason=REASON_REPORT_FAILED))
-    assert {each.id: each.ack_refusal_code for each in store.waiting.all()} == {"1": 300, "2": 0, "3": 0}
+    assert {each.id: each.ack_refusal_code for each in store.waiting.all()} == {
+        "1": 300,
+        "2": 0,
+        "3": 0,
+    }
 
 
-def test_beyond_the_rate_limit_only_the_references_to_waiting_messages_are_followed(store: Store) -> None:
+def test_beyond_the_rate_limit_only_the_references_to_waiting_messages_are_followed(
+    store: Store,
+) -> None:
     take(store, *map(event, "12"))
-    flood = answer("1", more_references=(*(Reference(f"x{number}") for number in range(1000)), Reference("2")))
+    flood = answer(
+        "1", more_references=(*(Reference(f"x{number}") for number in range(1000)), Reference("2"))
+    )
     (kept,) = store.waiting.take([flood], 0.0, admit=lambda _: False).kept
     assert (waiting_ids(store), kept.more_references) == ([], (Reference("2"),))

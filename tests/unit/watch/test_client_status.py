@@ -1,4 +1,5 @@
-"""The verdict on a client, and which messages are late, from what waits and what the broker says."""
+"""The verdict on a client, and which messages are late, from what waits and what the broker
+says."""
 
 import tracemalloc
 from typing import Any
@@ -29,14 +30,24 @@ NEVER_ACKNOWLEDGES = replace(SAMU, acknowledges=False)
 def message(age_seconds: float, **fields: Any) -> WaitingMessage:
     way = SAMU.id, SDIS, HUB.id, "v", "v", SAMU.id
     times = NOW - age_seconds, HUB_NOW - age_seconds, 0.0
-    made = WaitingMessage(-int(age_seconds), f"id-{age_seconds}", *way, "RC-EDA", "", *times, False, False, False)
+    made = WaitingMessage(
+        -int(age_seconds), f"id-{age_seconds}", *way, "RC-EDA", "", *times, False, False, False
+    )
     return replace(made, **fields)
 
 
 def judged(
-    seen: ClientObservation | None, *waiting: WaitingMessage, client: Client = SAMU, sender: Client = HUB, **more: Any
+    seen: ClientObservation | None,
+    *waiting: WaitingMessage,
+    client: Client = SAMU,
+    sender: Client = HUB,
+    **more: Any,
 ) -> Judgement:
-    places = {("v", HUB.id): READS} | ({("v", SAMU.id): seen} if seen else {}) | more.get("elsewhere", {})
+    places = (
+        {("v", HUB.id): READS}
+        | ({("v", SAMU.id): seen} if seen else {})
+        | more.get("elsewhere", {})
+    )
     content = replace(CONTENT, clients=(client, sender), deadlines=more.get("deadlines", ()))
     return judge(content, waiting, places, more.get("acknowledged_at", {}), HUB_NOW, NOW)
 
@@ -54,7 +65,13 @@ def of_samu(found: Judgement) -> ClientStatus:
         (SAMU, replace(ABSENT, unread_seconds=9), {}, 60, Reason.NOT_CONNECTED),
         (SAMU, replace(ABSENT, messages=0), {}, 60, Reason.NOT_CONNECTED),
         (SAMU, replace(ABSENT, is_connected=True), {}, 10, Reason.NOT_READING),
-        (SAMU, replace(ABSENT, is_connected=True, still_seconds=0), {}, 60, Reason.NOT_ACKNOWLEDGING),
+        (
+            SAMU,
+            replace(ABSENT, is_connected=True, still_seconds=0),
+            {},
+            60,
+            Reason.NOT_ACKNOWLEDGING,
+        ),
         (SAMU, HUNG, {}, 60, Reason.NOT_READING),
         (SAMU, HUNG, {"is_doubtful": True}, 60, Reason.NOT_READING),
         (SAMU, None, {}, 60, Reason.UNKNOWN),
@@ -68,7 +85,11 @@ def of_samu(found: Judgement) -> ClientStatus:
     ),
 )
 def test_a_message_becomes_overdue_exactly_at_its_deadline_with_the_reason_in_its_notice(
-    client: Client, seen: ClientObservation | None, fields: dict[str, Any], late_at: int, reason: Reason
+    client: Client,
+    seen: ClientObservation | None,
+    fields: dict[str, Any],
+    late_at: int,
+    reason: Reason,
 ) -> None:
     before = judged(seen, message(late_at - 0.1, **fields), client=client)
     assert (before.requests, of_samu(before).overdue) == ([], 0)
@@ -97,7 +118,9 @@ def test_a_consumed_message_that_needs_no_acknowledgement_is_never_overdue(
 def test_the_overdue_deadline_comes_from_the_directory() -> None:
     deadlines = (Deadline("RC-*", 900),)
     assert of_samu(judged(READS, message(899), deadlines=deadlines)).reason is Reason.SERVED
-    assert of_samu(judged(READS, message(900), deadlines=deadlines)).reason is Reason.NOT_ACKNOWLEDGING
+    assert (
+        of_samu(judged(READS, message(900), deadlines=deadlines)).reason is Reason.NOT_ACKNOWLEDGING
+    )
 
 
 def test_the_watch_assumes_that_an_inbox_still_holds_its_most_recent_messages() -> None:
@@ -109,22 +132,39 @@ def test_the_watch_assumes_that_an_inbox_still_holds_its_most_recent_messages() 
 def test_a_stalled_inbox_marks_its_client_as_not_reading_even_without_deadlines() -> None:
     assert of_samu(judged(HUNG)).reason is Reason.SERVED
     found = of_samu(judged(replace(HUNG, still_seconds=60)))
-    assert (found.reason, found.since, found.waiting, found.phone) == (Reason.NOT_READING, NOW - 60, 1, SAMU.phone)
+    assert (found.reason, found.since, found.waiting, found.phone) == (
+        Reason.NOT_READING,
+        NOW - 60,
+        1,
+        SAMU.phone,
+    )
 
 
-def test_an_overdue_notice_has_the_outage_start_and_whether_the_message_was_consumed_or_expired() -> None:
+def test_an_overdue_notice_has_the_outage_start_and_whether_the_message_was_consumed_or_expired() -> (
+    None
+):
     (_, held), (_, left) = (
         judged(replace(ABSENT, messages=count), message(70, life_seconds=life)).requests[0]
         for count, life in ((1, 0), (0, 69))
     )
     assert held == Overdue(
-        "id-70", SDIS, SAMU.id, Reason.NOT_CONNECTED, int(NOW - 40), False, "RC-EDA", "", int(NOW - 70)
+        "id-70",
+        SDIS,
+        SAMU.id,
+        Reason.NOT_CONNECTED,
+        int(NOW - 40),
+        False,
+        "RC-EDA",
+        "",
+        int(NOW - 70),
     )
     assert left == replace(held, has_expired=True, has_left=True)
 
 
 @pytest.mark.parametrize(("sender", "is_told"), ((replace(HUB, notices=False), False), (HUB, True)))
-def test_a_message_counts_as_overdue_even_when_no_notice_is_sent(sender: Client, is_told: bool) -> None:
+def test_a_message_counts_as_overdue_even_when_no_notice_is_sent(
+    sender: Client, is_told: bool
+) -> None:
     found = judged(READS, message(70, is_told=is_told), sender=sender)
     assert (found.requests, of_samu(found).overdue) == ([], 1)
 
@@ -135,9 +175,16 @@ def test_a_moved_sender_gets_overdue_notices_while_the_original_vhost_exists() -
     assert judged(READS, message(70, vhost="removed"), sender=moved).requests == []
 
 
-def test_a_client_counts_as_recovered_when_it_acknowledges_long_after_its_last_overdue_message() -> None:
-    for seconds, reason in ((RECOVERED_SECONDS - 1, Reason.NOT_ACKNOWLEDGING), (RECOVERED_SECONDS, Reason.SERVED)):
-        found = of_samu(judged(READS, message(2000), acknowledged_at={("v", SAMU.id): HUB_NOW - 2000 + seconds}))
+def test_a_client_counts_as_recovered_when_it_acknowledges_long_after_its_last_overdue_message() -> (
+    None
+):
+    for seconds, reason in (
+        (RECOVERED_SECONDS - 1, Reason.NOT_ACKNOWLEDGING),
+        (RECOVERED_SECONDS, Reason.SERVED),
+    ):
+        found = of_samu(
+            judged(READS, message(2000), acknowledged_at={("v", SAMU.id): HUB_NOW - 2000 + seconds})
+        )
         assert (found.reason, found.overdue) == (reason, 1)
 
 
@@ -153,25 +200,45 @@ def test_an_overdue_message_from_before_a_client_recovered_does_not_affect_its_n
 def test_client_status_names_each_vhost_where_messages_wait_with_its_own_cause() -> None:
     client, idle = replace(SAMU, vhosts=("w", "v")), replace(ABSENT, messages=0)
     found = of_samu(judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): idle}))
-    assert (found.reason, found.vhosts, found.cases, found.since) == (Reason.NOT_ACKNOWLEDGING, ("v",), 1, NOW - 70)
-    both = judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): ABSENT}).verdicts[:2]
-    assert [(each.reason, each.vhosts) for each in both] == [(Reason.NOT_CONNECTED, ("w",)), (found.reason, ("v",))]
+    assert (found.reason, found.vhosts, found.cases, found.since) == (
+        Reason.NOT_ACKNOWLEDGING,
+        ("v",),
+        1,
+        NOW - 70,
+    )
+    both = judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): ABSENT}).verdicts[
+        :2
+    ]
+    assert [(each.reason, each.vhosts) for each in both] == [
+        (Reason.NOT_CONNECTED, ("w",)),
+        (found.reason, ("v",)),
+    ]
     absent = of_samu(judged(ABSENT, client=client, elsewhere={("w", SAMU.id): ABSENT}))
     assert (absent.vhosts, absent.messages) == (("w", "v"), 2)
 
 
 def test_a_lost_message_is_reported_to_a_known_sender_even_with_notices_disabled() -> None:
     lost = message(5, is_lost=True, reader="", inbox_vhost="")
-    found = judged(READS, replace(lost, stamp=HUB_NOW - 4), lost, sender=replace(HUB, notices=False))
+    found = judged(
+        READS, replace(lost, stamp=HUB_NOW - 4), lost, sender=replace(HUB, notices=False)
+    )
     assert [(each, overdue.reason) for each, overdue in found.requests] == [(lost, Reason.LOST)]
     assert judged(READS, replace(lost, client="fr.fire.unknown")).requests == []
 
 
 @pytest.mark.parametrize(
     ("change", "seconds"),
-    (({}, 32), ({"messages": 2}, 32), ({"messages": 0}, 0), ({"settled": 1}, 0), ({"messages": None}, 0)),
+    (
+        ({}, 32),
+        ({"messages": 2}, 32),
+        ({"messages": 0}, 0),
+        ({"settled": 1}, 0),
+        ({"messages": None}, 0),
+    ),
 )
-def test_the_stall_time_of_an_inbox_grows_until_a_message_leaves_it(change: dict[str, Any], seconds: float) -> None:
+def test_the_stall_time_of_an_inbox_grows_until_a_message_leaves_it(
+    change: dict[str, Any], seconds: float
+) -> None:
     assert replace(HUNG, still_seconds=0, **change).after(HUNG, 2).still_seconds == seconds
 
 
@@ -180,8 +247,15 @@ def test_a_client_counts_as_connected_by_any_of_its_logins_and_dead_consumers_ar
         Client(name, vhosts=("v", "w"), logins=logins, blocked=name == "blocked")
         for name, logins in {"a": ("x", "p"), "b": ("p",), "blocked": ("p",), "p": ("x",)}.items()
     )
-    consumers = [Consumer(Named("a.in.message"), "", True, Channel("p")), Consumer(Named("p.in.message"), "", True)]
-    monitor = Mock(connections=lambda: [Connection("p", "v")], inboxes=lambda _: [], consumers=lambda _: consumers)
+    consumers = [
+        Consumer(Named("a.in.message"), "", True, Channel("p")),
+        Consumer(Named("p.in.message"), "", True),
+    ]
+    monitor = Mock(
+        connections=lambda: [Connection("p", "v")],
+        inboxes=lambda _: [],
+        consumers=lambda _: consumers,
+    )
     found = read_places(monitor, Content(clients, vhosts=(Vhost("v", "v3"),)))
     assert {place: each.has_consumer for place, each in found.items() if each.is_connected} == {
         ("v", "a"): True,
@@ -199,7 +273,8 @@ def test_every_client_gets_overdue_notices_in_the_first_batch_despite_a_flood() 
 def test_a_flood_of_overdue_messages_uses_bounded_memory_and_hides_no_other_notice() -> None:
     count = 8 * DUE_MAX
     waiting = (
-        message(61 + number, id=f"{number:0250}", client=HUB.id if number else SAMU.id) for number in range(count)
+        message(61 + number, id=f"{number:0250}", client=HUB.id if number else SAMU.id)
+        for number in range(count)
     )
     tracemalloc.start()
     try:
@@ -230,7 +305,9 @@ def test_the_notice_about_a_refused_acknowledgement_says_so_and_blames_nobody() 
     assert judged(READS, message(59, ack_refusal_code=300)).requests == []
     found = judged(READS, message(60, ack_refusal_code=300))
     ((_, request),) = found.requests
-    assert "the hub refused its acknowledgement or error report (code 300)" in overdue_cause(request, "")
+    assert "the hub refused its acknowledgement or error report (code 300)" in overdue_cause(
+        request, ""
+    )
     assert (of_samu(found).reason, of_samu(found).waiting) == (Reason.SERVED, 0)
 
 
@@ -240,7 +317,10 @@ def test_a_sender_that_cannot_be_told_gets_a_record_only_if_nobody_else_is_paged
     setting: str, is_blocked: bool
 ) -> None:
     found = judged(
-        ABSENT, message(60), client=replace(SAMU, blocked=is_blocked), sender=replace(HUB, **{setting: False})
+        ABSENT,
+        message(60),
+        client=replace(SAMU, blocked=is_blocked),
+        sender=replace(HUB, **{setting: False}),
     )
     assert [request.reason for _, request in found.requests] == [Reason.BLOCKED] * is_blocked
 

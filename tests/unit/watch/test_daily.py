@@ -54,7 +54,9 @@ def test_daily_statistics_older_than_a_day_are_deleted(store: Store) -> None:
     take(store, event("old", NOW - 3600), answer("old", NOW - 3599), event("new", NOW))
     store.trim(NOW + DAY_SECONDS - 1)
     assert store.daily.clients([SAMU.id]) == [ClientDay(SAMU.id, 0, 0, 0, 1, {}, 0, None, None)]
-    assert [(minute.at, minute.forwarded) for minute in store.daily.minutes()] == [(NOW // 60 * 60, 1)]
+    assert [(minute.at, minute.forwarded) for minute in store.daily.minutes()] == [
+        (NOW // 60 * 60, 1)
+    ]
     store.trim(NOW + DAY_SECONDS + SLOT_SECONDS)
     for table in ("slot", "day", "minute"):
         assert store.database.execute(f"SELECT * FROM {table}").fetchall() == []
@@ -66,25 +68,38 @@ def test_daily_statistics_count_messages_in_ascending_latency_buckets(store: Sto
     assert store.daily.latency() == [("0.0005", 1), ("0.005", 2), ("+Inf", 1)]
 
 
-def test_a_refusal_for_quota_names_both_clients_and_a_refused_answer_counts_for_its_reader(store: Store) -> None:
+def test_a_refusal_for_quota_names_both_clients_and_a_refused_answer_counts_for_its_reader(
+    store: Store,
+) -> None:
     over_quota = {"action": "refused", "status_code": 501, "over_quota": True}
     events = [event("1", NOW - 9, **over_quota), answer("2", NOW - 5, **over_quota)]
     store.daily.count_events(events, client_finder((SAMU, HUB)))
     samu, hub = days(store)
     assert (samu.refused, samu.over_quota_at, samu.unread_answers_at) == ({}, None, None)
     assert hub.refused == {"quota": 1, "unread_answers": 1}
-    assert (hub.over_quota_at, hub.over_quota_recipient, hub.unread_answers_at) == (NOW - 9, SAMU.id, NOW - 5)
+    assert (hub.over_quota_at, hub.over_quota_recipient, hub.unread_answers_at) == (
+        NOW - 9,
+        SAMU.id,
+        NOW - 5,
+    )
 
 
 def test_a_client_is_found_by_its_display_name() -> None:
-    assert all(is_named(name, SDIS) for name in ("SDIS 50", "SDIS\N{NO-BREAK SPACE}50", "sdis50", "SDIS", SDIS))
+    assert all(
+        is_named(name, SDIS)
+        for name in ("SDIS 50", "SDIS\N{NO-BREAK SPACE}50", "sdis50", "SDIS", SDIS)
+    )
     assert is_named("SAMU 50", SAMU.id)
     assert all(is_named(name, "fr.health.samu010") for name in ("SAMU 01", "samu010"))
     assert not is_named("SAMU 10", "fr.health.samu010")
-    assert not any(is_named(name, SDIS) for name in ("SDIS 5", "SDIS 500", "SAMU 50", HUB.id, "%", "sdis.50"))
+    assert not any(
+        is_named(name, SDIS) for name in ("SDIS 5", "SDIS 500", "SAMU 50", HUB.id, "%", "sdis.50")
+    )
 
 
-def test_daily_statistics_count_undelivered_reports_and_quota_refusals_per_client(store: Store) -> None:
+def test_daily_statistics_count_undelivered_reports_and_quota_refusals_per_client(
+    store: Store,
+) -> None:
     full = {"unreported": "inbox_full", "unreported_to": HUB.id}
     store.daily.count_events(
         [
@@ -93,8 +108,14 @@ def test_daily_statistics_count_undelivered_reports_and_quota_refusals_per_clien
             event("3", NOW - 2, "parked", unreported="reads_no_reports", unreported_to=SAMU.id),
         ]
     )
-    store.daily.count_events([event("4", NOW - 20, "unreported", **full)])  # of a worker that was heard later
-    found = [(day.refused, day.unreported, day.over_quota_at, day.not_listening_at) for day in days(store)]
+    # Of a worker that was heard later.
+    store.daily.count_events([event("4", NOW - 20, "unreported", **full)])
+    found = [
+        (day.refused, day.unreported, day.over_quota_at, day.not_listening_at)
+        for day in days(store)
+    ]
     assert found == [({}, 1, None, None), ({"quota": 1}, 3, NOW - 9, NOW - 5)]
     store.trim(NOW + DAY_SECONDS + SLOT_SECONDS)
-    assert {(day.unreported, day.over_quota_at, day.not_listening_at) for day in days(store)} == {(0, None, None)}
+    assert {(day.unreported, day.over_quota_at, day.not_listening_at) for day in days(store)} == {
+        (0, None, None)
+    }

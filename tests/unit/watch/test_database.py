@@ -16,13 +16,20 @@ database.close()
 """
 
 
-def test_opening_a_second_sqlite_connection_keeps_the_first_one_seeing_other_writers(tmp_path: Path) -> None:
-    """Another process that closes as the last one removes the write-ahead log: it must see that it is not the last."""
+def test_opening_a_second_sqlite_connection_keeps_the_first_one_seeing_other_writers(
+    tmp_path: Path,
+) -> None:
+    """Another process that closes as the last one removes the write-ahead log: it must see that it
+    is not the last."""
     file = tmp_path / "a.sqlite"
     first = connect(file)
     first.execute("CREATE TABLE heard (word TEXT)")
     connect(file).close()
     for word in ("one", "two", "three"):
-        subprocess.run([sys.executable, "-c", WRITE, str(file), word], check=True, cwd=Path(__file__).parents[3])
+        subprocess.run(
+            [sys.executable, "-c", WRITE, str(file), word],
+            check=True,
+            cwd=Path(__file__).parents[3],
+        )
     assert [word for (word,) in first.execute("SELECT word FROM heard")] == ["one", "two", "three"]
     assert file.stat().st_mode & 0o777 == 0o600

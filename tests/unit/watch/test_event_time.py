@@ -22,7 +22,12 @@ class Stream:
         complete = second if complete is None else complete
         clock = BOOTED[stream]
         self.time.hear(
-            Stamp(stream, self._numbers[stream], ENDED if complete == ENDED else clock + complete, clock + second)
+            Stamp(
+                stream,
+                self._numbers[stream],
+                ENDED if complete == ENDED else clock + complete,
+                clock + second,
+            )
         )
 
     def beats(self, first: int, last: int, *streams: str) -> EventTime:
@@ -70,8 +75,14 @@ def test_a_worker_with_unsent_events_holds_back_the_event_watermark() -> None:
     assert stream.time.known_until == stream.time.now - 9
 
 
-@given(st.lists(st.tuples(st.sampled_from(sorted(BOOTED)), st.floats(0, 6), st.booleans()), max_size=200))
-def test_the_logical_clock_of_the_watch_never_runs_ahead_of_real_time(steps: list[tuple[str, float, bool]]) -> None:
+@given(
+    st.lists(
+        st.tuples(st.sampled_from(sorted(BOOTED)), st.floats(0, 6), st.booleans()), max_size=200
+    )
+)
+def test_the_logical_clock_of_the_watch_never_runs_ahead_of_real_time(
+    steps: list[tuple[str, float, bool]],
+) -> None:
     """A batch may be stored long after it was sent, but a worker sends the next one only then."""
     stream, second, stored_at = Stream(), 0.0, dict.fromkeys(BOOTED, 0.0)
     for name, seconds, was_slow in steps:
@@ -83,7 +94,14 @@ def test_the_logical_clock_of_the_watch_never_runs_ahead_of_real_time(steps: lis
 
 def test_event_batch_numbers_reveal_duplicates_and_gaps() -> None:
     time = EventTime()
-    assert [time.hear(Stamp("a.1", number, 0, 0)) for number in (70, 71, 70, 71, 72, 75)] == [1, 1, 0, 0, 1, 3]
+    assert [time.hear(Stamp("a.1", number, 0, 0)) for number in (70, 71, 70, 71, 72, 75)] == [
+        1,
+        1,
+        0,
+        0,
+        1,
+        3,
+    ]
 
 
 def test_the_watch_tracks_a_bounded_number_of_restarted_workers() -> None:
@@ -101,13 +119,17 @@ def test_event_batch_routing_keys_of_this_and_the_previous_release_are_parsed() 
             Stamp.of(key)
 
 
-@given(st.lists(st.tuples(st.integers(0, 5), st.booleans()), max_size=80), st.sets(st.integers(0, 5), min_size=1))
+@given(
+    st.lists(st.tuples(st.integers(0, 5), st.booleans()), max_size=80),
+    st.sets(st.integers(0, 5), min_size=1),
+)
 @settings(deadline=None)
 @example([(worker, False) for worker in (0, 1, 2)] * 3, {1, 2})
 def test_the_event_watermark_keeps_advancing_with_the_remaining_workers(
     past: list[tuple[int, bool]], left: set[int]
 ) -> None:
-    """Workers send and restart in any order. Then some send a heartbeat each second, strictly in turn."""
+    """Workers send and restart in any order. Then some send a heartbeat each second, strictly in
+    turn."""
     hub_time, starts, numbers = EventTime(), Counter[int](), Counter[int]()
 
     def send(worker: int, restarts: bool = False) -> None:

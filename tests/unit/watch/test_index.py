@@ -24,8 +24,15 @@ T0 = 1_800_000_000.0
 A, B = "fr.health.a", "fr.fire.b"
 
 
-def event(number: int, stage: str = "forwarded", sender: str = A, recipient: str = B, **more: object) -> MessageEvent:
-    made = MessageEvent(datetime.fromtimestamp(T0, UTC), action=stage, vhost="v", distribution_id=f"{sender}_{number}")
+def event(
+    number: int, stage: str = "forwarded", sender: str = A, recipient: str = B, **more: object
+) -> MessageEvent:
+    made = MessageEvent(
+        datetime.fromtimestamp(T0, UTC),
+        action=stage,
+        vhost="v",
+        distribution_id=f"{sender}_{number}",
+    )
     return msgspec.structs.replace(made, sender=sender, recipient=recipient, **more)
 
 
@@ -71,15 +78,23 @@ def test_the_event_index_finds_a_message_and_its_replies_by_any_id(
     assert ids(index.find({"nobody"})) == []
 
 
-def test_event_search_filters_by_sender_recipient_and_time_with_the_newest_first(index: Index) -> None:
-    index.add(batch(event(1), event(2, "refused", status_code=300), event(3, sender=B, recipient=A)), T0)
-    index.add(batch(event(4, sender="x", client=A, at=datetime.fromtimestamp(T0 + 100, UTC))), T0 + 100)
+def test_event_search_filters_by_sender_recipient_and_time_with_the_newest_first(
+    index: Index,
+) -> None:
+    index.add(
+        batch(event(1), event(2, "refused", status_code=300), event(3, sender=B, recipient=A)), T0
+    )
+    index.add(
+        batch(event(4, sender="x", client=A, at=datetime.fromtimestamp(T0 + 100, UTC))), T0 + 100
+    )
 
     def newest(**query: object) -> list[str]:
         return ids(index.newest(msgspec.convert(query, Query), T0 + 110))
 
     assert newest() == ["x_4", f"{B}_3", f"{A}_2", f"{A}_1"]
-    assert newest(**{"from": A}) == ["x_4", f"{A}_2", f"{A}_1"], "whoever published it counts as its sender"
+    assert newest(**{"from": A}) == ["x_4", f"{A}_2", f"{A}_1"], (
+        "whoever published it counts as its sender"
+    )
     assert newest(**{"from": A, "to": B, "since": 60.0}) == ["x_4"]
     assert newest(client=A, most=2) == ["x_4", f"{B}_3"]
     assert newest(outcome="refused") == [f"{A}_2"]
@@ -99,10 +114,14 @@ def test_the_event_index_deletes_old_events_and_counts_those_evicted_early(
     assert index.trim(T0) == 4 and index.oldest == index.last + 1
     last = index.last
     index.add(batch(event(11)), T0)
-    assert index.following(last, 9).events[0].number == last + 1, "numbers go on when nothing is kept"
+    assert index.following(last, 9).events[0].number == last + 1, (
+        "numbers go on when nothing is kept"
+    )
 
 
-def test_an_event_reader_sees_a_gap_after_the_watch_database_is_recreated(index: Index, tmp_path: Path) -> None:
+def test_an_event_reader_sees_a_gap_after_the_watch_database_is_recreated(
+    index: Index, tmp_path: Path
+) -> None:
     index.add(batch(event(1)), T0)
     with closing(Store(tmp_path / "new.sqlite", may_create=True)) as newer:
         newer.index.add(batch(event(2)), T0 + 1)
@@ -118,16 +137,22 @@ def test_a_consumer_of_monitoring_events_still_gets_them_after_switching_to_an_o
         assert ids(index.following(newer.index.last, 10)) == [f"{A}_1"]
 
 
-def test_a_long_poll_on_the_watch_returns_when_the_next_event_arrives(file: Path, index: Index) -> None:
+def test_a_long_poll_on_the_watch_returns_when_the_next_event_arrives(
+    file: Path, index: Index
+) -> None:
     findings = Findings()
     with served(WatchPages(findings, file).routes()) as port, ThreadPoolExecutor() as threads:
-        watch = WatchClient(WatchConfig(port=port, token_file=secret_file(file.parent, WATCH_TOKEN)), 60.0)
+        watch = WatchClient(
+            WatchConfig(port=port, token_file=secret_file(file.parent, WATCH_TOKEN)), 60.0
+        )
         waiting = threads.submit(watch.following, index.last)
         assert watch.following(0, 0.0).events == []
         index.add(batch(event(1)), T0)
         findings.last_number = index.last
         assert ids(waiting.result()) == [f"{A}_1"]
-        assert watch.find([f"{A}_1", *("/" * 255 + str(number) for number in range(200))]) == [event(1)]
+        assert watch.find([f"{A}_1", *("/" * 255 + str(number) for number in range(200))]) == [
+            event(1)
+        ]
 
 
 def test_the_watch_answers_an_invalid_event_query_with_400(file: Path) -> None:
@@ -137,9 +162,13 @@ def test_the_watch_answers_an_invalid_event_query_with_400(file: Path) -> None:
 
 
 def test_event_search_finds_all_undelivered_reports_and_is_not_fooled_by_ids(index: Index) -> None:
-    recorded = [event(1, stage, unreported="inbox_full") for stage in ("refused", "forwarded", "unreported")]
+    recorded = [
+        event(1, stage, unreported="inbox_full") for stage in ("refused", "forwarded", "unreported")
+    ]
     index.add(batch(*recorded, event(2, "refused"), event(3, case_id='"hubex.unreported":')), T0)
-    assert [each.event for each in index.newest(Query(outcome="unreported"), T0).events] == recorded[::-1]
+    assert [
+        each.event for each in index.newest(Query(outcome="unreported"), T0).events
+    ] == recorded[::-1]
 
 
 def test_a_follower_of_an_empty_index_gets_the_number_from_which_to_wait(index: Index) -> None:

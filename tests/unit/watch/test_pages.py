@@ -27,11 +27,20 @@ from watch.store import Store
 
 @pytest.fixture
 def findings(store: Store, file: Path) -> Findings:
-    events = event("late", time.time() - 100), event("1"), answer("1", NOW + 2), event("2"), answer("2", NOW + 9999)
+    events = (
+        event("late", time.time() - 100),
+        event("1"),
+        answer("1", NOW + 2),
+        event("2"),
+        answer("2", NOW + 9999),
+    )
     with closing(Watch(Config(watch=WatchConfig(file=file)))) as watch:
         watch.take([entry(0, *events, event("failed"), answer("failed", kind="Error"))])
     made = watch.findings
-    seen = {("v", SAMU.id): ClientObservation(False, False, 3), ("v", HUB.id): ClientObservation(True, True, 0)}
+    seen = {
+        ("v", SAMU.id): ClientObservation(False, False, 3),
+        ("v", HUB.id): ClientObservation(True, True, 0),
+    }
     made.judgement = judge(CONTENT, store.waiting.all(), seen, {}, 100, NOW)
     made.content, made.listener, made.heard_at = CONTENT, Listener(Mock()), time.monotonic()
     return made
@@ -56,8 +65,12 @@ def test_every_metric_of_the_watch_is_exported(port: int) -> None:
     assert status == 200
     for metric in METRICS:
         if metric.home is Home.WATCH:
-            assert f"# HELP {metric.name} {metric.meaning}" in (of_clients if metric in OF_A_DAY else text)
-    labels = f'client="{SAMU.id}",phone="{SAMU.phone}",reason="not_connected",test="false",vhost="v"'
+            assert f"# HELP {metric.name} {metric.meaning}" in (
+                of_clients if metric in OF_A_DAY else text
+            )
+    labels = (
+        f'client="{SAMU.id}",phone="{SAMU.phone}",reason="not_connected",test="false",vhost="v"'
+    )
     assert f"hubex_client_waiting{{{labels}}} 3.0" in text
     assert 'hubex_watch_acknowledgement_seconds_bucket{le="5.0",vhost="v"} 1.0' in text
     assert 'hubex_watch_acknowledgement_seconds_bucket{le="+Inf",vhost="v"} 2.0' in text
@@ -65,7 +78,9 @@ def test_every_metric_of_the_watch_is_exported(port: int) -> None:
     assert HUB.id not in text, "a sender, and served"
 
 
-def test_the_watch_summary_and_event_search_show_the_same_overdue_message(client: WatchClient) -> None:
+def test_the_watch_summary_and_event_search_show_the_same_overdue_message(
+    client: WatchClient,
+) -> None:
     verdicts = [(each.client, each.reason, each.overdue) for each in client.summary().verdicts]
     assert verdicts == [(SAMU.id, Reason.NOT_CONNECTED, 1), (HUB.id, Reason.SERVED, 0)]
 
@@ -73,8 +88,18 @@ def test_the_watch_summary_and_event_search_show_the_same_overdue_message(client
         query = msgspec.convert({"state": "overdue", **filters}, Query)
         return [each.event.distribution_id for each in client.events(query).events]
 
-    assert found() == found(**{"from": "SDIS 50"}, to="SAMU 50", since=200.0, use_case="RC-EDA") == ["late"]
-    assert found(to="SDIS 50") == found(until=200.0) == found(since=50.0) == found(use_case="EMSI") == []
+    assert (
+        found()
+        == found(**{"from": "SDIS 50"}, to="SAMU 50", since=200.0, use_case="RC-EDA")
+        == ["late"]
+    )
+    assert (
+        found(to="SDIS 50")
+        == found(until=200.0)
+        == found(since=50.0)
+        == found(use_case="EMSI")
+        == []
+    )
     assert (found(state="failed", client="SAMU 50"), found(state="failed", to="SDIS 50")) == (
         ["failed", "ack-failed"],
         [],
@@ -117,7 +142,9 @@ def test_every_watch_endpoint_except_metrics_and_probes_requires_the_token(port:
             assert page(port, path, wrong)[0] == 401, (path, wrong)
 
 
-def test_the_watch_is_ready_after_its_first_evaluation_even_without_the_broker(tmp_path: Path) -> None:
+def test_the_watch_is_ready_after_its_first_evaluation_even_without_the_broker(
+    tmp_path: Path,
+) -> None:
     findings = Findings()
     with served(WatchPages(findings, tmp_path / "watch.sqlite").routes()) as port:
         assert page(port, "/readyz")[0] == 503
@@ -129,7 +156,9 @@ def test_the_liveness_probe_of_the_watch_reveals_no_broker_state(port: int) -> N
     assert page(port, "/livez") == (200, '{"alive":true}\n')
 
 
-def test_the_watch_rereads_its_token_file_and_refuses_a_wrong_or_missing_token(port: int, tmp_path: Path) -> None:
+def test_the_watch_rereads_its_token_file_and_refuses_a_wrong_or_missing_token(
+    port: int, tmp_path: Path
+) -> None:
     (tmp_path / "token").write_text(WATCH_TOKEN.upper())
     with pytest.raises(EventsError, match="it has another watch.token"):
         WatchClient(WatchConfig(port=port, token_file=secret_file(tmp_path, WATCH_TOKEN))).summary()

@@ -1,4 +1,5 @@
-"""A flood costs the watch a bounded share of its index, and costs other clients neither traces nor notices."""
+"""A flood costs the watch a bounded share of its index, and costs other clients neither traces nor
+notices."""
 
 from collections.abc import Iterable
 
@@ -27,11 +28,14 @@ def admitted(limiter: RateLimiter, events: Iterable[MessageEvent]) -> int:
 
 
 def test_one_client_and_the_answers_to_it_fill_less_than_half_of_the_index_in_a_day() -> None:
-    assert 24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[RateClass.ANSWERS]) < EVENTS_MAX / 2
+    assert (
+        24 * (sum(EVENTS_PER_HOUR.values()) + EVENTS_PER_HOUR[RateClass.ANSWERS]) < EVENTS_MAX / 2
+    )
 
 
 def test_a_large_samu_and_a_national_partner_hub_keep_every_event_of_their_cases() -> None:
-    """The SAMU sends 20 positions and a case's message each second, and the partner hub 5 cases and 5 statuses."""
+    """The SAMU sends 20 positions and a case's message each second, and the partner hub 5 cases and
+    5 statuses."""
     limiter = RateLimiter()
     for second in range(3600):
         for action in ("received", "forwarded"):
@@ -50,7 +54,11 @@ def test_a_large_samu_and_a_national_partner_hub_keep_every_event_of_their_cases
 def test_a_flood_between_two_parties_leaves_tokens_for_others_and_is_forgiven_at_once() -> None:
     limiter = RateLimiter()
     assert admitted(limiter, [event("flood")] * 100) == 10
-    others = event("1", sender="fr.fire.other"), event("2", recipient="fr.health.other"), event("3", use_case="RS-SR")
+    others = (
+        event("1", sender="fr.fire.other"),
+        event("2", recipient="fr.health.other"),
+        event("3", use_case="RS-SR"),
+    )
     assert admitted(limiter, others) == 3
     assert admitted(limiter, [event("flood", NOW + 360)] * 100) == 1
 
@@ -58,7 +66,12 @@ def test_a_flood_between_two_parties_leaves_tokens_for_others_and_is_forgiven_at
 @pytest.mark.usefixtures("small_limits")
 def test_invented_recipients_escape_no_limit_and_leave_no_buckets_behind() -> None:
     limiter = RateLimiter()
-    assert admitted(limiter, (event("1", action="refused", recipient=f"r{number}") for number in range(100))) == 20
+    assert (
+        admitted(
+            limiter, (event("1", action="refused", recipient=f"r{number}") for number in range(100))
+        )
+        == 20
+    )
     assert len(limiter._buckets) == 21
     admitted(limiter, [event("later", NOW + 3600 + PRUNE_SECONDS)])
     assert len(limiter._buckets) == 2
@@ -67,23 +80,34 @@ def test_invented_recipients_escape_no_limit_and_leave_no_buckets_behind() -> No
 @pytest.mark.usefixtures("small_limits")
 def test_the_answers_of_many_clients_to_a_flood_count_against_the_flooder() -> None:
     limiter = RateLimiter()
-    answers = (answer("1", client=f"fr.health.s{number}", recipient=f"fr.fire.{number}") for number in range(100))
+    answers = (
+        answer("1", client=f"fr.health.s{number}", recipient=f"fr.fire.{number}")
+        for number in range(100)
+    )
     assert admitted(limiter, answers) == 20
     assert admitted(limiter, [answer("2", client="fr.health.s0", recipient=SAMU.id)]) == 1
 
 
 @pytest.mark.usefixtures("small_limits")
 def test_a_kept_received_event_is_never_left_without_its_outcome(store: Store) -> None:
-    taken = take(store, *(event(str(n), action=action) for n in range(50) for action in ("received", "forwarded")))
+    taken = take(
+        store,
+        *(event(str(n), action=action) for n in range(50) for action in ("received", "forwarded")),
+    )
     received, forwarded = (
-        {each.distribution_id for each in taken.kept if each.action == action} for action in ("received", "forwarded")
+        {each.distribution_id for each in taken.kept if each.action == action}
+        for action in ("received", "forwarded")
     )
     assert received and received <= forwarded
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_a_flood_is_counted_in_full_but_indexed_and_tracked_only_up_to_the_limit(store: Store) -> None:
-    taken = take(store, *(event(f"flood-{number}") for number in range(100)), event("honest", **FROM_SAMU))
+def test_a_flood_is_counted_in_full_but_indexed_and_tracked_only_up_to_the_limit(
+    store: Store,
+) -> None:
+    taken = take(
+        store, *(event(f"flood-{number}") for number in range(100)), event("honest", **FROM_SAMU)
+    )
     assert len(store.index.following(0, 1000).events) == len(waiting_ids(store)) == 11
     assert "honest" in waiting_ids(store) and taken.untracked == 90
     assert store.daily.clients([HUB.id])[0].sent == 100

@@ -18,7 +18,10 @@ from watch.listening import Entry, Listener
 from watch.run import Watch
 from watch.store import Store
 
-SEEN = {("v", client.id): ClientObservation(is_connected=True, has_consumer=True, messages=0) for client in (SAMU, HUB)}
+SEEN = {
+    ("v", client.id): ClientObservation(is_connected=True, has_consumer=True, messages=0)
+    for client in (SAMU, HUB)
+}
 
 
 def started(file: Path) -> closing[Watch]:
@@ -32,7 +35,9 @@ def test_a_standby_watch_reports_lost_messages_that_the_active_watch_does_not_kn
     take(store, event("unknown to the other"), event("reported by the other"))
     store.take([], directory_origin=1)
     store.leave_stream(directory_origin=2)
-    store.take([entry(0, event("reported by the other", action="lost"), event("overdue"), number=2)])
+    store.take(
+        [entry(0, event("reported by the other", action="lost"), event("overdue"), number=2)]
+    )
 
     def asked_at(hub_time: float) -> list[str]:
         publish.reset_mock()
@@ -67,7 +72,8 @@ def test_a_standby_watch_logs_its_role_once_after_connecting(
 def test_the_watch_does_not_process_the_last_stored_stream_entry_again_when_it_resubscribes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Storing it writes nothing, so a watch with a full disk would say that its file works again."""
+    """Storing it writes nothing, so a watch with a full disk would say that its file works
+    again."""
     read = AsyncMock(side_effect=[[entry(7)], [entry(8)], EOFError])
     monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
     taken: list[Entry] = []

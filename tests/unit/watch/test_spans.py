@@ -18,7 +18,9 @@ TRACE, PARENT = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 AWAY = "http://127.0.0.1:1"
 
 
-def test_each_message_outcome_becomes_a_span_unless_its_trace_is_not_sampled(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_message_outcome_becomes_a_span_unless_its_trace_is_not_sampled(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setenv("http_proxy", AWAY)
     monkeypatch.setenv("no_proxy", "")
     with Collector() as collector:
@@ -28,23 +30,39 @@ def test_each_message_outcome_becomes_a_span_unless_its_trace_is_not_sampled(mon
         spans.add([message_event("refused", at=BEGAN, status_code=300, **common("a_3"))])
         spans.close()
         child, root = collector.spans()
-    assert (child.name, child.trace_id.hex(), child.parent_span_id.hex()) == ("hub forwarded", TRACE, PARENT)
-    assert child.start_time_unix_nano == BEGAN.timestamp() * 10**9 == child.end_time_unix_nano - 2_500_000
+    assert (child.name, child.trace_id.hex(), child.parent_span_id.hex()) == (
+        "hub forwarded",
+        TRACE,
+        PARENT,
+    )
+    assert (
+        child.start_time_unix_nano
+        == BEGAN.timestamp() * 10**9
+        == child.end_time_unix_nano - 2_500_000
+    )
     assert (root.parent_span_id, root.status.code) == (b"", root.status.STATUS_CODE_ERROR)
     facts = {fact.key: fact.value.string_value for fact in root.attributes}
-    assert (facts["messaging.message.id"], facts["hubex.status_code"], spans.lost_spans) == ("a_3", "300", 0)
+    assert (facts["messaging.message.id"], facts["hubex.status_code"], spans.lost_spans) == (
+        "a_3",
+        "300",
+        0,
+    )
 
 
 def test_span_export_uses_the_configured_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("no_proxy", "*")
     with Collector() as proxy:
-        spans = Spans(OtlpConfig(url=f"{AWAY}/v1/traces", proxy=proxy.url.removesuffix("/v1/traces")))
+        spans = Spans(
+            OtlpConfig(url=f"{AWAY}/v1/traces", proxy=proxy.url.removesuffix("/v1/traces"))
+        )
         spans.add(passed("a_1"))
         spans.close()
         assert [path for path, _ in proxy.posts] == [f"{AWAY}/v1/traces"]
 
 
-def test_spans_are_counted_as_lost_when_the_collector_is_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_spans_are_counted_as_lost_when_the_collector_is_unreachable(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(spans_module, "TIMEOUT_SECONDS", 0.1)
     monkeypatch.setattr(spans_module, "MOST_SPANS", 512)
     spans = Spans(OtlpConfig(url=f"{AWAY}/v1/traces"))

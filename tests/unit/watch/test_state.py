@@ -22,7 +22,9 @@ def sent(seconds: float, **more: Any) -> list[MessageEvent]:
 
 
 def answered(seconds: float, kind: str = "Ack", **says: Any) -> list[MessageEvent]:
-    return passed(f"b_{seconds}", seconds, sender=SAMU, recipient=SDIS, kind=kind, references="a_1", **says)
+    return passed(
+        f"b_{seconds}", seconds, sender=SAMU, recipient=SDIS, kind=kind, references="a_1", **says
+    )
 
 
 def died(seconds: float) -> list[MessageEvent]:
@@ -44,35 +46,62 @@ STORIES = {
     "noticed, acknowledged": (sent(0) + step("noticed", 60) + answered(50), State.ACKNOWLEDGED),
     "lost": (sent(0) + step("lost", 9), State.LOST),
     "parked, lost": (failed_as("parked", 0) + step("lost", 9, recipient=""), State.LOST),
-    "lost, and acknowledged all the same": (sent(0) + step("lost", 9) + answered(8), State.ACKNOWLEDGED),
+    "lost, and acknowledged all the same": (
+        sent(0) + step("lost", 9) + answered(8),
+        State.ACKNOWLEDGED,
+    ),
     "lost, sent again": (sent(0) + step("lost", 9) + sent(10), State.DELIVERED),
     "lost twice": (sent(0) + step("lost", 9) + sent(10) + step("lost", 11), State.LOST),
     "retried, sent again, retried": (
         failed_as("retried", 0) + sent(1, attempt=1) + failed_as("retried", 2),
         State.RETRIED,
     ),
-    "refused, clock set back, corrected": (failed_as("refused", HOUR) + sent(1) + answered(2), State.ACKNOWLEDGED),
-    "stored without a confirm, parked, acknowledged": (failed_as("parked", 9) + answered(2), State.ACKNOWLEDGED),
+    "refused, clock set back, corrected": (
+        failed_as("refused", HOUR) + sent(1) + answered(2),
+        State.ACKNOWLEDGED,
+    ),
+    "stored without a confirm, parked, acknowledged": (
+        failed_as("parked", 9) + answered(2),
+        State.ACKNOWLEDGED,
+    ),
     "refused, and answered by a guess": (failed_as("refused", 0) + answered(1), State.REFUSED),
-    "failed, sent again, parked": (sent(0) + answered(1, "Error") + failed_as("parked", 2), State.PARKED),
+    "failed, sent again, parked": (
+        sent(0) + answered(1, "Error") + failed_as("parked", 2),
+        State.PARKED,
+    ),
     "unanswered": (sent(0), State.DELIVERED),
     "acknowledged": (sent(0) + answered(1), State.ACKNOWLEDGED),
     "the answer's machine has a late clock": (sent(0) + answered(-1, "Error"), State.FAILED),
     "rejected": (sent(0) + died(1), State.REFUSED),
     "rejected, sent again": (sent(0) + died(1) + sent(2), State.DELIVERED),
     "rejected twice": (sent(0) + died(1) + sent(2) + died(3), State.REFUSED),
-    "rejected, sent again, acknowledged": (sent(0) + died(1) + sent(2) + answered(3), State.ACKNOWLEDGED),
-    "received, then failed": (sent(0) + answered(1) + answered(2, ack_step="ERREUR") + answered(3), State.FAILED),
+    "rejected, sent again, acknowledged": (
+        sent(0) + died(1) + sent(2) + answered(3),
+        State.ACKNOWLEDGED,
+    ),
+    "received, then failed": (
+        sent(0) + answered(1) + answered(2, ack_step="ERREUR") + answered(3),
+        State.FAILED,
+    ),
     "failed, sent again": (
         sent(0) + answered(1) + answered(2, "Error") + sent(3, possible_duplicate=True),
         State.DELIVERED,
     ),
-    "failed, sent again, acknowledged": (sent(0) + answered(1, "Error") + sent(2) + answered(3), State.ACKNOWLEDGED),
-    "failed, duplicated by the hub": (sent(0) + answered(1, "Error") + sent(2, redelivered=True), State.FAILED),
+    "failed, sent again, acknowledged": (
+        sent(0) + answered(1, "Error") + sent(2) + answered(3),
+        State.ACKNOWLEDGED,
+    ),
+    "failed, duplicated by the hub": (
+        sent(0) + answered(1, "Error") + sent(2, redelivered=True),
+        State.FAILED,
+    ),
     "acknowledged, sent again": (sent(0) + answered(1) + sent(2), State.ACKNOWLEDGED),
     "acknowledged, a copy died": (sent(0) + answered(1) + died(2), State.ACKNOWLEDGED),
     "a stranger used its id": (
-        [*sent(0), message_event("refused", at=at(1), status_code=200, **common("a_1", client=OTHER))],
+        [
+            *sent(0),
+            message_event("refused", at=at(1), status_code=200, **common("a_1", client=OTHER)),
+        ],
         State.DELIVERED,
     ),
 }
@@ -85,7 +114,11 @@ def test_trace_and_the_web_ui_derive_the_same_message_state_from_events(
 ) -> None:
     events, state = STORIES[name]
     events = events[::-1] if backwards else events
-    own = [each for each in statuses(events) if (each.subject.distribution_id, each.subject.client) == ("a_1", SDIS)]
+    own = [
+        each
+        for each in statuses(events)
+        if (each.subject.distribution_id, each.subject.client) == ("a_1", SDIS)
+    ]
     assert [each.state for each in own] == [state]
     with closing(History(tmp_path / "history")) as history:
         for event in events:
@@ -126,9 +159,12 @@ STEPS = st.builds(
 
 @st.composite
 def reordered(draw: st.DrawFn) -> tuple[list[MessageEvent], list[MessageEvent]]:
-    """Draw any events of a message and its answers, and the same in another order with repetitions."""
+    """Draw any events of a message and its answers, and the same in another order with
+    repetitions."""
     events = draw(st.lists(STEPS, min_size=1, max_size=8))
-    return events, draw(st.permutations(events + draw(st.lists(st.sampled_from(events), max_size=4))))
+    return events, draw(
+        st.permutations(events + draw(st.lists(st.sampled_from(events), max_size=4)))
+    )
 
 
 @given(reordered())

@@ -1,4 +1,5 @@
-"""The file is a cache of the stream: each entry once, all or nothing, and built again when it is unusable."""
+"""The file is a cache of the stream: each entry once, all or nothing, and built again when it is
+unusable."""
 
 import sqlite3
 from contextlib import closing
@@ -16,16 +17,29 @@ from watch.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage
 
 def test_the_watch_store_ignores_repeated_stream_entries_and_batches(store: Store) -> None:
     first = entry(0, event("1"))
-    taken = store.take([first, first, Entry(1, f"{MARK}x", b""), entry(2, event("1"), number=1), Entry(3, "?", b"?")])
+    taken = store.take(
+        [
+            first,
+            first,
+            Entry(1, f"{MARK}x", b""),
+            entry(2, event("1"), number=1),
+            Entry(3, "?", b"?"),
+        ]
+    )
     assert (len(taken.events), taken.unreadable, taken.has_gap) == (1, 1, False)
     assert (store.position().offset, store.position().key) == (3, "?")
 
 
 @pytest.mark.parametrize("after", (entry(1, event("2"), number=3), entry(9, event("2"), number=2)))
-def test_a_gap_in_the_event_stream_marks_earlier_pending_messages_as_uncertain(store: Store, after: Entry) -> None:
+def test_a_gap_in_the_event_stream_marks_earlier_pending_messages_as_uncertain(
+    store: Store, after: Entry
+) -> None:
     take(store, event("1"))
     assert store.take([after]).has_gap
-    assert [(message.id, message.is_doubtful) for message in store.waiting.all()] == [("2", False), ("1", True)]
+    assert [(message.id, message.is_doubtful) for message in store.waiting.all()] == [
+        ("2", False),
+        ("1", True),
+    ]
 
 
 def test_the_watch_reads_a_budget_refusal_of_hubex_2_0_as_an_ordinary_refusal(store: Store) -> None:
@@ -41,17 +55,29 @@ def test_a_stream_offset_skipped_by_the_broker_is_not_treated_as_lost_events(sto
 
 
 def test_a_failed_write_to_the_watch_store_is_rolled_back_completely(store: Store) -> None:
-    store.database.execute("CREATE TEMP TRIGGER full BEFORE UPDATE ON position BEGIN SELECT raise(FAIL, 'full'); END")
+    store.database.execute(
+        "CREATE TEMP TRIGGER full BEFORE UPDATE ON position BEGIN SELECT raise(FAIL, 'full'); END"
+    )
     with pytest.raises(sqlite3.Error) as raised:
         take(store, event("1"))
     assert not is_damage(raised.value)
-    assert (waiting_ids(store), store.index.following(0, 9).events, store.position().offset) == ([], [], -1)
+    assert (waiting_ids(store), store.index.following(0, 9).events, store.position().offset) == (
+        [],
+        [],
+        -1,
+    )
 
 
 def test_a_directory_that_began_anew_marks_pending_messages_lost_unless_answered_or_resent(
     store: Store,
 ) -> None:
-    take(store, *map(event, "1234"), event("1", action="noticed"), event("5", action="parked"), answer("4"))
+    take(
+        store,
+        *map(event, "1234"),
+        event("1", action="noticed"),
+        event("5", action="parked"),
+        answer("4"),
+    )
     store.take([], directory_origin=1)
     assert store.leave_stream(directory_origin=2) == 4 and store.position().offset == -1
     store.take([entry(0, answer("2"), event("3"), number=2)])
@@ -61,7 +87,9 @@ def test_a_directory_that_began_anew_marks_pending_messages_lost_unless_answered
     assert waiting_ids(store) == ["3", "5"]
 
 
-@pytest.mark.parametrize("known_origin", (1, None), ids=("the same directory", "no directory known"))
+@pytest.mark.parametrize(
+    "known_origin", (1, None), ids=("the same directory", "no directory known")
+)
 def test_a_stream_that_lost_its_end_makes_pending_messages_doubtful_and_not_lost(
     store: Store, known_origin: int | None
 ) -> None:
@@ -75,13 +103,22 @@ def test_a_stream_that_lost_its_end_makes_pending_messages_doubtful_and_not_lost
 
 
 @pytest.mark.parametrize("damage", ("header", "version", "foreign"))
-def test_the_watch_replaces_an_unusable_database_and_keeps_the_old_file_for_an_hour(file: Path, damage: str) -> None:
-    with closing(sqlite3.connect(file) if damage == "foreign" else Store(file, may_create=True).database) as database:
-        database.execute("CREATE TABLE other (one)" if damage == "foreign" else "PRAGMA user_version = 7")
+def test_the_watch_replaces_an_unusable_database_and_keeps_the_old_file_for_an_hour(
+    file: Path, damage: str
+) -> None:
+    with closing(
+        sqlite3.connect(file) if damage == "foreign" else Store(file, may_create=True).database
+    ) as database:
+        database.execute(
+            "CREATE TABLE other (one)" if damage == "foreign" else "PRAGMA user_version = 7"
+        )
     if damage == "header":
         file.write_bytes(bytes(100) + file.read_bytes()[100:])
     before, aside = file.read_bytes(), Path(f"{file}{ASIDE}")
-    with closing(Watch(Config(watch=WatchConfig(file=file)))) as watch, closing(Store(file)) as store:
+    with (
+        closing(Watch(Config(watch=WatchConfig(file=file)))) as watch,
+        closing(Store(file)) as store,
+    ):
         watch.take([entry(0, event("1"))])
         assert waiting_ids(store) == ["1"] and aside.stat().st_size == len(before)
         store.trim(aside.stat().st_ctime + ASIDE_SECONDS + 1)
@@ -89,7 +126,9 @@ def test_the_watch_replaces_an_unusable_database_and_keeps_the_old_file_for_an_h
 
 
 @pytest.mark.parametrize("damage", ("pages", "position", "removed"))
-def test_corruption_of_an_open_watch_database_is_recognised_as_damage(file: Path, damage: str) -> None:
+def test_corruption_of_an_open_watch_database_is_recognised_as_damage(
+    file: Path, damage: str
+) -> None:
     with closing(Store(file, may_create=True)) as store:
         take(store, event("1"))
         if damage == "position":
@@ -107,7 +146,9 @@ def test_corruption_of_an_open_watch_database_is_recognised_as_damage(file: Path
 
 
 @pytest.mark.parametrize("text", (b"RC-EDA", b"CREATE TABLE waiting"))
-def test_invalid_utf8_in_the_watch_database_is_recognised_as_damage(file: Path, text: bytes) -> None:
+def test_invalid_utf8_in_the_watch_database_is_recognised_as_damage(
+    file: Path, text: bytes
+) -> None:
     with closing(Store(file, may_create=True)) as store:
         take(store, event("1"))
     file.write_bytes(file.read_bytes().replace(text, text[:-9] + b"\xff" * len(text[-9:])))

@@ -1,4 +1,5 @@
-"""A message waits until its recipient answers or the hub gives it up, in whatever order the workers report that."""
+"""A message waits until its recipient answers or the hub gives it up, in whatever order the workers
+report that."""
 
 from contextlib import closing
 from pathlib import Path
@@ -17,12 +18,21 @@ from watch.store import Store
 from watch.waiting import WAITING_SECONDS, Wait
 
 DEATH = {"action": "refused", "dead_in": SAMU.inbox("message")}
-TO_PARTNER = {"sender": SAMU.id, "client": SAMU.id, "recipient": SDIS, "queue": HUB.inbox("message")}
+TO_PARTNER = {
+    "sender": SAMU.id,
+    "client": SAMU.id,
+    "recipient": SDIS,
+    "queue": HUB.inbox("message"),
+}
 
 
 @pytest.mark.parametrize("order", (1, -1))
-def test_an_acknowledgement_from_any_vhost_stops_overdue_tracking_in_any_event_order(store: Store, order: int) -> None:
-    taken = take(store, *[event("1", inbox_vhost="w"), answer("1", NOW + 3, vhost="x")][::order], event("2"))
+def test_an_acknowledgement_from_any_vhost_stops_overdue_tracking_in_any_event_order(
+    store: Store, order: int
+) -> None:
+    taken = take(
+        store, *[event("1", inbox_vhost="w"), answer("1", NOW + 3, vhost="x")][::order], event("2")
+    )
     assert taken.waits == [Wait("w", SAMU.id, NOW + 3, 3.0)]
     assert take(store, event("1", NOW + 4), answer("1", NOW + 5)).waits == [], "a repetition"
     assert waiting_ids(store) == ["2"]
@@ -48,7 +58,8 @@ def test_a_refusal_or_dead_letter_stops_overdue_tracking_until_the_message_is_re
 
 @pytest.mark.parametrize("action", ("retried", "parked"))
 @pytest.mark.parametrize(
-    ("end", "ids"), ((answer("1", kind="Error"), ["1"]), (event("1", NOW + 1, **DEATH), ["1"]), (answer("1"), []))
+    ("end", "ids"),
+    ((answer("1", kind="Error"), ["1"]), (event("1", NOW + 1, **DEATH), ["1"]), (answer("1"), [])),
 )
 def test_overdue_tracking_resumes_for_a_resent_message_even_if_its_inbox_is_full(
     store: Store, end: MessageEvent, ids: list[str], action: str
@@ -59,7 +70,9 @@ def test_overdue_tracking_resumes_for_a_resent_message_even_if_its_inbox_is_full
     assert waiting_ids(store) == ids
 
 
-def test_a_consumed_message_answered_with_an_error_is_listed_as_failed_and_tracked_if_resent(store: Store) -> None:
+def test_a_consumed_message_answered_with_an_error_is_listed_as_failed_and_tracked_if_resent(
+    store: Store,
+) -> None:
     take(store, event("1", use_case="RS-RI"))
     store.waiting.drop([message.rowid for message in store.waiting.all()], 0.0)
     take(store, answer("1", NOW + 30, kind="Error"))
@@ -68,7 +81,9 @@ def test_a_consumed_message_answered_with_an_error_is_listed_as_failed_and_track
     assert waiting_ids(store) == ["1"]
 
 
-def test_overdue_tracking_handles_an_acknowledgement_seen_before_the_resent_message(store: Store) -> None:
+def test_overdue_tracking_handles_an_acknowledgement_seen_before_the_resent_message(
+    store: Store,
+) -> None:
     take(store, event("1"), answer("1", kind="Error"), answer("1", NOW + 10), event("1", NOW + 9))
     assert waiting_ids(store) == []
 
@@ -87,25 +102,38 @@ def test_overdue_tracking_handles_an_acknowledgement_seen_before_the_resent_mess
         event("1", action="lost"),
     ),
 )
-def test_unrelated_events_do_not_stop_the_overdue_tracking_of_a_message(store: Store, other: MessageEvent) -> None:
+def test_unrelated_events_do_not_stop_the_overdue_tracking_of_a_message(
+    store: Store, other: MessageEvent
+) -> None:
     take(store, event("1"), other)
     assert [(message.id, message.reader) for message in store.waiting.all()] == [("1", SAMU.id)]
 
 
 @pytest.mark.parametrize("action", ("retried", "parked"))
-def test_an_acknowledgement_stops_overdue_tracking_as_soon_as_the_hub_accepts_it(store: Store, action: str) -> None:
+def test_an_acknowledgement_stops_overdue_tracking_as_soon_as_the_hub_accepts_it(
+    store: Store, action: str
+) -> None:
     take(store, event("1"), answer("1", action=action))
     assert waiting_ids(store) == []
 
 
-def test_overdue_tracking_follows_one_message_id_separately_for_each_recipient(store: Store) -> None:
-    take(store, event("1"), event("1", recipient="fr.health.b", queue="fr.health.b.in.message"), answer("1"))
+def test_overdue_tracking_follows_one_message_id_separately_for_each_recipient(
+    store: Store,
+) -> None:
+    take(
+        store,
+        event("1"),
+        event("1", recipient="fr.health.b", queue="fr.health.b.in.message"),
+        answer("1"),
+    )
     assert [message.reader for message in store.waiting.all()] == ["fr.health.b"]
 
 
 @pytest.mark.parametrize("sender", (SDIS, HUB.id))
 @pytest.mark.parametrize("order", (1, -1))
-def test_an_error_report_from_a_partner_hub_replaces_the_overdue_notice(store: Store, sender: str, order: int) -> None:
+def test_an_error_report_from_a_partner_hub_replaces_the_overdue_notice(
+    store: Store, sender: str, order: int
+) -> None:
     report = answer("1", kind="Error", sender=sender, client=HUB.id, recipient=SAMU.id)
     take(store, *[event("1", **TO_PARTNER), report][::order])
     assert all(message.is_told for message in store.waiting.all())
@@ -115,24 +143,39 @@ def test_an_error_report_from_a_partner_hub_replaces_the_overdue_notice(store: S
 def test_an_acknowledgement_in_the_name_of_a_partner_hub_does_not_cancel_the_overdue_notice(
     store: Store, order: int
 ) -> None:
-    take(store, *[event("1", **TO_PARTNER), answer("1", sender=HUB.id, client=HUB.id, recipient=SAMU.id)][::order])
+    take(
+        store,
+        *[event("1", **TO_PARTNER), answer("1", sender=HUB.id, client=HUB.id, recipient=SAMU.id)][
+            ::order
+        ],
+    )
     assert [message.is_told for message in store.waiting.all()] == [False]
 
 
-def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_overdue_notice(store: Store) -> None:
-    recorded = answer("1", kind="Error", action="discarded", reason="reads_no_reports", unreported="inbox_full")
+def test_a_sender_that_missed_the_error_reply_of_its_recipient_still_gets_an_overdue_notice(
+    store: Store,
+) -> None:
+    recorded = answer(
+        "1", kind="Error", action="discarded", reason="reads_no_reports", unreported="inbox_full"
+    )
     take(store, event("1"), recorded)
-    assert [(message.is_told, message.inbox_vhost) for message in store.waiting.all()] == [(False, "")]
+    assert [(message.is_told, message.inbox_vhost) for message in store.waiting.all()] == [
+        (False, "")
+    ]
 
 
 @pytest.mark.parametrize("action", ("noticed", "unreported"))
-def test_a_duplicate_of_an_overdue_message_causes_no_second_notice(store: Store, action: str) -> None:
+def test_a_duplicate_of_an_overdue_message_causes_no_second_notice(
+    store: Store, action: str
+) -> None:
     take(store, event("1"), event("1", action=action), event("1", NOW + 5))
     assert [message.is_told for message in store.waiting.all()] == [True]
 
 
 @pytest.mark.parametrize("recipient", (SAMU.id, ""))
-@pytest.mark.parametrize(("end", "readers"), (("forwarded", [SAMU.id]), ("refused", []), ("expired", [])))
+@pytest.mark.parametrize(
+    ("end", "readers"), (("forwarded", [SAMU.id]), ("refused", []), ("expired", []))
+)
 def test_the_watch_tracks_a_parked_message_without_assigning_it_to_an_inbox(
     store: Store, recipient: str, end: str, readers: list[str]
 ) -> None:
@@ -143,12 +186,24 @@ def test_the_watch_tracks_a_parked_message_without_assigning_it_to_an_inbox(
 
 
 @pytest.mark.parametrize(
-    ("reason", "status_code", "ids"), (("report_refused", 300, []), ("poison", 0, []), ("poison", 500, ["1"]))
+    ("reason", "status_code", "ids"),
+    (("report_refused", 300, []), ("poison", 0, []), ("poison", 500, ["1"])),
 )
 def test_the_watch_does_not_track_an_error_report_parked_without_parsing(
     store: Store, reason: str, status_code: int, ids: list[str]
 ) -> None:
-    take(store, event("1", action="parked", kind="", recipient="", sender="", reason=reason, status_code=status_code))
+    take(
+        store,
+        event(
+            "1",
+            action="parked",
+            kind="",
+            recipient="",
+            sender="",
+            reason=reason,
+            status_code=status_code,
+        ),
+    )
     assert waiting_ids(store) == ids
 
 
@@ -166,26 +221,43 @@ STEPS = st.sampled_from(
 
 @settings(max_examples=150, deadline=None)
 @given(st.lists(STEPS, max_size=7))
-def test_overdue_tracking_and_trace_agree_on_whether_a_message_is_unacknowledged(steps: list[Any]) -> None:
+def test_overdue_tracking_and_trace_agree_on_whether_a_message_is_unacknowledged(
+    steps: list[Any],
+) -> None:
     events = [event("1"), *(step(NOW + 1 + at) for at, step in enumerate(steps))]
-    with TemporaryDirectory() as folder, closing(Store(Path(folder, "w"), may_create=True)) as store:
+    with (
+        TemporaryDirectory() as folder,
+        closing(Store(Path(folder, "w"), may_create=True)) as store,
+    ):
         take(store, *events)
         (state,) = (each.state for each in statuses(events) if each.subject.distribution_id == "1")
         assert (waiting_ids(store) == ["1"]) == (state is State.DELIVERED)
 
 
-def test_storing_an_event_is_not_slower_when_its_id_was_sent_to_many_recipients(store: Store) -> None:
+def test_storing_an_event_is_not_slower_when_its_id_was_sent_to_many_recipients(
+    store: Store,
+) -> None:
     """Counts the steps of SQLite's virtual machine, which a busy machine does not change."""
 
     def cost(identifier: str) -> int:
         steps = []
         store.database.set_progress_handler(lambda: steps.append(1), 1)
-        hostile = answer(identifier, kind="Error", sender=HUB.id, client=HUB.id, recipient="fr.health.other")
+        hostile = answer(
+            identifier, kind="Error", sender=HUB.id, client=HUB.id, recipient="fr.health.other"
+        )
         refused = event(identifier, action="refused", recipient="")
-        store.waiting.take([event(identifier, **TO_PARTNER), hostile, refused, answer(identifier)], 0.0)
+        store.waiting.take(
+            [event(identifier, **TO_PARTNER), hostile, refused, answer(identifier)], 0.0
+        )
         return len(steps)
 
-    take(store, *(event("same", **TO_PARTNER | {"recipient": f"fr.fire.r{number}"}) for number in range(2000)))
+    take(
+        store,
+        *(
+            event("same", **TO_PARTNER | {"recipient": f"fr.fire.r{number}"})
+            for number in range(2000)
+        ),
+    )
     assert cost("same") <= 1.2 * cost("fresh")
 
 
@@ -193,14 +265,18 @@ def test_storing_an_event_is_not_slower_when_many_senders_used_its_id(store: Sto
     def cost(identifier: str) -> int:
         steps = []
         store.database.set_progress_handler(lambda: steps.append(1), 1)
-        store.waiting.take([event(identifier), event(identifier, action="refused"), answer(identifier)], 0.0)
+        store.waiting.take(
+            [event(identifier), event(identifier, action="refused"), answer(identifier)], 0.0
+        )
         return len(steps)
 
     take(store, *(event("same", sender=f"fr.fire.s{number}") for number in range(2000)))
     assert cost("same") <= 1.2 * cost("fresh")
 
 
-def test_an_acknowledgement_sent_to_a_partner_hub_stops_overdue_tracking_for_the_original_sender(store: Store) -> None:
+def test_an_acknowledgement_sent_to_a_partner_hub_stops_overdue_tracking_for_the_original_sender(
+    store: Store,
+) -> None:
     take(store, event("1"), answer("1", recipient=HUB.id))
     assert waiting_ids(store) == []
 
@@ -221,7 +297,12 @@ def test_a_client_with_too_many_pending_messages_loses_its_positions_before_its_
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(waiting, "CLIENT_ROWS_MAX", 2)
-    take(store, event("own", **TO_PARTNER), event("case"), *(event(f"at-{n}", use_case="GEO-POS") for n in range(3)))
+    take(
+        store,
+        event("own", **TO_PARTNER),
+        event("case"),
+        *(event(f"at-{n}", use_case="GEO-POS") for n in range(3)),
+    )
     assert store.waiting.trim(1.0) == 2 and waiting_ids(store) == ["at-2", "case", "own"]
 
 
@@ -236,11 +317,19 @@ def test_a_flood_of_answers_does_not_make_the_watch_forget_an_acknowledged_messa
 
 
 def test_an_acknowledgement_that_is_refused_for_quota_still_ends_the_wait(store: Store) -> None:
-    take(store, event("1"), event("2"), answer("1", action="refused", over_quota=True), answer("2", action="refused"))
+    take(
+        store,
+        event("1"),
+        event("2"),
+        answer("1", action="refused", over_quota=True),
+        answer("2", action="refused"),
+    )
     assert waiting_ids(store) == ["2"]
 
 
-def test_the_watch_lists_messages_that_their_recipient_answered_with_a_refusal_or_error(store: Store) -> None:
+def test_the_watch_lists_messages_that_their_recipient_answered_with_a_refusal_or_error(
+    store: Store,
+) -> None:
     take(store, event("1"), answer("1", ack_refused=True), answer("2", kind="Error"), event("2"))
     take(store, event("3"), answer("3"), answer("made up", kind="Error"))
     assert [row[0] for row in store.waiting.failed()] == ["2", "1"]
@@ -254,7 +343,9 @@ def test_a_new_pending_message_never_reuses_the_row_id_of_an_overdue_one(store: 
     assert [(message.id, message.is_told) for message in store.waiting.all()] == [("new", False)]
 
 
-def test_a_resent_message_is_tracked_even_if_the_watch_hears_of_it_before_the_death_of_the_first(store: Store) -> None:
+def test_a_resent_message_is_tracked_even_if_the_watch_hears_of_it_before_the_death_of_the_first(
+    store: Store,
+) -> None:
     take(store, event("1"), event("1", NOW + 2), event("1", NOW + 1, **DEATH))
     assert [message.at for message in store.waiting.all()] == [NOW + 2]
     take(store, event("1", NOW + 3, **DEATH))
@@ -262,6 +353,8 @@ def test_a_resent_message_is_tracked_even_if_the_watch_hears_of_it_before_the_de
 
 
 @pytest.mark.parametrize("kind", ("Ack", "Error", "Report", ""))
-def test_the_watch_notes_a_refused_answer_whatever_its_distribution_kind(store: Store, kind: str) -> None:
+def test_the_watch_notes_a_refused_answer_whatever_its_distribution_kind(
+    store: Store, kind: str
+) -> None:
     take(store, event("1"), answer("1", action="refused", kind=kind, status_code=300))
     assert [message.ack_refusal_code for message in store.waiting.all()] == [300]

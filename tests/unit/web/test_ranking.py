@@ -39,7 +39,10 @@ TAKEN: Final = {
         "M04.00": "intoxication|overdose",
         "M04.01": "IMV|volontaire",
         "M04.02": "CO",
-        "": "brûlure|renseigné|douleur non thoracique|hémorragie non grave|volontaire toxiques|AVC exclu|",
+        "": (
+            "brûlure|renseigné|douleur non thoracique|hémorragie non grave|volontaire "
+            "toxiques|AVC exclu|"
+        ),
     },
     "fait": {
         "C01.01.00": "AVP",
@@ -54,14 +57,23 @@ TAKEN: Final = {
         "C02.13.00": "TS",
         "C02.14.01": "viol",
     },
-    "lieu": {"L02.02.02": "autoroute", "L02.02.00": "voie rapide", "L01.02.10": "escalier", "L04.09.01": "EHPAD"},
+    "lieu": {
+        "L02.02.02": "autoroute",
+        "L02.02.00": "voie rapide",
+        "L01.02.10": "escalier",
+        "L04.09.01": "EHPAD",
+    },
     "typeVecteur": {"SIS.VSAV": "VSAV", "SMUR": "smur"},
 }
 """By list: the code that Enter takes, or "" for none, and the questions."""
 
 
 def lists_of(pack: str) -> dict[str, list[list[str]]]:
-    return {name: each["codes"] for name, each in _lists(Models(shipped_packs() / pack)) if "EMSI" not in name}
+    return {
+        name: each["codes"]
+        for name, each in _lists(Models(shipped_packs() / pack))
+        if "EMSI" not in name
+    }
 
 
 @pytest.fixture(scope="module")
@@ -71,30 +83,57 @@ def evaluate(tmp_path_factory: pytest.TempPathFactory) -> Evaluate:
     (folder / "package.json").write_text('{"type": "module"}')
 
     def run(expression: str, given: object) -> Any:
-        command = "node", "--input-type=module", "-e", f"{PRELUDE}console.log(JSON.stringify({expression}))"
-        return json.loads(subprocess.check_output(command, input=json.dumps(given).encode(), cwd=folder))
+        command = (
+            "node",
+            "--input-type=module",
+            "-e",
+            f"{PRELUDE}console.log(JSON.stringify({expression}))",
+        )
+        return json.loads(
+            subprocess.check_output(command, input=json.dumps(given).encode(), cwd=folder)
+        )
 
     return run
 
 
 @pytest.mark.parametrize("name", TAKEN)
-def test_the_code_search_picks_the_intended_code_for_typical_queries(evaluate: Evaluate, name: str) -> None:
-    wanted = {words: code for code, questions in TAKEN[name].items() for words in questions.split("|")}
+def test_the_code_search_picks_the_intended_code_for_typical_queries(
+    evaluate: Evaluate, name: str
+) -> None:
+    wanted = {
+        words: code for code, questions in TAKEN[name].items() for words in questions.split("|")
+    }
     given = {"rows": lists_of("v3")[f"HubSante.{name}"], "asked": list(wanted)}
-    assert evaluate("Object.fromEntries(given.asked.map((each) => [each, taken(given.rows, each)]))", given) == wanted
+    assert (
+        evaluate(
+            "Object.fromEntries(given.asked.map((each) => [each, taken(given.rows, each)]))", given
+        )
+        == wanted
+    )
 
 
 @pytest.mark.parametrize("pack", ["v1", "v2", "v3"])
-def test_the_code_search_never_picks_a_code_whose_label_negates_the_query(evaluate: Evaluate, pack: str) -> None:
+def test_the_code_search_never_picks_a_code_whose_label_negates_the_query(
+    evaluate: Evaluate, pack: str
+) -> None:
     rows = (row for rows in lists_of(pack).values() for row in rows)
-    denying = [(row, found[1]) for row in rows if (found := re.search(r"(?i)\b(?:hors|sans|non|pas) ([^,)]+)", row[1]))]
+    denying = [
+        (row, found[1])
+        for row in rows
+        if (found := re.search(r"(?i)\b(?:hors|sans|non|pas) ([^,)]+)", row[1]))
+    ]
     assert len(denying) > 15
     assert evaluate("given.filter(([row, words]) => taken([row], words))", denying) == []
 
 
 def test_searching_for_a_code_ranks_that_code_first(evaluate: Evaluate) -> None:
     lists = list(lists_of("v3").values())
-    assert evaluate("given.flatMap((rows) => rows.filter(([code]) => taken(rows, code) !== code))", lists) == []
+    assert (
+        evaluate(
+            "given.flatMap((rows) => rows.filter(([code]) => taken(rows, code) !== code))", lists
+        )
+        == []
+    )
 
 
 def test_every_jargon_synonym_of_the_code_search_matches_a_code(evaluate: Evaluate) -> None:

@@ -13,7 +13,9 @@ VENDOR = Path(__file__).parents[3] / "web" / "vendor"
 
 
 @pytest.mark.needs(NODE)
-def test_vendored_javascript_is_rebuilt_byte_for_byte_from_published_packages(tmp_path: Path) -> None:
+def test_vendored_javascript_is_rebuilt_byte_for_byte_from_published_packages(
+    tmp_path: Path,
+) -> None:
     subprocess.run(["sh", str(VENDOR / "make.sh"), str(tmp_path)], check=True)
     made = {file.name: file.read_bytes() for file in tmp_path.iterdir()}
     assert set(made) == {"lit-html.js", "codemirror.js"}

@@ -15,13 +15,31 @@ from web.sandbox.case.state import Contradiction, Position
 CLOCK_TOLERANCE_SECONDS: Final = 300
 """How far two clocks may differ before a time counts as wrong."""
 
-# These fields date something that has happened. Others, such as an appointment's `start`, may lie ahead.
+# These fields date something that has happened. Others, such as an appointment's `start`, may lie
+# ahead.
 _PAST_TIMES: Final = (
-    *("creation", "created", "reception", "datetime", "obsDatime", "receptionDatetime", "creationDate", "decisionDate"),
-    *("departSmur", "arrivedSmur", "departLocation", "arrivedDestination", "teamAvailable", "returnSmur"),
+    *(
+        "creation",
+        "created",
+        "reception",
+        "datetime",
+        "obsDatime",
+        "receptionDatetime",
+        "creationDate",
+        "decisionDate",
+    ),
+    *(
+        "departSmur",
+        "arrivedSmur",
+        "departLocation",
+        "arrivedDestination",
+        "teamAvailable",
+        "returnSmur",
+    ),
     *("CREATION", "DECL_DATIME", "OBS_DATIME"),
 )
-# South, north, west and east, in degrees. With its coordinates swapped, none of these lies in a French territory.
+# South, north, west and east, in degrees. With its coordinates swapped, none of these lies in a
+# French territory.
 _TERRITORIES: Final = {
     "mainland and Corsica": (41.0, 51.5, -5.5, 10.0),
     "Antilles": (14.3, 18.2, -63.2, -60.7),
@@ -40,33 +58,47 @@ def check_envelope(message_id: str, envelope: Field, now_seconds: float) -> Iter
 
 
 def check_header(message_id: str, envelope: Field, header: Field) -> Iterator[Contradiction]:
-    """Yield a contradiction for each field of the message's header (RC-DE) that disagrees with the envelope."""
+    """Yield a contradiction for each field of the message's header (RC-DE) that disagrees with the
+    envelope."""
 
     def differs(in_header: str, in_envelope: str) -> bool:
         return bool(in_header and in_envelope) and in_header != in_envelope
 
-    sent_at, sent = header.seconds("sentAt"), envelope.seconds("dateTimeSent")
+    sent_at = header.seconds("sentAt")
+    sent = envelope.seconds("dateTimeSent")
     recipients = [_client_id(each) for each in header.each("recipient")]
     addressee = envelope.text("descriptor.explicitAddress.explicitAddressValue")
     # The envelope has no equivalent of the header's status "System".
     status = "" if header.text("status") == "System" else header.text("status")
     disagreements = {
-        ("messageId", "distributionID"): differs(header.text("messageId"), envelope.text("distributionID")),
-        ("sender.URI", "senderID"): differs(_client_id(header.get("sender")), envelope.text("senderID")),
-        ("sentAt", "dateTimeSent"): bool(sent_at and sent and abs(sent_at - sent) > CLOCK_TOLERANCE_SECONDS),
-        ("kind", "distributionKind"): differs(header.text("kind"), envelope.text("distributionKind")),
+        ("messageId", "distributionID"): differs(
+            header.text("messageId"), envelope.text("distributionID")
+        ),
+        ("sender.URI", "senderID"): differs(
+            _client_id(header.get("sender")), envelope.text("senderID")
+        ),
+        ("sentAt", "dateTimeSent"): bool(
+            sent_at and sent and abs(sent_at - sent) > CLOCK_TOLERANCE_SECONDS
+        ),
+        ("kind", "distributionKind"): differs(
+            header.text("kind"), envelope.text("distributionKind")
+        ),
         ("status", "distributionStatus"): differs(status, envelope.text("distributionStatus")),
-        ("recipient", "explicitAddressValue"): bool(recipients and addressee) and addressee not in recipients,
+        ("recipient", "explicitAddressValue"): bool(recipients and addressee)
+        and addressee not in recipients,
     }
     for (in_header, in_envelope), disagrees in disagreements.items():
         if disagrees:
-            yield contradiction(message_id, header.get(in_header).path, "envelope_mismatch", field=in_envelope)
+            yield contradiction(
+                message_id, header.get(in_header).path, "envelope_mismatch", field=in_envelope
+            )
 
 
 def check_use_case(
     message_id: str, root: str, body: Field, now_seconds: float, packs: Sequence[Pack]
 ) -> Iterator[Contradiction]:
-    """Yield the future times, impossible positions and labels of other codes in the body of the use case `root`."""
+    """Yield the future times, impossible positions and labels of other codes in the body of the use
+    case `root`."""
     for dotted, found in body.objects():
         for name in _PAST_TIMES:
             if name in found.value and _is_future(found.get(name), now_seconds):
@@ -80,13 +112,21 @@ def check_use_case(
             nomenclature = _nomenclature_against(found, root, dotted, packs)
             if nomenclature:
                 path = found.get("label").path
-                yield contradiction(message_id, path, "label_of_another_code", nomenclature=nomenclature)
+                yield contradiction(
+                    message_id, path, "label_of_another_code", nomenclature=nomenclature
+                )
 
 
 def position_of(coordinates: Field) -> Position | None:
-    """Return the position in an object with a latitude and a longitude, or None for any other value."""
-    lat, lon = coordinates.get("lat", "LAT").value, coordinates.get("lon", "LONG").value
-    return Position(lat, lon) if isinstance(lat, int | float) and isinstance(lon, int | float) else None
+    """Return the position in an object with a latitude and a longitude, or None for any other
+    value."""
+    lat = coordinates.get("lat", "LAT").value
+    lon = coordinates.get("lon", "LONG").value
+    return (
+        Position(lat, lon)
+        if isinstance(lat, int | float) and isinstance(lon, int | float)
+        else None
+    )
 
 
 def _client_id(party: Field) -> str:
@@ -114,11 +154,13 @@ def _is_possible(position: Position) -> bool:
 
 
 def _nomenclature_against(coded: Field, root: str, dotted: str, packs: Sequence[Pack]) -> str:
-    """Return the name of a nomenclature that gives this label to another code; "" if a pack gives it to this code.
+    """Return the name of a nomenclature that gives this label to another code; "" if a pack gives
+    it to this code.
 
     A label that no nomenclature has is the sender's own wording, and contradicts nothing.
     """
-    code, label = coded.text("code"), _plain(coded.text("label"))
+    code = coded.text("code")
+    label = _plain(coded.text("label"))
     against = ""
     for pack in packs:
         _, _, use_cases = pack.classes()
@@ -134,7 +176,8 @@ def _nomenclature_against(coded: Field, root: str, dotted: str, packs: Sequence[
 
 
 def _is_within(code: str, family: str) -> bool:
-    """Return whether a code refines another, as C02.07.01 refines C02.07.00: the family's label is then true of it."""
+    """Return whether a code refines another, as C02.07.01 refines C02.07.00: the family's label is
+    then true of it."""
     return code.startswith(re.sub(r"(\.00)+$", "", family) + ".")
 
 
@@ -149,4 +192,6 @@ def _codes_by_label(pack: Pack, nomenclature: str) -> dict[str, list[str]]:
 
 def _plain(label: str) -> str:
     """Return a label without case, accents, spaces and punctuation, in which senders differ."""
-    return "".join(letter for letter in unicodedata.normalize("NFKD", label.casefold()) if letter.isalnum())
+    return "".join(
+        letter for letter in unicodedata.normalize("NFKD", label.casefold()) if letter.isalnum()
+    )

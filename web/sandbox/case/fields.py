@@ -1,4 +1,5 @@
-"""Reads parsed JSON without trusting its shape: a field that is absent, or of another type, reads as empty."""
+"""Reads parsed JSON without trusting its shape: a field that is absent, or of another type, reads
+as empty."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -16,7 +17,8 @@ class Field:
     path: str = "$"
 
     def get(self, *spellings: str) -> "Field":
-        """Return the field at a dotted path. The packs spell some fields differently: the first one present wins."""
+        """Return the field at a dotted path. The packs spell some fields differently: the first one
+        present wins."""
         found = self
         for spelling in spellings:
             found = self
@@ -40,14 +42,16 @@ class Field:
             return None
 
     def each(self, *spellings: str) -> list["Field"]:
-        """Return the elements of a list. A single object counts as a list of one, since the packs differ in that."""
+        """Return the elements of a list. A single object counts as a list of one, since the packs
+        differ in that."""
         found = self.get(*spellings)
         if isinstance(found.value, list):
             return [Field(item, f"{found.path}[{index}]") for index, item in enumerate(found.value)]
         return [found] if isinstance(found.value, dict) else []
 
     def objects(self) -> Iterator[tuple[str, "Field"]]:
-        """Yield this object and each one below it, with its dotted path from here, which has no indices."""
+        """Yield this object and each one below it, with its dotted path from here, which has no
+        indices."""
         waiting = [("", self)]
         while waiting:
             dotted, field = waiting.pop()
@@ -57,4 +61,9 @@ class Field:
                 yield dotted, field
                 for name, value in reversed(field.value.items()):
                     if isinstance(value, dict | list):
-                        waiting.append((f"{dotted}.{name}".lstrip("."), Field(value, field_path(field.path, name))))
+                        waiting.append(
+                            (
+                                f"{dotted}.{name}".lstrip("."),
+                                Field(value, field_path(field.path, name)),
+                            )
+                        )

@@ -1,7 +1,7 @@
 """Folds the messages of a case into what the partner believes.
 
-A later message replaces what it names and leaves the rest. A message is never blamed for what an absent message would
-have said: an update alone may speak of any patient.
+A later message replaces what it names and leaves the rest. A message is never blamed for what an
+absent message would have said: an update alone may speak of any patient.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -12,7 +12,17 @@ from validators import Pack
 from web.sandbox.case.checks import check_envelope, check_header, check_use_case, position_of
 from web.sandbox.case.fields import Field
 from web.sandbox.case.sentences import contradiction
-from web.sandbox.case.state import Answer, Case, Coded, Contradiction, Note, Position, Request, Vehicle, Victim
+from web.sandbox.case.state import (
+    Answer,
+    Case,
+    Coded,
+    Contradiction,
+    Note,
+    Position,
+    Request,
+    Vehicle,
+    Victim,
+)
 
 _OPENINGS: Final = ("createCase", "createCaseHealth")
 _CLOSED_STATUSES: Final = ("CLOTURE", "CLASSE", "ARCHIVE")
@@ -21,7 +31,18 @@ _IS_GRANTED: Final = {"ACCEPTEE": True, "PARTIELLE": True, "REFUSEE": False}
 _WAY_OUT: Final = ("DECISION", "DECLENCHE", "DEPART", "ARRIVE", "ARRIVEE")
 _STAGES: Final = (
     *_WAY_OUT,
-    *("PEC", "BILAN", "ORIENTAT", "TRANSPOR", "TRANSP", "ETAPE1", "TRANSP2", "ETAPE2", "TRANSP3", "DESTIN"),
+    *(
+        "PEC",
+        "BILAN",
+        "ORIENTAT",
+        "TRANSPOR",
+        "TRANSP",
+        "ETAPE1",
+        "TRANSP2",
+        "ETAPE2",
+        "TRANSP3",
+        "DESTIN",
+    ),
     *("FINMED", "FINPEC", "ANNULE", "RETOUR", "RET-BASE", "REN-BASE"),
 )
 
@@ -30,16 +51,19 @@ _History = list[tuple[float, Field]]
 
 
 def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]) -> Case:
-    """Return what a partner believes after reading these messages, with their contradictions. Never raises.
+    """Return what a partner believes after reading these messages, with their contradictions. Never
+    raises.
 
-    `messages` are the parsed JSON envelopes of one case, oldest first, in any pack. A use case under its root, without
-    an envelope, is read too. A second copy of a message is ignored. `now_seconds` is the epoch time after which a time
-    is in the future. `packs` are those that the messages may be written in: they name the use cases, and their
-    nomenclatures say which label belongs to which code.
+    `messages` are the parsed JSON envelopes of one case, oldest first, in any pack. A use case
+    under its root, without an envelope, is read too. A second copy of a message is ignored.
+    `now_seconds` is the epoch time after which a time is in the future. `packs` are those that the
+    messages may be written in: they name the use cases, and their nomenclatures say which label
+    belongs to which code.
     """
     fold = _Fold(now_seconds, tuple(packs))
     envelopes = [Field(message) for message in messages]
-    # An update may overtake the message that opens its case. The opening is still the older of the two.
+    # An update may overtake the message that opens its case. The opening is still the older of the
+    # two.
     opening_index = next((index for index, each in enumerate(envelopes) if _is_opening(each)), 0)
     if opening_index:
         envelopes.insert(0, envelopes.pop(opening_index))
@@ -68,7 +92,8 @@ class _Fold:
         """The last yes or no, by the ids of the request and of the client that answered."""
         self._has_patient_list = False
         self._patients_of_updates: list[tuple[str, Contradiction]] = []
-        """The patients that updates speak of, each with the contradiction to report if the case never has them."""
+        """The patients that updates speak of, each with the contradiction to report if the case
+        never has them."""
         self._envelope = Field(None)
 
     def read(self, envelope: Field) -> None:
@@ -85,10 +110,13 @@ class _Fold:
 
     def finish(self) -> Case:
         case = self._case
-        # A note may overtake the update that adds its patient, so the patients of updates are looked up last.
+        # A note may overtake the update that adds its patient, so the patients of updates are
+        # looked up last.
         if self._has_patient_list:
             case.contradictions += [
-                found for patient, found in self._patients_of_updates if patient not in self._victims
+                found
+                for patient, found in self._patients_of_updates
+                if patient not in self._victims
             ]
         for note in self._notes.values():
             owner = self._victims.get(note.patient_id, case)
@@ -116,7 +144,9 @@ class _Fold:
         # Free content has no model, and an error report quotes a message that is not its own.
         if root in ("customContent", "error"):
             return
-        self._case.contradictions += check_use_case(self._message_id, root, body, self._now_seconds, self._packs)
+        self._case.contradictions += check_use_case(
+            self._message_id, root, body, self._now_seconds, self._packs
+        )
         self._case.id = self._case.id or body.text("caseId")
         match root:
             case "createCase" | "createCaseHealth" | "createCaseHealthUpdate":
@@ -139,7 +169,8 @@ class _Fold:
                 self._read_answer(body)
 
     def _read_situation(self, root: str, body: Field) -> None:
-        case, qualification = self._case, body.get("qualification")
+        case = self._case
+        qualification = body.get("qualification")
         case.priority = qualification.text("details.priority") or case.priority
         case.status = qualification.text("details.status") or case.status
         case.is_opened = case.is_opened or root in _OPENINGS
@@ -147,10 +178,13 @@ class _Fold:
         case.opened_at = case.opened_at or body.text("creation")
         case.victim_count = qualification.text("victims.count") or case.victim_count
 
-        motives = [_coded(each.get("healthMotive")) for each in (qualification, *body.each("patient"))]
+        motives = [
+            _coded(each.get("healthMotive")) for each in (qualification, *body.each("patient"))
+        ]
         motive = next(filter(None, motives), None)
         if motive is not None:
-            case.reason, self._has_health_motive = motive, True
+            case.reason = motive
+            self._has_health_motive = True
         elif not self._has_health_motive:
             case.reason = _coded(qualification.get("whatsHappen")) or case.reason
 
@@ -160,10 +194,14 @@ class _Fold:
                 self._notes[note] = note
 
     def _read_place(self, body: Field) -> None:
-        place, location = self._case.place, body.get("location")
+        place = self._case.place
+        location = body.get("location")
         place.kind = body.text("qualification.locationKind.label") or place.kind
         place.name = location.text("name", "locLabel") or place.name
-        place.address = location.text("detailedAddress.complete", "detailedAddress.highway.name") or place.address
+        place.address = (
+            location.text("detailedAddress.complete", "detailedAddress.highway.name")
+            or place.address
+        )
         place.city = location.text("city.name") or place.city
         place.position = position_of(location.get("geometry.point.coord")) or place.position
 
@@ -173,7 +211,12 @@ class _Fold:
             self._read_victim(patient)
         for each in body.each("medicalNote"):
             author = each.text("operator.label", "operator.role")
-            note = Note(each.text("freetext"), author, each.text("creation"), self._patient_meant(root, each))
+            note = Note(
+                each.text("freetext"),
+                author,
+                each.text("creation"),
+                self._patient_meant(root, each),
+            )
             self._notes[each.text("medicalNoteId", "idObs") or note] = note
         for decision in body.each("decision"):
             patient_id = self._patient_meant(root, decision)
@@ -183,8 +226,11 @@ class _Fold:
     def _read_victim(self, patient: Field) -> None:
         patient_id = patient.text("patientId", "idPat")
         victim = self._victims.setdefault(patient_id, Victim(patient_id))
-        usual, official = patient.get("identity.nonStrictFeatures"), patient.get("identity.strictFeatures")
-        parts = f"{usual.text('firstName')} {usual.text('lastName') or official.text('birthName')}".strip()
+        usual = patient.get("identity.nonStrictFeatures")
+        official = patient.get("identity.strictFeatures")
+        parts = (
+            f"{usual.text('firstName')} {usual.text('lastName') or official.text('birthName')}"
+        ).strip()
         victim.name = usual.text("complete") or parts or victim.name
         victim.sex = official.text("sex") or victim.sex
         victim.birth_date = official.text("birthDate") or victim.birth_date
@@ -193,7 +239,8 @@ class _Fold:
         victim.diagnosis = _coded(patient.get("hypothesis.mainDiagnosis")) or victim.diagnosis
 
     def _patient_meant(self, root: str, item: Field) -> str:
-        """Return the id of the patient that a note, a decision or a vehicle names, and warn if the case lacks it."""
+        """Return the id of the patient that a note, a decision or a vehicle names, and warn if the
+        case lacks it."""
         reference = item.get("patientId", "idPat")
         patient_id = reference.text()
         if patient_id and patient_id not in self._victims:
@@ -212,26 +259,42 @@ class _Fold:
         vehicle.name = resource.text("name") or vehicle.name
         vehicle.type = resource.text("vehicleType", "vehiculeType", "resourceType") or vehicle.type
         vehicle.request_id = resource.text("requestId") or vehicle.request_id
-        vehicle.position = _last_position(resource.each("position.coord", "coord")) or vehicle.position
+        vehicle.position = (
+            _last_position(resource.each("position.coord", "coord")) or vehicle.position
+        )
 
-        dated = [(seconds, state) for state in states if (seconds := state.seconds("datetime")) is not None]
+        dated = [
+            (seconds, state)
+            for state in states
+            if (seconds := state.seconds("datetime")) is not None
+        ]
         stale = [*_stale_in_history(dated), *self._stale_after_known_status(vehicle, dated)]
         for state in {each.path: each for each in stale}.values():
             self._warn(state.get("datetime"), "stale_status")
         if dated:
             self._keep_newest_status(vehicle, *_newest(dated))
-        self._seen_statuses.update((vehicle.id, state.text("status"), seconds) for seconds, state in dated)
+        self._seen_statuses.update(
+            (vehicle.id, state.text("status"), seconds) for seconds, state in dated
+        )
 
     def _stale_after_known_status(self, vehicle: Vehicle, dated: _History) -> Iterator[Field]:
-        """Yield the new statuses that follow the vehicle's known status, and are dated before it."""
+        """Yield the new statuses that follow the vehicle's known status, and are dated before
+        it."""
         known_seconds = Field(vehicle.status_at).seconds()
         if known_seconds is None or not dated:
             return
         _, newest = _newest(dated)
         for seconds, state in dated:
-            # A history may add what happened before the known status. Only on the way out is the order certain.
-            follows = state is newest or (vehicle.status in _WAY_OUT and _stage(state) > _STAGES.index(vehicle.status))
-            if follows and seconds < known_seconds and not self._is_repeated(vehicle, seconds, state):
+            # A history may add what happened before the known status. Only on the way out is the
+            # order certain.
+            follows = state is newest or (
+                vehicle.status in _WAY_OUT and _stage(state) > _STAGES.index(vehicle.status)
+            )
+            if (
+                follows
+                and seconds < known_seconds
+                and not self._is_repeated(vehicle, seconds, state)
+            ):
                 yield state
 
     def _is_repeated(self, vehicle: Vehicle, seconds: float, state: Field) -> bool:
@@ -240,8 +303,11 @@ class _Fold:
 
     def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: Field) -> None:
         known_seconds = Field(vehicle.status_at).seconds()
-        if known_seconds is None or (seconds >= known_seconds and not self._is_repeated(vehicle, seconds, state)):
-            vehicle.status, vehicle.status_at = state.text("status"), state.text("datetime")
+        if known_seconds is None or (
+            seconds >= known_seconds and not self._is_repeated(vehicle, seconds, state)
+        ):
+            vehicle.status = state.text("status")
+            vehicle.status_at = state.text("datetime")
 
     def _read_position(self, report: Field) -> None:
         vehicle = self._vehicle(report.text("resourceId", "id"))
@@ -261,10 +327,13 @@ class _Fold:
         request.at = request.at or body.text("request.datetime")
         request.is_cancelled = self._is_cancel or body.text("status") == "ANNULEE"
         # A request that is sent again, changed or cancelled, may get another answer.
-        self._is_granted = {key: value for key, value in self._is_granted.items() if key[0] != request.id}
+        self._is_granted = {
+            key: value for key, value in self._is_granted.items() if key[0] != request.id
+        }
 
     def _read_answer(self, body: Field) -> None:
-        request, response = self._request(body.text("requestId")), body.get("response")
+        request = self._request(body.text("requestId"))
+        response = body.get("response")
         answer = Answer(
             answer=response.text("answer"),
             at=response.text("datetime"),
@@ -282,8 +351,11 @@ class _Fold:
 
 
 def _messages_in(envelope: Field) -> list[Field]:
-    """Return the objects that hold a header and a use case. A use case without an envelope is its own."""
-    contents = [each.get("jsonContent.embeddedJsonContent.message") for each in envelope.each("content")]
+    """Return the objects that hold a header and a use case. A use case without an envelope is its
+    own."""
+    contents = [
+        each.get("jsonContent.embeddedJsonContent.message") for each in envelope.each("content")
+    ]
     return contents or [envelope]
 
 
@@ -298,7 +370,9 @@ def _newest(dated: _History) -> tuple[float, Field]:
 def _stale_in_history(dated: _History) -> list[Field]:
     """Return the statuses that follow their predecessor in the list, and are dated before it."""
     times = [seconds for seconds, _ in dated]
-    goes_backwards = any(_stage(state) < _stage(previous) for (_, previous), (_, state) in pairwise(dated))
+    goes_backwards = any(
+        _stage(state) < _stage(previous) for (_, previous), (_, state) in pairwise(dated)
+    )
     if goes_backwards and times == sorted(times, reverse=True):
         return []  # the history is listed newest first
     return [

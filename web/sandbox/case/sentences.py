@@ -1,4 +1,5 @@
-"""What each contradiction says, in French and in English. The keys are the stable names of the rules."""
+"""What each contradiction says, in French and in English. The keys are the stable names of the
+rules."""
 
 from typing import Final
 
@@ -10,8 +11,10 @@ SENTENCES: Final = {
         "this patient is not in the case: the recipient will not know who is meant",
     ),
     "stale_status": (
-        "ce statut est daté d'avant le statut précédent du véhicule : le destinataire gardera le précédent",
-        "this status is dated before the vehicle's previous status: the recipient will keep the previous one",
+        "ce statut est daté d'avant le statut précédent du véhicule : "
+        "le destinataire gardera le précédent",
+        "this status is dated before the vehicle's previous status: "
+        "the recipient will keep the previous one",
     ),
     "reversed_answer": (
         "cette réponse dit le contraire de la réponse précédente à la même demande",
@@ -26,8 +29,10 @@ SENTENCES: Final = {
         "this time is in the future: check the clock and the time zone",
     ),
     "impossible_position": (
-        "cette position est impossible : hors du globe, à 0° 0°, ou latitude et longitude inversées",
-        "this position is impossible: off the globe, at 0° 0°, or with latitude and longitude swapped",
+        "cette position est impossible : hors du globe, à 0° 0°, "
+        "ou latitude et longitude inversées",
+        "this position is impossible: off the globe, at 0° 0°, "
+        "or with latitude and longitude swapped",
     ),
     "envelope_mismatch": (
         "l'en-tête du message ne dit pas la même chose que le champ {field} de l'enveloppe",

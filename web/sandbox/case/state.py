@@ -1,4 +1,5 @@
-"""The result of `fold_case`. A text that no message gave is "". Times are RFC 3339 texts, as the sender wrote them."""
+"""The result of `fold_case`. A text that no message gave is "". Times are RFC 3339 texts, as the
+sender wrote them."""
 
 import msgspec
 
@@ -37,7 +38,8 @@ class Note(msgspec.Struct, frozen=True):
 
 
 class Victim(msgspec.Struct):
-    """A patient of the case. `age` is an ISO 8601 duration such as "P67Y"; `orientation` is a code."""
+    """A patient of the case. `age` is an ISO 8601 duration such as "P67Y"; `orientation` is a
+    code."""
 
     id: str
     name: str = ""
@@ -51,7 +53,8 @@ class Victim(msgspec.Struct):
 
 
 class Vehicle(msgspec.Struct):
-    """A vehicle with its newest status, by the time of the status and not by the order of the messages."""
+    """A vehicle with its newest status, by the time of the status and not by the order of the
+    messages."""
 
     id: str
     name: str = ""
@@ -63,7 +66,8 @@ class Vehicle(msgspec.Struct):
 
 
 class Answer(msgspec.Struct, frozen=True):
-    """An answer to a request: ACCEPTEE, PARTIELLE, REFUSEE or DIFFEREE. `sender` is a client's id."""
+    """An answer to a request: ACCEPTEE, PARTIELLE, REFUSEE or DIFFEREE. `sender` is a client's
+    id."""
 
     answer: str
     at: str = ""
@@ -85,8 +89,8 @@ class Request(msgspec.Struct):
 class Contradiction(msgspec.Struct, frozen=True):
     """Something in a message that cannot be true. The sentences quote no value of the message.
 
-    `message_id` is the `distributionID`, or "" for a use case without an envelope. `path` is a JSON path like that of
-    a validation fault. `rule` is a key of `web.sandbox.case.sentences.SENTENCES`.
+    `message_id` is the `distributionID`, or "" for a use case without an envelope. `path` is a JSON
+    path like that of a validation fault. `rule` is a key of `web.sandbox.case.sentences.SENTENCES`.
     """
 
     message_id: str
@@ -99,9 +103,10 @@ class Contradiction(msgspec.Struct, frozen=True):
 class Case(msgspec.Struct):
     """What the partner believes now.
 
-    `reason` is the health motive, or else the nature of the event. `status` is the code of the case's state, such as
-    ACTIF. `victim_count` is the fire model's estimate, such as PLUSIEURS. `notes` has those that belong to no victim.
-    `is_opened` says whether the message that creates the case is among the messages.
+    `reason` is the health motive, or else the nature of the event. `status` is the code of the
+    case's state, such as ACTIF. `victim_count` is the fire model's estimate, such as PLUSIEURS.
+    `notes` has those that belong to no victim. `is_opened` says whether the message that creates
+    the case is among the messages.
     """
 
     id: str = ""

@@ -15,9 +15,11 @@ MAX_WARNINGS: Final = 100
 def contradictions_in(
     document: Document, pack: Pack, now_seconds: float, lang: Lang, *, is_rootless: bool = False
 ) -> list[dict[str, str]]:
-    """Return the `path`, `rule` and `message` of each contradiction in a valid document; none for an invalid one.
+    """Return the `path`, `rule` and `message` of each contradiction in a valid document; none for
+    an invalid one.
 
-    The paths are those of the file: XPath for XML, and without the use case's root if the JSON file `is_rootless`.
+    The paths are those of the file: XPath for XML, and without the use case's root if the JSON file
+    `is_rootless`.
     """
     if document.faults or document.json is None:
         return []
@@ -29,6 +31,10 @@ def contradictions_in(
         return path.replace(f".{next(iter(message))}", "", 1) if is_rootless else path
 
     return [
-        {"path": path_in_file(each.path), "rule": each.rule, "message": each.fr if lang == "fr" else each.en}
+        {
+            "path": path_in_file(each.path),
+            "rule": each.rule,
+            "message": each.fr if lang == "fr" else each.en,
+        }
         for each in fold_case([message], now_seconds, [pack]).contradictions[:MAX_WARNINGS]
     ]

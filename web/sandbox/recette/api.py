@@ -1,8 +1,9 @@
-"""The API of the acceptance book, for its page and for `hubex recette` (docs/reference/acceptance-book.md#the-api).
+"""The API of the acceptance book, for its page and for `hubex recette`
+(docs/reference/acceptance-book.md#the-api).
 
-Every path begins with a client, and reaches only that client's runs. The exception is the confirmation of a report,
-for whoever has its id. Books and runs may be large, so they are read only in the guest's turn, and put into words in
-a thread (`web.shared.fairness`).
+Every path begins with a client, and reaches only that client's runs. The exception is the
+confirmation of a report, for whoever has its id. Books and runs may be large, so they are read only
+in the guest's turn, and put into words in a thread (`web.shared.fairness`).
 """
 
 import asyncio
@@ -40,12 +41,22 @@ from web.sandbox.software import software_connections
 from web.shared.fairness import turn
 from web.shared.hub import Hub
 from web.shared.parties import Party
-from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, number_of, off_loop, playable_of
+from web.shared.requests import (
+    ApiError,
+    answer,
+    body_of,
+    guest_of,
+    hub_of,
+    number_of,
+    off_loop,
+    playable_of,
+)
 
 WAIT_SECONDS: Final = 10.0
 MOST_RUNS: Final = 500
 MOST_REPORT_BYTES: Final = 5_000_000
-"""Of the runs of one report, as they are stored. In words they take some ten times as much memory."""
+"""Of the runs of one report, as they are stored. In words they take some ten times as much
+memory."""
 
 _ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
 """What a person may accept, with a reason."""
@@ -116,28 +127,42 @@ def _run(request: Request, party: Party, identifier: str) -> Run:
 
 
 async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
-    """Return how the client's software names itself, by vhost; None if the broker cannot be asked."""
-    async with turn(party.client.id):  # not the guest's, whose pages must not wait for a slow broker
+    """Return how the client's software names itself, by vhost; None if the broker cannot be
+    asked."""
+    # Not the guest's, whose pages must not wait for a slow broker.
+    async with turn(party.client.id):
         found = await asyncio.to_thread(software_connections, hub.parties.config, party.client)
     return None if found is None else {each.vhost: each.software for each in found}
 
 
 async def cases(request: Request, hub: Hub, party: Party) -> Response:
     """List the books, with where each case is played and how it ended last."""
-    stages, lang = await stages_of(party, hub.parties, hub.robots), _lang(request)
+    stages = await stages_of(party, hub.parties, hub.robots)
+    lang = _lang(request)
     async with turn(guest_of(request)):
-        books, last = _books(request, party).values(), _runner(request).store.last_runs(party.client.id)
-        return await run_in_threadpool(lambda: answer({"books": [_listed(each, stages, last, lang) for each in books]}))
+        books = _books(request, party).values()
+        last = _runner(request).store.last_runs(party.client.id)
+        return await run_in_threadpool(
+            lambda: answer({"books": [_listed(each, stages, last, lang) for each in books]})
+        )
 
 
-def _listed(book: Shelved, stages: list[Stage], last: dict[tuple[str, int], LastRun], lang: Lang) -> view.View:
+def _listed(
+    book: Shelved, stages: list[Stage], last: dict[tuple[str, int], LastRun], lang: Lang
+) -> view.View:
     def listed(number: int) -> view.View:
         where = offer(case := book.case(number), stages)
         words = {name: getattr(case, name) for name in ("category", "label", "description")}
-        facts = {"number": number, "steps": len(case.steps), "last": last.get((book.edition.key, number))}
+        facts = {
+            "number": number,
+            "steps": len(case.steps),
+            "last": last.get((book.edition.key, number)),
+        }
         return words | facts | asdict(where) | {"why": where.why[lang == "en"]}
 
-    return view.describe_book(book.edition, lang) | {"cases": [listed(number) for number in range(len(book.cases))]}
+    return view.describe_book(book.edition, lang) | {
+        "cases": [listed(number) for number in range(len(book.cases))]
+    }
 
 
 async def software(request: Request, hub: Hub, party: Party) -> Response:
@@ -148,11 +173,15 @@ async def upload(request: Request, hub: Hub, party: Party) -> Response:
     """Check a book, and offer it to this client alone."""
     async with turn(guest := guest_of(request)):
         sent = await body_of(request, _Upload)
-        book, findings = await run_in_threadpool(read_book, sent.name, sent.book, sent.files, [*hub.packs.values()])
+        book, findings = await run_in_threadpool(
+            read_book, sent.name, sent.book, sent.files, [*hub.packs.values()]
+        )
         if book is None:
             errors = [each for each in findings if each.is_error]
             said = "\n".join(f"{each.place}: {each.text}" for each in errors[:50])
-            raise ApiError(422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}")
+            raise ApiError(
+                422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}"
+            )
         signed = replace(book, edition=replace(book.edition, guest=guest.name))
         _runner(request).store.add_book(signed, party.client.id)
     return answer({"key": book.edition.key})
@@ -160,8 +189,10 @@ async def upload(request: Request, hub: Hub, party: Party) -> Response:
 
 async def start(request: Request, hub: Hub, party: Party) -> Response:
     """Begin a run of a case. From now on software plays the client."""
-    asked, guest = await body_of(request, _Start), guest_of(request)
-    stages, connected = await stages_of(party, hub.parties, hub.robots), await _software(hub, party) or {}
+    asked = await body_of(request, _Start)
+    guest = guest_of(request)
+    stages = await stages_of(party, hub.parties, hub.robots)
+    connected = await _software(hub, party) or {}
     async with turn(guest):
         book = _books(request, party).get(asked.book)
         if book is None or asked.number >= len(book.cases):
@@ -170,10 +201,27 @@ async def start(request: Request, hub: Hub, party: Party) -> Response:
             raise ApiError(409, *where.why)
         if hub.mailboxes.player(party) is not Player.SOFTWARE:
             await hub.mailboxes.set_player(party, Player.SOFTWARE)
-        earlier = (run.software for run in _runner(request).store.latest(party.client.id, 1) if run.is_attended)
+        earlier = (
+            run.software
+            for run in _runner(request).store.latest(party.client.id, 1)
+            if run.is_attended
+        )
         run = Run(
-            *(secrets.token_hex(8), party.client.id, where.partner, where.vhost, where.pack, book.edition),
-            *(asked.number, case, [Attempt() for _ in case.steps], time.time(), asked.timeout_seconds),
+            *(
+                secrets.token_hex(8),
+                party.client.id,
+                where.partner,
+                where.vhost,
+                where.pack,
+                book.edition,
+            ),
+            *(
+                asked.number,
+                case,
+                [Attempt() for _ in case.steps],
+                time.time(),
+                asked.timeout_seconds,
+            ),
             is_attended=asked.is_attended,
             is_closed=asked.is_skipped,
             software=next(earlier, "") if asked.software is None else asked.software,
@@ -181,7 +229,9 @@ async def start(request: Request, hub: Hub, party: Party) -> Response:
             people=[guest.name],
             health_side=where.health_side,
         )
-        Audit.of(hub.parties.config, guest.person).note("ihm recette", guest=guest.name, client=run.client, id=run.id)
+        Audit.of(hub.parties.config, guest.person).note(
+            "ihm recette", guest=guest.name, client=run.client, id=run.id
+        )
         _runner(request).start(run)
         return await _shown(request, hub, run)
 
@@ -190,17 +240,30 @@ async def follow(request: Request, hub: Hub, party: Party) -> Response:
     """Return a run, or as `current` the open one that changed last (null: none).
 
     With `after`, wait up to 10 s for a `changed_at` that is later."""
-    identifier, after = request.path_params["run"], number_of(request, "after", -1.0)
-    runner, guest = _runner(request), guest_of(request)
-    why_away, until = runner.why_away, time.monotonic() + WAIT_SECONDS
+    identifier = request.path_params["run"]
+    after = number_of(request, "after", -1.0)
+    runner = _runner(request)
+    guest = guest_of(request)
+    why_away = runner.why_away
+    until = time.monotonic() + WAIT_SECONDS
     while True:
         async with turn(guest):
-            more, (found, changed_at) = runner.more, runner.store.last_change(party.client.id, identifier)
+            more = runner.more
+            (found, changed_at) = runner.store.last_change(party.client.id, identifier)
             is_unknown = not found and identifier != "current"
-            if is_unknown or changed_at > after or why_away != runner.why_away or time.monotonic() >= until:
+            if (
+                is_unknown
+                or changed_at > after
+                or why_away != runner.why_away
+                or time.monotonic() >= until
+            ):
                 guest_of(request, party)  # the invitation may have ended meanwhile
                 if identifier == "current":
-                    return await _shown(request, hub, _run(request, party, found)) if found else answer(None)
+                    return (
+                        await _shown(request, hub, _run(request, party, found))
+                        if found
+                        else answer(None)
+                    )
                 runner.keep_alive(run := _run(request, party, identifier))
                 return await _shown(request, hub, run)
         with suppress(TimeoutError):
@@ -209,7 +272,9 @@ async def follow(request: Request, hub: Hub, party: Party) -> Response:
 
 async def act(request: Request, hub: Hub, party: Party) -> Response:
     """Change a run as a person asks."""
-    asked, guest, identifier = await body_of(request, _Action), guest_of(request), request.path_params["run"]
+    asked = await body_of(request, _Action)
+    guest = guest_of(request)
+    identifier = request.path_params["run"]
     async with turn(guest):
         is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
         connected = (await _software(hub, party) if is_unknown else None) or {}
@@ -223,10 +288,13 @@ async def act(request: Request, hub: Hub, party: Party) -> Response:
 
 def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
     if asked.action != "close" and (run.is_closed or not run.is_attended):
-        raise ApiError(409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed.")
+        raise ApiError(
+            409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed."
+        )
     if asked.step >= len(run.attempts):
         raise ApiError(404, "Ce cas n'a pas cette étape.", "This case has no such step.")
-    step, attempt = run.case.steps[asked.step], run.attempts[asked.step]
+    step = run.case.steps[asked.step]
+    attempt = run.attempts[asked.step]
     if asked.action in ("mark", "rest"):
         _mark(attempt, asked, name)
     elif asked.action == "software":
@@ -246,37 +314,60 @@ def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
         chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
     else:
         markable = (Kind.SHOWN, *_ACCEPTABLE) if asked.mark is not Mark.RIGHT else (Kind.SHOWN,)
-        chosen = [value for value in attempt.values if value.kind in markable and value.path == asked.path]
+        chosen = [
+            value for value in attempt.values if value.kind in markable and value.path == asked.path
+        ]
     if asked.attempt != attempt.number or not chosen and asked.action == "mark":
-        raise ApiError(409, "Cette valeur ne peut pas être marquée ainsi.", "This value cannot be marked so.")
+        raise ApiError(
+            409, "Cette valeur ne peut pas être marquée ainsi.", "This value cannot be marked so."
+        )
     for value in chosen:
-        value.mark, value.marked_by = Mark.RIGHT if asked.action == "rest" else asked.mark, name
+        value.mark = Mark.RIGHT if asked.action == "rest" else asked.mark
+        value.marked_by = name
         value.comment = asked.text if value.mark in (Mark.CLOSE, Mark.WRONG) else ""
 
 
 async def write_report(request: Request, hub: Hub, party: Party) -> Response:
     """Return the report of the runs that `run` names, as `html`, `json` or JUnit `xml`."""
-    names = dict.fromkeys(name for each in request.query_params.getlist("run") for name in each.split(","))
+    names = dict.fromkeys(
+        name for each in request.query_params.getlist("run") for name in each.split(",")
+    )
     async with turn(guest_of(request)):
-        runs, size_bytes = [], 0
+        runs = []
+        size_bytes = 0
         for identifier in names:
             runs.append(_run(request, party, identifier))
             size_bytes += len(msgspec.json.encode(runs[-1]))
             if len(runs) > MOST_RUNS or size_bytes > MOST_REPORT_BYTES:
                 raise ApiError(
-                    400, "Rapport trop grand : prenez moins de cas.", "Too large a report: take fewer cases."
+                    400,
+                    "Rapport trop grand : prenez moins de cas.",
+                    "Too large a report: take fewer cases.",
                 )
         if len({(run.edition.sha256, run.edition.files_sha256) for run in runs}) != 1:
-            raise ApiError(400, "Un rapport porte sur des passages d'un cahier.", "A report is about runs of one book.")
-        if len({run.number for run in runs}) < len(runs):  # one easy case, played twenty times, is not the book
-            raise ApiError(400, "Un rapport a un seul passage par cas.", "A report has one run of each case.")
+            raise ApiError(
+                400,
+                "Un rapport porte sur des passages d'un cahier.",
+                "A report is about runs of one book.",
+            )
+        # One easy case, played twenty times, is not the book.
+        if len({run.number for run in runs}) < len(runs):
+            raise ApiError(
+                400, "Un rapport a un seul passage par cas.", "A report has one run of each case."
+            )
         book = _books(request, party).get(runs[0].edition.key)
-        facts = confirmation_of(runs, len(book.cases) if book else None, hub.parties.config.hub.id, time.time())
-        return await run_in_threadpool(_report, request, hub, runs, _runner(request).store.issue(facts))
+        facts = confirmation_of(
+            runs, len(book.cases) if book else None, hub.parties.config.hub.id, time.time()
+        )
+        return await run_in_threadpool(
+            _report, request, hub, runs, _runner(request).store.issue(facts)
+        )
 
 
 def _report(request: Request, hub: Hub, runs: list[Run], issued: Confirmation) -> Response:
-    summary = view.summarise([_described(request, hub, run) for run in runs], issued, hub.parties.config.ihm.address)
+    summary = view.summarise(
+        [_described(request, hub, run) for run in runs], issued, hub.parties.config.ihm.address
+    )
     match request.path_params["form"]:
         case "json":
             return answer(summary)
@@ -289,15 +380,20 @@ def _report(request: Request, hub: Hub, runs: list[Run], issued: Confirmation) -
 
 
 async def confirm_report(request: Request) -> Response:
-    """Say whether this hub has issued the report with an id, and what that report said. No invitation is needed."""
+    """Say whether this hub has issued the report with an id, and what that report said. No
+    invitation is needed."""
     store = _runner(request).store
     try:
         issued = store.confirmation(request.path_params["id"].strip().upper())
         verdicts_now = {} if issued is None else store.verdicts_now(issued)
     except sqlite3.Error:
         raise ApiError(503, "Le hub est indisponible.", "The hub is not available.") from None
-    page = await off_loop(request, lambda: report.as_confirmation(issued, verdicts_now, _lang(request)))
-    return HTMLResponse(page, 404 if issued is None else 200, {"content-security-policy": report.POLICY})
+    page = await off_loop(
+        request, lambda: report.as_confirmation(issued, verdicts_now, _lang(request))
+    )
+    return HTMLResponse(
+        page, 404 if issued is None else 200, {"content-security-policy": report.POLICY}
+    )
 
 
 def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
@@ -305,7 +401,9 @@ def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
         try:
             return await handler(request, hub_of(request), await playable_of(request))
         except (ClientError, SettingsError, sqlite3.Error) as error:
-            raise ApiError(503, f"Le hub est indisponible : {error}", f"The hub is not available: {error}") from None
+            raise ApiError(
+                503, f"Le hub est indisponible : {error}", f"The hub is not available: {error}"
+            ) from None
 
     return Route(f"/api/c/{{client}}/recette{path}", handle, methods=[method])
 

@@ -1,4 +1,5 @@
-"""Reads an acceptance book in the public format, and names all its faults (docs/reference/acceptance-book.md#books)."""
+"""Reads an acceptance book in the public format, and names all its faults
+(docs/reference/acceptance-book.md#books)."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
@@ -15,7 +16,15 @@ from clientlib.messages import USE_CASES, strip_bom
 from examples import MESSAGES
 from validators import Pack
 from validators.documents import Document, judge, verdict
-from web.sandbox.recette.values import MOST_DEPTH, is_searchable, is_supported, leaves, path_of, select, size_of
+from web.sandbox.recette.values import (
+    MOST_DEPTH,
+    is_searchable,
+    is_supported,
+    leaves,
+    path_of,
+    select,
+    size_of,
+)
 from web.sandbox.stories import KIND_OF_ROOT
 
 OWN_BOOK: Final = MESSAGES / "book" / "book.json"
@@ -33,8 +42,13 @@ _CANCELLED: Final = ("ANNULE", "ANNULEE", "CANCEL", "cancelled")
 """The codes by which a use case says that something is called off."""
 
 
-class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overridden": "idOverrideProperties"}):
-    """One message of a case, named from the editor's side. The published book has null for an empty cell."""
+class Step(
+    Struct,
+    frozen=True,
+    rename={"ignored": "ignoredProperties", "overridden": "idOverrideProperties"},
+):
+    """One message of a case, named from the editor's side. The published book has null for an empty
+    cell."""
 
     id: str | int
     type: Literal["send", "receive"]
@@ -55,7 +69,8 @@ class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overrid
     """What each pack said of it when the book was read."""
 
     def is_valid_in(self, pack: Pack) -> bool:
-        """Return what was found when the book was read. Check only for a pack that was not there."""
+        """Return what was found when the book was read. Check only for a pack that was not
+        there."""
         known = self.validity.get(_name_of(pack))
         return not judge(pack, orjson.dumps(self.content)).faults if known is None else known
 
@@ -65,11 +80,16 @@ class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overrid
 
     @property
     def distribution_kind(self) -> str:
-        return KIND_OF_ROOT.get(self.root) or self.kind or ("Update" if self.model in _UPDATES else "Report")
+        return (
+            KIND_OF_ROOT.get(self.root)
+            or self.kind
+            or ("Update" if self.model in _UPDATES else "Report")
+        )
 
     @property
     def right_kinds(self) -> tuple[str, ...]:
-        """The distributionKinds that the editor may use (docs/reference/acceptance-book.md#what-is-compared)."""
+        """The distributionKinds that the editor may use
+        (docs/reference/acceptance-book.md#what-is-compared)."""
         if self.distribution_kind not in ("Report", "Update"):
             return (self.distribution_kind,)
         cancels = any(value in _CANCELLED for _, value in leaves(self.content))
@@ -77,7 +97,8 @@ class Step(Struct, frozen=True, rename={"ignored": "ignoredProperties", "overrid
 
     @property
     def is_answer(self) -> bool:
-        """Whether it is about the message of the step before it, and gets no acknowledgement itself."""
+        """Whether it is about the message of the step before it, and gets no acknowledgement
+        itself."""
         return self.model in ("RC-REF", "RS-ERROR")
 
 
@@ -94,7 +115,8 @@ class Case(Struct, frozen=True):
 
 
 class Edition(Struct, frozen=True):
-    """Which book it is. `sha256` is that of the book's own file, `files_sha256` that of its steps' contents."""
+    """Which book it is. `sha256` is that of the book's own file, `files_sha256` that of its steps'
+    contents."""
 
     name: str
     sha256: str
@@ -115,7 +137,8 @@ class Book(Struct, frozen=True):
 
 
 class Shelved(Struct, frozen=True):
-    """A book as it is offered. Its cases stay JSON until one is needed, because there may be thousands."""
+    """A book as it is offered. Its cases stay JSON until one is needed, because there may be
+    thousands."""
 
     edition: Edition
     cases: tuple[msgspec.Raw, ...]
@@ -154,20 +177,28 @@ _Raw = Annotated[list[_RawCategory], Meta(max_length=20)]
 def read_book(
     name: str, text: bytes, files: Mapping[str, bytes], packs: Sequence[Pack]
 ) -> tuple[Book | None, list[Finding]]:
-    """Return the book, or None if it has errors, and all findings. Each file must be valid in one of `packs`."""
+    """Return the book, or None if it has errors, and all findings. Each file must be valid in one
+    of `packs`."""
     try:
         categories = msgspec.json.decode(strip_bom(text), type=_Raw)
     except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
         return None, [Finding(name, f"this is no book in the public format: {error}")]
-    raws = [(category.category_label, case) for category in categories for case in category.test_cases]
+    raws = [
+        (category.category_label, case) for category in categories for case in category.test_cases
+    ]
     if not raws:
         return None, [Finding(name, "it has no case")]
-    if sum(len(files.get(str(step.get("file")), b"")) for _, case in raws for step in case.steps) > MOST_BYTES:
+    if (
+        sum(len(files.get(str(step.get("file")), b"")) for _, case in raws for step in case.steps)
+        > MOST_BYTES
+    ):
         return None, [Finding(name, f"the files of its steps have more than {MOST_BYTES} bytes")]
 
     @cache
     def judged(file: str) -> dict[str, Document]:
-        return {_name_of(pack): judge(pack, strip_bom(files[file])) for pack in packs if file in files}
+        return {
+            _name_of(pack): judge(pack, strip_bom(files[file])) for pack in packs if file in files
+        }
 
     findings: list[Finding] = []
     cases = []
@@ -178,15 +209,22 @@ def read_book(
             place = f"{category}, {raw.label:.200}, step {fields.get('id', number)!s:.200}"
             findings += (Finding(place, said, is_error=step is None) for said in found)
             steps += [] if step is None else [step]
-        size_bytes, held = sum(len(files[step.file]) for step in steps), [step.content for step in steps]
-        if size_bytes > MOST_CASE_BYTES or size_of(held) > MOST_SIZE or len([*leaves(held)]) > MOST_CASE_VALUES:
+        size_bytes = sum(len(files[step.file]) for step in steps)
+        held = [step.content for step in steps]
+        if (
+            size_bytes > MOST_CASE_BYTES
+            or size_of(held) > MOST_SIZE
+            or len([*leaves(held)]) > MOST_CASE_VALUES
+        ):
             said = f"its files have more than {MOST_CASE_BYTES} bytes or {MOST_CASE_VALUES} values"
             findings.append(Finding(f"{category}, {raw.label}", said))
         cases.append(Case(category, raw.label, raw.description or "", tuple(steps)))
     if any(finding.is_error for finding in findings):
         return None, findings
     contents = orjson.dumps([step.content for case in cases for step in case.steps])
-    return Book(Edition(name, sha256(text).hexdigest(), sha256(contents).hexdigest()), tuple(cases)), findings
+    return Book(
+        Edition(name, sha256(text).hexdigest(), sha256(contents).hexdigest()), tuple(cases)
+    ), findings
 
 
 def _name_of(pack: Pack) -> str:
@@ -206,17 +244,30 @@ def _read_step(
     judged = min(by_pack.values(), key=lambda each: len(each.faults))
     if judged.faults:
         errors = verdict(judged, "en")["errors"]
-        return None, [f"{step.file} is not valid: {each['path']}: {each['message']}" for each in errors]
+        return None, [
+            f"{step.file} is not valid: {each['path']}: {each['message']}" for each in errors
+        ]
     content = orjson.loads(judged.json or b"")
     if judged.whole or next(iter(content)) not in USE_CASES:
         return None, [f'{step.file} is not the body of a use case, such as {{"createCase": …}}']
     if _is_too_deep(content):
-        return None, [f"{step.file} is nested too deeply, or has a path of more than {MOST_PATH_CHARACTERS} characters"]
+        return None, [
+            f"{step.file} is nested too deeply, "
+            f"or has a path of more than {MOST_PATH_CHARACTERS} characters"
+        ]
     if not is_searchable((*(step.ignored or ()), *(step.overridden or ())), content):
         return None, [f"too many of its paths have a wildcard, for a file as large as {step.file}"]
     validity = {name: not each.faults for name, each in by_pack.items()}
-    read = replace(step, id=str(step.id), content=content, validity=validity, model=USE_CASES[next(iter(content))])
-    others = [f"the step says {step.model}, and its file is {read.model}"] * (step.model not in (read.model, "", None))
+    read = replace(
+        step,
+        id=str(step.id),
+        content=content,
+        validity=validity,
+        model=USE_CASES[next(iter(content))],
+    )
+    others = [f"the step says {step.model}, and its file is {read.model}"] * (
+        step.model not in (read.model, "", None)
+    )
     return read, [*others, *_unused_paths(read)]
 
 
@@ -225,7 +276,10 @@ def _is_too_deep(content: dict[str, Any]) -> bool:
         orjson.dumps([content])
     except orjson.JSONEncodeError:
         return True
-    return any(len(place) > MOST_DEPTH or len(path_of(place)) > MOST_PATH_CHARACTERS for place, _ in leaves(content))
+    return any(
+        len(place) > MOST_DEPTH or len(path_of(place)) > MOST_PATH_CHARACTERS
+        for place, _ in leaves(content)
+    )
 
 
 def _unused_paths(step: Step) -> Iterator[str]:
@@ -238,18 +292,28 @@ def _unused_paths(step: Step) -> Iterator[str]:
 
 
 def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
-    """Read the files that a book names: by their path in `folder`, else by their name anywhere below it.
+    """Read the files that a book names: by their path in `folder`, else by their name anywhere
+    below it.
 
-    Leave out what is missing, or lies outside of the folder. Raises OSError."""
+    Leave out what is missing, or lies outside of the folder. Raises OSError.
+    """
     try:
         categories = msgspec.json.decode(strip_bom(text), type=_Raw)
     except (msgspec.MsgspecError, UnicodeError, RecursionError):
         return {}
-    named = {str(step.get("file")) for each in categories for case in each.test_cases for step in case.steps}
+    named = {
+        str(step.get("file"))
+        for each in categories
+        for case in each.test_cases
+        for step in case.steps
+    }
     paths = {name: folder / name for name in named if "\0" not in name}
     if not all(path.is_file() for path in paths.values()):
         below = {path.name: path for path in sorted(folder.rglob("*.json"))}
-        paths = {name: path if path.is_file() else below.get(path.name, path) for name, path in paths.items()}
+        paths = {
+            name: path if path.is_file() else below.get(path.name, path)
+            for name, path in paths.items()
+        }
     return {
         name: path.read_bytes()
         for name, path in paths.items()
@@ -259,6 +323,7 @@ def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
 
 @cache
 def own_book(pack: Pack) -> Book | None:
-    """Return the book that hubex ships; None if a site has replaced v3 by models that refuse its files."""
+    """Return the book that hubex ships; None if a site has replaced v3 by models that refuse its
+    files."""
     text = OWN_BOOK.read_bytes()
     return read_book("hubex", text, find_files(text, OWN_BOOK.parent), [pack])[0]

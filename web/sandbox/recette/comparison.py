@@ -1,7 +1,9 @@
-"""Compares what an editor sent with a book's file (docs/reference/acceptance-book.md#what-is-compared). Pure.
+"""Compares what an editor sent with a book's file
+(docs/reference/acceptance-book.md#what-is-compared). Pure.
 
-Law: an id of a patient, request, resource or note is free at its first mention and binding afterwards, one to one,
-whether or not the book ignores it. The work is bounded, because it is done on the loop that serves all guests.
+Law: an id of a patient, request, resource or note is free at its first mention and binding
+afterwards, one to one, whether or not the book ignores it. The work is bounded, because it is done
+on the loop that serves all guests.
 """
 
 from collections import Counter
@@ -30,9 +32,11 @@ BINDING: Final = ("patient", "note", "resource", "requestId")
 _MOST_ID_CHARACTERS: Final = 300
 """The robot repeats the editor's ids, in a book of the editor's choice."""
 _GAP: Final = 0.6
-"""The cost of a list element more or less. Two elements that differ cost 1 at most, and so less than two gaps."""
+"""The cost of a list element more or less. Two elements that differ cost 1 at most, and so less
+than two gaps."""
 _MOST_WORK: Final = 50_000
-"""How many values and pairs one comparison may look at to pair lists. Beyond that, they are paired by position."""
+"""How many values and pairs one comparison may look at to pair lists. Beyond that, they are paired
+by position."""
 
 _Pairs = list[tuple[int | None, int | None]]
 """Indexes in the due list and in the received one. None stands for a missing element."""
@@ -40,7 +44,8 @@ _Traits = frozenset[tuple[FieldPath, Any]]
 
 
 class _Wanted(NamedTuple):
-    """What tells a list's element from the others: its compared values, and as a hint those that are free."""
+    """What tells a list's element from the others: its compared values, and as a hint those that
+    are free."""
 
     compared: _Traits
     free: _Traits
@@ -51,19 +56,32 @@ class _Wanted(NamedTuple):
 
 def is_binding(place: FieldPath, fixed: dict[FieldPath, str]) -> bool:
     """Return whether a place holds an id that is compared even if the book ignores it."""
-    is_known = place in fixed and place[-1:] in (("owner",), ("distributionID",), ("referencedDistributionID",))
+    is_known = place in fixed and place[-1:] in (
+        ("owner",),
+        ("distributionID",),
+        ("referencedDistributionID",),
+    )
     return is_known or family_of(place) in BINDING
 
 
 class Comparison:
     """One comparison, which adds the ids that it learns to `ids`.
 
-    `fixed` has the values that replace those of the file, and `ignored` the paths that are not compared."""
+    `fixed` has the values that replace those of the file, and `ignored` the paths that are not
+    compared.
+    """
 
     def __init__(
-        self, ids: Ids, fixed: dict[FieldPath, str], ignored: Iterable[str | None], is_strict: bool = False
+        self,
+        ids: Ids,
+        fixed: dict[FieldPath, str],
+        ignored: Iterable[str | None],
+        is_strict: bool = False,
     ) -> None:
-        self._ids, self._fixed, self._paths, self._is_strict = ids, fixed, tuple(ignored), is_strict
+        self._ids = ids
+        self._fixed = fixed
+        self._paths = tuple(ignored)
+        self._is_strict = is_strict
         self._keys = {(key.partition(" ")[0], value): key for key, value in ids.items()}
         """The other way round, by family and the run's id."""
         self._work_left = _MOST_WORK
@@ -74,18 +92,28 @@ class Comparison:
         """The times that both messages have, each with its text as it was received."""
 
     def compare(self, due: dict[str, Any], received: dict[str, Any]) -> list[Value]:
-        """Return each compared value, in the order of the file. A path counts list elements as the file does."""
-        self._ignored, self._ignored_received = select(self._paths, due), select(self._paths, received)
+        """Return each compared value, in the order of the file. A path counts list elements as the
+        file does."""
+        self._ignored, self._ignored_received = (
+            select(self._paths, due),
+            select(self._paths, received),
+        )
         self._notes = Counter(value for place, value in leaves(due) if family_of(place) == "note")
         return list(self._walk(due, received, (), ()))
 
     def _walk(self, due: Any, received: Any, place: FieldPath, there: FieldPath) -> Iterator[Value]:
-        """`there` is the place in the received message, whose lists may have other elements or another order."""
+        """`there` is the place in the received message, whose lists may have other elements or
+        another order."""
         if isinstance(due, dict) and isinstance(received, dict):
-            # Patients get their ids before the notes about them, unless only those notes tell them apart.
-            names = sorted(due, key=lambda name: (self._has_twins(due[name], (*place, name)), name != "patient"))
+            # Patients get their ids before the notes about them, unless only those notes tell them
+            # apart.
+            names = sorted(
+                due,
+                key=lambda name: (self._has_twins(due[name], (*place, name)), name != "patient"),
+            )
             found = {
-                name: [*self._walk(due[name], received.get(name), (*place, name), (*there, name))] for name in names
+                name: [*self._walk(due[name], received.get(name), (*place, name), (*there, name))]
+                for name in names
             }
             for name in due | received:
                 if name in due:
@@ -99,17 +127,27 @@ class Comparison:
                     yield from self._walk(due[at], received[other], (*place, at), (*there, other))
                 elif at is not None and self._counts(due[at], (*place, at), self._ignored):
                     yield Value(path_of((*place, at)), Kind.DIFFERENT, due[at])
-                elif other is not None and self._counts(received[other], (*there, other), self._ignored_received):
+                elif other is not None and self._counts(
+                    received[other], (*there, other), self._ignored_received
+                ):
                     yield Value(path_of((*place, other)), Kind.DIFFERENT, None, received[other])
         elif isinstance(due, dict | list):
             if self._counts(due, place, self._ignored):
                 yield Value(path_of(place), Kind.DIFFERENT, due, received)
-        elif due is not None and (value := self._leaf(due, received, place)) and self._is_judged(due, received, place):
+        elif (
+            due is not None
+            and (value := self._leaf(due, received, place))
+            and self._is_judged(due, received, place)
+        ):
             yield value
 
     def _counts(self, value: Any, place: FieldPath, ignored: set[FieldPath]) -> bool:
-        """Return whether it matters that this is missing or too much. To ignore a patient's id is not to ignore it."""
-        places = (inner[:-1] if is_binding(inner, self._fixed) else inner for inner, _ in leaves(value, place))
+        """Return whether it matters that this is missing or too much. To ignore a patient's id is
+        not to ignore it."""
+        places = (
+            inner[:-1] if is_binding(inner, self._fixed) else inner
+            for inner, _ in leaves(value, place)
+        )
         return not all(is_within(inner, ignored) for inner in places)
 
     def _is_judged(self, due: Any, received: Any, place: FieldPath) -> bool:
@@ -127,20 +165,31 @@ class Comparison:
             if time := time_of(place, due, received):
                 self.times[time] = received
             return None if received is not None else Value(path, Kind.DIFFERENT, due)
-        elif (key := id_key(place, due, "send")) and isinstance(received, str) and (own := received.strip()):
+        elif (
+            (key := id_key(place, due, "send"))
+            and isinstance(received, str)
+            and (own := received.strip())
+        ):
             family = family_of(place)
             if len(own) > _MOST_ID_CHARACTERS:
                 why = "Cet identifiant est trop long.", "This id is too long."
                 return Value(path, Kind.DIFFERENT, due, received, why)
             if family in BINDING and self._keys.get((family, own), key) != key:
-                why = "Cet identifiant est déjà celui d'un autre.", "This id already stands for another one."
+                why = (
+                    "Cet identifiant est déjà celui d'un autre.",
+                    "This id already stands for another one.",
+                )
                 return Value(path, Kind.DIFFERENT, self._ids.get(key), received, why)
             # A published file gives one id to two notes. Software may give each its own.
-            due = own if family == "free" or self._notes[due] > 1 else self._ids.setdefault(key, own)
+            due = (
+                own if family == "free" or self._notes[due] > 1 else self._ids.setdefault(key, own)
+            )
             self._keys[family, due] = key
         elif key:
             due = self._ids.get(key, due)
-        is_equal = self._plain(due) == self._plain(received) and isinstance(due, bool) == isinstance(received, bool)
+        is_equal = self._plain(due) == self._plain(received) and isinstance(
+            due, bool
+        ) == isinstance(received, bool)
         return Value(path, Kind.EQUAL if is_equal else Kind.DIFFERENT, due, received)
 
     def _plain(self, value: Any) -> Any:
@@ -161,19 +210,25 @@ class Comparison:
 
     def _wanted(self, due: list[Any], place: FieldPath) -> Iterator[_Wanted]:
         for at, element in enumerate(due):
-            compared, free = [], []
+            compared = []
+            free = []
             for inner, value in leaves(element):
                 whole = (*place, at, *inner)
                 key = id_key(whole, value, "send")
                 known = self._fixed.get(whole) or self._ids.get(key)
-                if moment_of(whole, value) or (key and not known) or not self._is_judged(value, value, whole):
+                if (
+                    moment_of(whole, value)
+                    or (key and not known)
+                    or not self._is_judged(value, value, whole)
+                ):
                     free.append((inner, self._plain(value)))
                 else:
                     compared.append((inner, self._plain(known or value)))
             yield _Wanted(frozenset(compared), frozenset(free))
 
     def _has_twins(self, due: Any, place: FieldPath) -> bool:
-        """Return whether this is one of the use case's own lists, and has elements that no compared value parts."""
+        """Return whether this is one of the use case's own lists, and has elements that no compared
+        value parts."""
         if len(place) != 2 or not isinstance(due, list):
             return False
         return len({each.compared for each in self._wanted(due, place)}) < len(due)
@@ -183,16 +238,21 @@ class Comparison:
         if pairs <= 1 or not self._affords(pairs + 2 * size_of([due, received])):
             return list(zip_longest(range(len(due)), range(len(received))))
         wanted = list(self._wanted(due, place))
-        got = [frozenset((inner, self._plain(value)) for inner, value in leaves(each)) for each in received]
+        got = [
+            frozenset((inner, self._plain(value)) for inner, value in leaves(each))
+            for each in received
+        ]
         has_ids = any(family_of(inner) in BINDING for inner, _ in leaves(due, place))
         return _in_any_order(wanted, got) if has_ids else _in_order(wanted, got)
 
 
 def _in_any_order(wanted: list[_Wanted], got: list[_Traits]) -> _Pairs:
-    """Pair the most alike first. Of two that fit, the fuller chooses first, since a field too many is no fault."""
+    """Pair the most alike first. Of two that fit, the fuller chooses first, since a field too many
+    is no fault."""
 
     def rank(pair: tuple[int, int]) -> tuple[float, ...]:
-        one, other = wanted[pair[0]], got[pair[1]]
+        one = wanted[pair[0]]
+        other = got[pair[1]]
         return one.cost(other), -len(one.compared), -len(one.free & other), abs(pair[0] - pair[1])
 
     chosen: dict[int, int] = {}
@@ -201,12 +261,16 @@ def _in_any_order(wanted: list[_Wanted], got: list[_Traits]) -> _Pairs:
         if at not in chosen and other in left:
             chosen[at] = other
             left.remove(other)
-    return [*((at, chosen.get(at)) for at in range(len(wanted))), *((None, other) for other in sorted(left))]
+    return [
+        *((at, chosen.get(at)) for at in range(len(wanted))),
+        *((None, other) for other in sorted(left)),
+    ]
 
 
 def _in_order(wanted: list[_Wanted], got: list[_Traits]) -> _Pairs:
     """Pair the elements in their order, at the least cost."""
-    rows, columns = len(wanted), len(got)
+    rows = len(wanted)
+    columns = len(got)
     # best[at, other] is the cost of what is left from there on, and the step that leads to it.
     best: dict[tuple[int, int], tuple[float, int, int]] = {}
     for at, other in product(range(rows, -1, -1), range(columns, -1, -1)):
@@ -221,5 +285,6 @@ def _in_order(wanted: list[_Wanted], got: list[_Traits]) -> _Pairs:
     while (at, other) != (rows, columns):
         _, down, right = best[at, other]
         pairs.append((at if down else None, other if right else None))
-        at, other = at + down, other + right
+        at = at + down
+        other = other + right
     return pairs

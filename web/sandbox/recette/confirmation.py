@@ -1,7 +1,7 @@
 """What the hub keeps of each report, so that it can confirm a printed one. Pure.
 
-The id is a digest of the runs, whose own ids are random: nobody can guess it, and any change of a run gives another
-(docs/reference/acceptance-book.md#confirming-a-report).
+The id is a digest of the runs, whose own ids are random: nobody can guess it, and any change of a
+run gives another (docs/reference/acceptance-book.md#confirming-a-report).
 """
 
 from collections.abc import Sequence
@@ -44,8 +44,11 @@ class Confirmation(Struct, frozen=True):
         return worst(case.verdict for case in self.cases)
 
 
-def confirmation_of(runs: Sequence[Run], cases_in_book: int | None, hub: str, now: float) -> Confirmation:
-    """Return the confirmation of a report of these runs. Its id is the same in each format and language."""
+def confirmation_of(
+    runs: Sequence[Run], cases_in_book: int | None, hub: str, now: float
+) -> Confirmation:
+    """Return the confirmation of a report of these runs. Its id is the same in each format and
+    language."""
     # Looking at a run, or closing it, changes nothing that the report says.
     judged = [replace(run, changed_at=0.0, at=0, is_closed=False) for run in runs]
     digits = sha256(msgspec.json.encode([hub, judged])).hexdigest()[:_ID_DIGITS].upper()
@@ -58,7 +61,11 @@ def confirmation_of(runs: Sequence[Run], cases_in_book: int | None, hub: str, no
         edition=replace(runs[0].edition, guest=""),
         cases_in_book=cases_in_book,
         cases=[
-            ReportedCase(run.id, f"{run.case.category} · {run.case.label}"[:_LABEL_CHARACTERS], verdict_of(run))
+            ReportedCase(
+                run.id,
+                f"{run.case.category} · {run.case.label}"[:_LABEL_CHARACTERS],
+                verdict_of(run),
+            )
             for run in runs
         ],
     )

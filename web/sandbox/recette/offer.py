@@ -26,7 +26,8 @@ class Stage(Struct, frozen=True):
 
 
 class Offer(Struct, frozen=True):
-    """Where a case is played. Without a `partner` it cannot be, and `why` says so in French and English."""
+    """Where a case is played. Without a `partner` it cannot be, and `why` says so in French and
+    English."""
 
     vhost: str = ""
     pack: str = ""
@@ -39,14 +40,24 @@ class Offer(Struct, frozen=True):
 async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stage]:
     """Return the client's stages, that of `party` first. Raises ClientError, SettingsError."""
     return [
-        Stage(each, (await parties.directory(each.vhost)).perimeter, parties.packs[each.vhost], partners)
-        for each in sorted(await parties.of(party.client.id), key=lambda each: each.vhost != party.vhost)
-        if each.playable and each.client.receives_on(each.vhost) and (partners := await robots.partners_of(each))
+        Stage(
+            each,
+            (await parties.directory(each.vhost)).perimeter,
+            parties.packs[each.vhost],
+            partners,
+        )
+        for each in sorted(
+            await parties.of(party.client.id), key=lambda each: each.vhost != party.vhost
+        )
+        if each.playable
+        and each.client.receives_on(each.vhost)
+        and (partners := await robots.partners_of(each))
     ]
 
 
 def offer(case: Case, stages: Sequence[Stage]) -> Offer:
-    """Choose the perimeter that the case's category names; else the first that can carry the case, 15-18 last."""
+    """Choose the perimeter that the case's category names; else the first that can carry the case,
+    15-18 last."""
     is_about_fire = bool(_ABOUT_FIRE.search(case.category))
 
     def rank(stage: Stage) -> tuple[bool, bool]:
@@ -55,7 +66,9 @@ def offer(case: Case, stages: Sequence[Stage]) -> Offer:
         return not is_named, not fits_force
 
     offers = [_offer_on(case, stage, is_about_fire) for stage in sorted(stages, key=rank)]
-    nobody = Offer(why=("Aucun robot là où ce client reçoit.", "There is no robot where this client receives."))
+    nobody = Offer(
+        why=("Aucun robot là où ce client reçoit.", "There is no robot where this client receives.")
+    )
     return next((each for each in offers if each.partner), offers[0] if offers else nobody)
 
 
@@ -64,13 +77,32 @@ def _offer_on(case: Case, stage: Stage, is_about_fire: bool) -> Offer:
     robots = stage.robots if is_about_fire or stage.perimeter.name == FIRE else stage.robots[::-1]
     for step in case.steps:
         if not stage.perimeter.carries(model := step.model or ""):
-            return Offer(why=(f"{party.vhost} ne porte pas {model}.", f"{party.vhost} does not carry {model}."))
+            return Offer(
+                why=(
+                    f"{party.vhost} ne porte pas {model}.",
+                    f"{party.vhost} does not carry {model}.",
+                )
+            )
         if not step.is_valid_in(stage.pack):
-            french = f"L'étape {step.id} n'est pas valide en {party.pack}, les modèles de {party.vhost}."
-            return Offer(why=(french, f"Step {step.id} is not valid in {party.pack}, the models of {party.vhost}."))
+            french = (
+                f"L'étape {step.id} n'est pas valide en {party.pack}, les modèles de {party.vhost}."
+            )
+            return Offer(
+                why=(
+                    french,
+                    f"Step {step.id} is not valid in {party.pack}, the models of {party.vhost}.",
+                )
+            )
         if model not in MAY_LEAVE:
-            robots = [robot for robot in robots if robot.client.is_health and party.client.is_health]
+            robots = [
+                robot for robot in robots if robot.client.is_health and party.client.is_health
+            ]
         if not robots:
-            return Offer(why=(f"{model} reste entre acteurs de santé.", f"{model} stays among health actors."))
+            return Offer(
+                why=(
+                    f"{model} reste entre acteurs de santé.",
+                    f"{model} stays among health actors.",
+                )
+            )
     health_side = tuple(each.client.id for each in (party, robots[0]) if each.client.is_health)
     return Offer(party.vhost, party.pack, robots[0].client.id, health_side=health_side)

@@ -1,5 +1,7 @@
-"""Plays the editor's side of the book, as an editor's own script would: it acknowledges what comes on the broker, and
-sends what the API says that the current run awaits. On request it gets one thing wrong."""
+"""Plays the editor's side of the book, as an editor's own script would: it acknowledges what comes
+on the broker, and sends what the API says that the current run awaits. On request it gets one thing
+wrong.
+"""
 
 import asyncio
 import random
@@ -14,7 +16,15 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from clientlib.acknowledge import RECEIVED, answer_to
-from clientlib.connect import ClientError, Login, as_in_force, client_login, connected, directory_in_force, refusals
+from clientlib.connect import (
+    ClientError,
+    Login,
+    as_in_force,
+    client_login,
+    connected,
+    directory_in_force,
+    refusals,
+)
 from clientlib.inboxes import Inboxes
 from clientlib.messages import summary
 from clientlib.receive import GHOST_HEARTBEATS
@@ -42,14 +52,19 @@ class Mistake(Struct, frozen=True):
 
 
 def mutate(step: View, pack: Pack, models: Models, seed: int) -> tuple[dict[str, Any], str] | None:
-    """Return the awaited use case with one compared value changed, and its path; None if no change leaves it valid."""
+    """Return the awaited use case with one compared value changed, and its path; None if no change
+    leaves it valid."""
     example, chance = step["awaited"]["example"], random.Random(seed)  # noqa: S311
     compared = {value["path"] for value in step["awaited"]["values"]}
     places = [(place, value) for place, value in leaves(example) if path_of(place) in compared]
     for place, value in chance.sample(places, len(places)):
-        for other in _others(place, value, models, step["model"]) if family_of(place) != CASE else ():
+        for other in (
+            _others(place, value, models, step["model"]) if family_of(place) != CASE else ()
+        ):
             content = changed(example, {place: other})
-            if other not in (value, RECEIVED) and not pack.check_case(str(place[0]), content[place[0]], "$"):
+            if other not in (value, RECEIVED) and not pack.check_case(
+                str(place[0]), content[place[0]], "$"
+            ):
                 return content, path_of(place)
     return None
 
@@ -77,20 +92,29 @@ class Editor:
         say: Callable[[str], None],
         tell: Callable[[str], None],
     ) -> None:
-        self._config, self._remote, self._mistake, self._say, self._tell = config, remote, mistake, say, tell
+        self._config = config
+        self._remote = remote
+        self._mistake = mistake
+        self._say = say
+        self._tell = tell
         self._packs: dict[str, Pack] = {}
         self._last_id = ""
         self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
 
     async def play(self, client_id: str) -> None:
-        """Play on each vhost where the client receives, until cancelled. Raises ClientError, SettingsError, Refused,
-        HubAway."""
+        """Play on each vhost where the client receives, until cancelled. Raises ClientError,
+        SettingsError, Refused, HubAway.
+        """
         directories = (await directory_in_force(self._config)).directories(self._config.hub.id)
         packs = Packs(self._config.packs.folder)
         work = []
         for vhost, directory in directories.items():
             client = directory.by_id.get(client_id)
-            if client is not None and client.receives_on(vhost) and vhost in self._config.ihm.vhosts:
+            if (
+                client is not None
+                and client.receives_on(vhost)
+                and vhost in self._config.ihm.vhosts
+            ):
                 self._packs[vhost] = packs.load(directory.pack)[1]
                 work.append(self._read(own := client, vhost))
         if not work:
@@ -99,7 +123,9 @@ class Editor:
 
     async def _read(self, client: Client, vhost: str) -> None:
         login = client_login(self._config, client, vhost, "hubex recette play")
-        retries = Retries(self._tell, for_ever=True, ghost_seconds=GHOST_HEARTBEATS * login.heartbeat_seconds)
+        retries = Retries(
+            self._tell, for_ever=True, ghost_seconds=GHOST_HEARTBEATS * login.heartbeat_seconds
+        )
 
         async def read() -> None:
             async with (
@@ -119,18 +145,29 @@ class Editor:
         await retries.run(read)
 
     async def _acknowledge(self, client: Client, vhost: str, body: bytes) -> None:
-        read, wrong = summary(judge(self._packs[vhost], body).json or body), ""
+        read = summary(judge(self._packs[vhost], body).json or body)
+        wrong = ""
         run = await self._current() if self._mistake is not None else None
         for step in () if run is None or self._mistake is None else run["steps"]:
-            if self._mistake and step["id"] == self._mistake.step and read.distribution_id in step["message_ids"]:
+            if (
+                self._mistake
+                and step["id"] == self._mistake.step
+                and read.distribution_id in step["message_ids"]
+            ):
                 read = replace(read, distribution_id=f"{read.distribution_id}-{self._mistake.seed}")
                 wrong = ", wrong: $.reference.distributionID"
         await self._publish(client, vhost, answer_to(read, client.id, self._packs[vhost]))
-        is_copy, self._last_id = self._last_id == read.distribution_id, read.distribution_id
-        self._say(f"received {read.use_case} again" if is_copy else f"received {read.use_case}, acknowledged{wrong}")
+        is_copy = self._last_id == read.distribution_id
+        self._last_id = read.distribution_id
+        self._say(
+            f"received {read.use_case} again"
+            if is_copy
+            else f"received {read.use_case}, acknowledged{wrong}"
+        )
 
     async def _send_what_is_awaited(self, client: Client) -> None:
-        after, last_sent = -1.0, ("", 0, 0)
+        after = -1.0
+        last_sent = ("", 0, 0)
         while True:
             run = await self._current(after)
             after = 0.0 if run is None else run["changed_at"]
@@ -142,16 +179,20 @@ class Editor:
                 or last_sent == (run["id"], run["at"], step["number"])
             ):
                 continue
-            last_sent, awaited, pack = (
-                (run["id"], run["at"], step["number"]),
-                step["awaited"],
-                self._packs[run["vhost"]],
-            )
-            content, wrong = awaited["example"], ""
+            last_sent = (run["id"], run["at"], step["number"])
+            awaited = step["awaited"]
+            pack = self._packs[run["vhost"]]
+            content = awaited["example"]
+            wrong = ""
             if self._mistake is not None and step["id"] == self._mistake.step:
                 models = models_in(pack_folder(run["pack"], self._config.packs.folder))
-                content, wrong = mutate(step, pack, models, self._mistake.seed) or (content, "nothing can be")
-            body = stories.wrap(content, pack, client.id, run["partner"], awaited["kind"], awaited["status"])
+                content, wrong = mutate(step, pack, models, self._mistake.seed) or (
+                    content,
+                    "nothing can be",
+                )
+            body = stories.wrap(
+                content, pack, client.id, run["partner"], awaited["kind"], awaited["status"]
+            )
             await self._publish_until_confirmed(client, run["vhost"], body)
             self._say(f"sent {step['model']}{wrong and f', wrong: {wrong}'}")
 
@@ -162,7 +203,9 @@ class Editor:
             await asyncio.sleep(0.5)
 
     async def _publish(self, client: Client, vhost: str, body: bytes) -> None:
-        written = self._packs[vhost].xml.write_message(body) if client.wire_format is Format.XML else body
+        written = (
+            self._packs[vhost].xml.write_message(body) if client.wire_format is Format.XML else body
+        )
         await publish(*self._channels[vhost], client, kind_of(summary(body)), written)
 
     async def _current(self, after: float = -1.0) -> View | None:

@@ -1,4 +1,5 @@
-"""The client of the acceptance book's API, and the loop of `hubex recette run`. Every call blocks."""
+"""The client of the acceptance book's API, and the loop of `hubex recette run`. Every call
+blocks."""
 
 import time
 from collections.abc import Callable
@@ -33,9 +34,15 @@ class Remote:
 
     def __init__(self, link: str, client: str, tell: Callable[[str], None]) -> None:
         parts = urlsplit(link.strip())
-        if parts.scheme not in ("http", "https") or not parts.fragment.isascii() or not parts.fragment:
+        if (
+            parts.scheme not in ("http", "https")
+            or not parts.fragment.isascii()
+            or not parts.fragment
+        ):
             raise Refused("an invitation is a link such as https://hub.example/#TOKEN")
-        self.address, self._token, self._tell = f"{parts.scheme}://{parts.netloc}", parts.fragment, tell
+        self.address = f"{parts.scheme}://{parts.netloc}"
+        self._token = parts.fragment
+        self._tell = tell
         self._prefix = f"{self.address}/api/c/{quote(client, safe='@')}"
         self._has_answered = False
 
@@ -68,7 +75,10 @@ class Remote:
                 if error.code < 500:
                     raise Refused(why) from None
             except (OSError, HTTPException) as error:
-                why = f"`hubex ihm` does not answer at {self.address} ({getattr(error, 'reason', error)})"
+                why = (
+                    f"`hubex ihm` does not answer at {self.address} "
+                    f"({getattr(error, 'reason', error)})"
+                )
                 if not self._has_answered:
                     raise Refused(why) from None
             if away_since is None:
@@ -79,21 +89,29 @@ class Remote:
             time.sleep(AGAIN_SECONDS)
 
     def wait_for_software(self, vhost: str, seconds: float) -> bool:
-        """Return whether the client's software is connected, or may be. If not, say so and wait for it."""
-        until, is_told = time.monotonic() + seconds, False
-        while (connected := self.ask("/software")["connected"]) is not None and vhost not in connected:
+        """Return whether the client's software is connected, or may be. If not, say so and wait for
+        it."""
+        until = time.monotonic() + seconds
+        is_told = False
+        while (
+            connected := self.ask("/software")["connected"]
+        ) is not None and vhost not in connected:
             if time.monotonic() > until:
                 return False
             if not is_told:
-                self._tell(f"your software is not connected to {vhost}: waiting up to {seconds:g} s")
+                self._tell(
+                    f"your software is not connected to {vhost}: waiting up to {seconds:g} s"
+                )
                 is_told = True
             time.sleep(AGAIN_SECONDS)
         return True
 
     def follow(self, run: View, show: Callable[[View], None]) -> View:
-        """Show each step when it is judged, and again if its verdict changes. Return the run as it ended.
+        """Show each step when it is judged, and again if its verdict changes. Return the run as it
+        ended.
 
-        Raises Refused, HubAway."""
+        Raises Refused, HubAway.
+        """
         told: dict[int, str] = {}
         away_since = None
         while True:

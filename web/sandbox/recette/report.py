@@ -1,4 +1,5 @@
-"""The report of some runs as one HTML file, and as JUnit XML. Both are written from its JSON (`view.summarise`)."""
+"""The report of some runs as one HTML file, and as JUnit XML. Both are written from its JSON
+(`view.summarise`)."""
 
 from base64 import b64encode
 from datetime import datetime
@@ -19,7 +20,8 @@ from web.sandbox.recette.view import View, describe_book
 
 _SCRIPT: Final = 'document.querySelector("button").onclick = () => print();'
 POLICY: Final = (
-    "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'; base-uri 'none';"
+    "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'; "
+    "base-uri 'none';"
     f" script-src 'sha256-{b64encode(sha256(_SCRIPT.encode()).digest()).decode()}'"
 )
 """The report's Content-Security-Policy: it is one file, so its style and its script are inline."""
@@ -39,21 +41,35 @@ def title_of(report: View) -> str:
     what = runs[0]["label"] if len(runs) == 1 else f"recette {report['book']['name']}"
     what = f"(cahier de l'éditeur) {what}" if report["book"]["supplier"] == "guest" else what
     words = _plain(what).translate(dict.fromkeys(map(ord, '·/\\:*?"<>|'), " ")).split()
-    return " ".join((_time(max(run["started_at"] for run in runs), "%Y-%m-%d"), short_name(report["client"]), *words))
+    return " ".join(
+        (
+            _time(max(run["started_at"] for run in runs), "%Y-%m-%d"),
+            short_name(report["client"]),
+            *words,
+        )
+    )
 
 
 def as_html(report: View, lang: Lang) -> str:
     """Write the summary and the differences. Only the JSON report has the values that are right."""
-    noted = [(run, steps) for run in report["runs"] if (steps := [*filter(_is_noteworthy, run["steps"])])]
+    noted = [
+        (run, steps) for run in report["runs"] if (steps := [*filter(_is_noteworthy, run["steps"])])
+    ]
     unchecked = [(run, checks) for run in report["runs"] if (checks := _checks_not_made(run))]
-    return _render("report", lang, title=title_of(report), report=report, noted=noted, unchecked=unchecked)
+    return _render(
+        "report", lang, title=title_of(report), report=report, noted=noted, unchecked=unchecked
+    )
 
 
-def as_confirmation(issued: Confirmation | None, verdicts_now: dict[str, Verdict], lang: Lang) -> str:
+def as_confirmation(
+    issued: Confirmation | None, verdicts_now: dict[str, Verdict], lang: Lang
+) -> str:
     """Write what the hub knows of a report; `issued` is None for an id that it does not know."""
     book = None if issued is None else describe_book(issued.edition, lang)
     title = "Confirmation of a report" if lang == "en" else "Confirmation d'un rapport"
-    return _render("confirmation", lang, title=title, issued=issued, book=book, verdicts_now=verdicts_now)
+    return _render(
+        "confirmation", lang, title=title, issued=issued, book=book, verdicts_now=verdicts_now
+    )
 
 
 def _render(name: str, lang: Lang, **values: Any) -> str:
@@ -76,16 +92,23 @@ def _is_noteworthy(step: View) -> bool:
 def _checks_not_made(run: View) -> list[str]:
     """Return the statements that the book asks a person to check, and that nobody has marked."""
     values = (value for step in run["steps"] for value in step["values"])
-    return [value["label"] for value in values if value["path"].startswith("#") and not value["mark"]]
+    return [
+        value["label"] for value in values if value["path"].startswith("#") and not value["mark"]
+    ]
 
 
 def as_junit(report: View) -> bytes:
-    """Write a suite for each case and a test for each step. A step that was not done is an error."""
+    """Write a suite for each case and a test for each step. A step that was not done is an
+    error."""
     suites = JUnitXml(f"{title_of(report)}: {report['verdict']}")
     for run in report["runs"]:
         suite = TestSuite(_plain(f"{run['category']}: {run['label']:.200}"))  # each test repeats it
         suite.timestamp = _time(run["started_at"], "%Y-%m-%dT%H:%M:%S")
-        for name, text in (("verdict", run["verdict"]), ("pack", run["pack"]), ("book", run["book"]["sha256"])):
+        for name, text in (
+            ("verdict", run["verdict"]),
+            ("pack", run["pack"]),
+            ("book", run["book"]["sha256"]),
+        ):
             suite.add_property(name, str(text))
         suite.add_property("report", report["id"])
         suite.add_property("book_origin", _plain(run["book"]["origin"]))
@@ -99,15 +122,27 @@ def as_junit(report: View) -> bytes:
 
 def _test(case_name: str, step: View) -> TestCase:
     seconds = max(0.0, step["ended_at"] - step["began_at"])
-    test = TestCase(_plain(f"{step['id']} {step['type']} {step['model']}"), case_name, round(seconds, 3))
-    wrong = [line for value in step["values"] if value["verdict"] == Verdict.WRONG for line in lines_of(value)]
+    test = TestCase(
+        _plain(f"{step['id']} {step['type']} {step['model']}"), case_name, round(seconds, 3)
+    )
+    wrong = [
+        line
+        for value in step["values"]
+        if value["verdict"] == Verdict.WRONG
+        for line in lines_of(value)
+    ]
     if step["verdict"] == Verdict.WRONG:
         failure = Failure(wrong[0], Verdict.WRONG.value)
         failure.text = "\n".join(wrong)
         test.result = [failure]
     elif step["verdict"] == Verdict.INCOMPLETE:
         test.result = [Error("the software has not done this step", Verdict.INCOMPLETE.value)]
-    close = [line for value in step["values"] if value["verdict"] == Verdict.CLOSE for line in lines_of(value)]
+    close = [
+        line
+        for value in step["values"]
+        if value["verdict"] == Verdict.CLOSE
+        for line in lines_of(value)
+    ]
     if notes := [*origin_of(step), *close, *(_plain(remark["text"]) for remark in step["remarks"])]:
         test.system_out = "\n".join(notes)
     return test
@@ -120,9 +155,16 @@ def origin_of(step: View) -> list[str]:
 
 
 def lines_of(value: View) -> list[str]:
-    """Return a value that is not right as lines of plain text: its path, what was due, what was received."""
-    sentence = value["label"] if value["kind"] == "fault" or not value["path"].startswith("$") else value["why"]
-    lines = [text for text in (value["path"] if value["path"].startswith("$") else "", sentence) if text]
+    """Return a value that is not right as lines of plain text: its path, what was due, what was
+    received."""
+    sentence = (
+        value["label"]
+        if value["kind"] == "fault" or not value["path"].startswith("$")
+        else value["why"]
+    )
+    lines = [
+        text for text in (value["path"] if value["path"].startswith("$") else "", sentence) if text
+    ]
     if value["path"].startswith("$"):
         lines += [f"  due       {_marked(value, 'due')}"] * (
             value["kind"] != "contradiction" or bool(value["due_text"])
@@ -139,7 +181,8 @@ def _marked(value: View, side: str) -> str:
 
 
 def _plain(text: str) -> str:
-    """Return one line in which a line end can still be told from a space, and which XML can hold."""
+    """Return one line in which a line end can still be told from a space, and which XML can
+    hold."""
     return printable(text.replace("\n", "\\n").replace("\ufffe", "?").replace("\uffff", "?"))
 
 

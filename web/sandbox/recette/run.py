@@ -1,7 +1,7 @@
 """One run of one case: what each event does to it, and its verdict. Pure; times are epoch seconds.
 
-Law: the machine ends a step only on evidence (an answer, a message, the end of its time), and never marks a value that
-only a person can see.
+Law: the machine ends a step only on evidence (an answer, a message, the end of its time), and never
+marks a value that only a person can see.
 """
 
 from collections.abc import Iterable
@@ -47,7 +47,8 @@ MOST_EXTRAS: Final = 50
 MOST_SURPLUS_CHARACTERS: Final = 2000
 """A run keeps so much more of a received value than was due."""
 MOST_SURPLUS_BYTES: Final = 10_000
-"""A use case that is so much larger than twice its file is left out of the story that a run keeps."""
+"""A use case that is so much larger than twice its file is left out of the story that a run
+keeps."""
 REFERENCES: Final[dict[str, FieldPath]] = {
     "reference": ("reference", "distributionID"),
     "error": ("error", "referencedDistributionID"),
@@ -72,7 +73,8 @@ class Verdict(StrEnum):
     WRONG = "non conforme"
     INCOMPLETE = "incomplet"
     UNSEEN = "sans contrôle visuel"
-    """Of a case or a book only: the hub has found no fault, and no person has looked at the software."""
+    """Of a case or a book only: the hub has found no fault, and no person has looked at the
+    software."""
     CLOSE = "avec réserves"
     RIGHT = "conforme"
 
@@ -98,7 +100,8 @@ class Attempt(Struct):
     """The distributionIDs of its message; one more each time that it is sent again."""
     answer_id: str = ""
     supplier: Supplier = ""
-    """Who sent the editor's part: the message, or the answer to the robot's. A run of 1.0.0 does not know."""
+    """Who sent the editor's part: the message, or the answer to the robot's. A run of 1.0.0 does
+    not know."""
     unconfirmed: str = ""
     """The robot's message, until the broker has confirmed it."""
     wrong_reference: str = ""
@@ -113,11 +116,27 @@ class Attempt(Struct):
     status: str = ""
     """The distributionStatus of the editor's message."""
 
-    def remark(self, now: float, french: str, english: str, distribution_id: str = "", case_id: str = "") -> None:
-        if all((each.text[0], each.distribution_id) != (french, distribution_id) for each in self.remarks):
-            self.remarks = [*self.remarks, Remark(now, (french, english), distribution_id, case_id)][-MOST_REMARKS:]
+    def remark(
+        self, now: float, french: str, english: str, distribution_id: str = "", case_id: str = ""
+    ) -> None:
+        if all(
+            (each.text[0], each.distribution_id) != (french, distribution_id)
+            for each in self.remarks
+        ):
+            self.remarks = [
+                *self.remarks,
+                Remark(now, (french, english), distribution_id, case_id),
+            ][-MOST_REMARKS:]
 
-    def fail(self, now: float, french: str, english: str, path: str = "", due: Any = None, got: Any = None) -> None:
+    def fail(
+        self,
+        now: float,
+        french: str,
+        english: str,
+        path: str = "",
+        due: Any = None,
+        got: Any = None,
+    ) -> None:
         if all(value.kind is not Kind.FAULT for value in self.values):
             self.values.insert(0, Value(path, Kind.FAULT, due, got, (french, english)))
         self.ended_at = self.ended_at or now
@@ -126,8 +145,9 @@ class Attempt(Struct):
 class Run(Struct):
     """A case that `client` plays with the robot `partner`. `at` is the index of the current step.
 
-    A run that `is_attended` has a person, who marks values and goes to the next step; any other goes on by itself. One
-    that `is_closed` takes no more messages."""
+    A run that `is_attended` has a person, who marks values and goes to the next step; any other
+    goes on by itself. One that `is_closed` takes no more messages.
+    """
 
     id: str
     client: str
@@ -155,11 +175,14 @@ class Run(Struct):
 
     @property
     def ids(self) -> Ids:
-        return {key: value for attempt in reversed(self.attempts) for key, value in attempt.ids.items()}
+        return {
+            key: value for attempt in reversed(self.attempts) for key, value in attempt.ids.items()
+        }
 
     @property
     def awaited(self) -> int | None:
-        """The step that takes the editor's next message. Its software may be ahead of the person who marks values."""
+        """The step that takes the editor's next message. Its software may be ahead of the person
+        who marks values."""
         for at in range(self.at, len(self.attempts)):
             if self.case.steps[at].type == "send" and not self.attempts[at].ended_at:
                 return at
@@ -169,11 +192,14 @@ class Run(Struct):
 
     @property
     def timed(self) -> list[tuple[Step, Attempt]]:
-        """The steps whose time is running, also those that the person has left. A person may take any time to send."""
+        """The steps whose time is running, also those that the person has left. A person may take
+        any time to send."""
         return [
             (step, attempt)
             for step, attempt in zip(self.case.steps, self.attempts, strict=True)
-            if attempt.began_at and not attempt.ended_at and (step.type == "receive" or not self.is_attended)
+            if attempt.began_at
+            and not attempt.ended_at
+            and (step.type == "receive" or not self.is_attended)
         ]
 
 
@@ -202,7 +228,8 @@ def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
 
 def verdict_of(run: Run) -> Verdict:
     steps = worst(verdict_of_step(attempt, run.is_attended) for attempt in run.attempts)
-    # A script that echoes the examples passes every step, so only a person can call a run "conforme".
+    # A script that echoes the examples passes every step, so only a person can call a run
+    # "conforme".
     return steps if run.is_attended else worst((steps, Verdict.UNSEEN))
 
 
@@ -210,36 +237,52 @@ def verdict_of(run: Run) -> Verdict:
 
 
 def write(run: Run, at: int) -> tuple[dict[str, Any], dict[str, str]]:
-    """Return a step's use case as its sender would write it now, and the ids that it mentions first."""
-    step, known = run.case.steps[at], run.ids
+    """Return a step's use case as its sender would write it now, and the ids that it mentions
+    first."""
+    step = run.case.steps[at]
+    known = run.ids
     moments = [latest_moment(each.content) for each in run.case.steps]
-    latest, own = max(moments), moments[at]
+    latest = max(moments)
+    own = moments[at]
     sent = [
         (moment, attempt.sent_at)
-        for moment, earlier, attempt in zip(moments[:at], run.case.steps, run.attempts, strict=False)
+        for moment, earlier, attempt in zip(
+            moments[:at], run.case.steps, run.attempts, strict=False
+        )
         if moment and attempt.sent_at and "send" in (earlier.type, step.type)
     ]
     clock = Clock(run.started_at - (own if latest - own > ONE_STORY_SECONDS else latest), sent)
-    ids, author = dict(known), run.client if step.type == "send" else run.partner
+    ids = dict(known)
+    author = run.client if step.type == "send" else run.partner
     content = changed(renew(step.content, ids, step.type, author, run.id, clock), _fixed(run, at))
     return content, {key: value for key, value in ids.items() if key not in known}
 
 
 def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
-    """Return what a person looks for in the software, or must enter there. `content` is from `write`."""
-    step, known, fixed = run.case.steps[at], run.ids, _fixed(run, at)
-    ignored, written, found = select(_ignored(run, step), step.content), dict(leaves(content)), []
+    """Return what a person looks for in the software, or must enter there. `content` is from
+    `write`."""
+    step = run.case.steps[at]
+    known = run.ids
+    fixed = _fixed(run, at)
+    ignored = select(_ignored(run, step), step.content)
+    written = dict(leaves(content))
+    found = []
     for place, due in leaves(step.content):
         if (is_within(place, ignored) and not is_binding(place, fixed)) or moment_of(place, due):
             continue
         if step.type == "send":
             is_shown = place in fixed or not family_of(place) or id_key(place, due, "send") in known
         else:  # a screen has a code's label, and no technical id
-            is_label_shown = (*place[:-1], "label") in written and not is_within((*place[:-1], "label"), ignored)
+            is_label_shown = (*place[:-1], "label") in written and not is_within(
+                (*place[:-1], "label"), ignored
+            )
             is_technical = family_of(place) not in ("", CASE) or place in REFERENCES.values()
             is_shown = not is_technical and not (place[-1] == "code" and is_label_shown)
         found += [Value(path_of(place), Kind.SHOWN, written[place])] * is_shown
-    checks = (Value(f"#{number}", Kind.SHOWN, why=(text, text)) for number, text in enumerate(step.checks, 1))
+    checks = (
+        Value(f"#{number}", Kind.SHOWN, why=(text, text))
+        for number, text in enumerate(step.checks, 1)
+    )
     return [*checks, *found]
 
 
@@ -252,7 +295,8 @@ def _fixed(run: Run, at: int) -> dict[FieldPath, str]:
 
 
 def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
-    """Return who has opened the case, at the place where a step names the owner that the case was opened with."""
+    """Return who has opened the case, at the place where a step names the owner that the case was
+    opened with."""
     first = next((each for each in run.case.steps if case_of(each.content)), step)
     owner = first.content.get("createCaseHealth", {}).get("owner")
     if not owner or step.model not in _WITH_OWNER or step.content[step.root].get("owner") != owner:
@@ -260,16 +304,19 @@ def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
     is_overridden = _OWNER in select(first.overridden, first.content)
     if first.type == "send" and not is_overridden:
         return {(step.root, "owner"): run.client}
-    is_the_robots = is_overridden or case_of(first.content).startswith(f"{owner}.")  # else it hands the case over
+    # Else it hands the case over.
+    is_the_robots = is_overridden or case_of(first.content).startswith(f"{owner}.")
     return {(step.root, "owner"): run.partner} if is_the_robots else {}
 
 
 def _new_owner(run: Run, step: Step, content: dict[str, Any]) -> dict[FieldPath, str]:
-    """Return the robot as the owner that is due, if the editor hands the case to somebody who is not in the story."""
+    """Return the robot as the owner that is due, if the editor hands the case to somebody who is
+    not in the story."""
     place = step.root, "owner"
     if step.model not in _WITH_OWNER or is_within(place, select(step.ignored, step.content)):
         return {}
-    due, received = step.content[step.root].get("owner"), content[step.root].get("owner")
+    due = step.content[step.root].get("owner")
+    received = content[step.root].get("owner")
     is_stranger = id_key(place, due, "send") not in run.ids and received not in (due, run.client)
     return {place: run.partner} if is_stranger else {}
 
@@ -293,27 +340,34 @@ def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
         return None
     content, attempt.ids = write(run, at)
     attempt.values = values_to_show(run, at, content)
-    attempt.content, attempt.times = abridged(content), times_written(run.case.steps[at].content, content)
+    attempt.content = abridged(content)
+    attempt.times = times_written(run.case.steps[at].content, content)
     return content
 
 
 def reset(run: Run, at: int) -> None:
-    """Forget what became of a step. The robot will make the same ids again; those of the editor are learned anew."""
+    """Forget what became of a step. The robot will make the same ids again; those of the editor are
+    learned anew."""
     old = run.attempts[at]
     run.attempts[at] = Attempt(number=old.number + bool(old.began_at))
 
 
 def reopen(run: Run, at: int, now: float) -> dict[str, Any]:
-    """Wait again for the acknowledgement of a step, whose marks stay. Return the use case to send once more."""
+    """Wait again for the acknowledgement of a step, whose marks stay. Return the use case to send
+    once more."""
     attempt = run.attempts[at]
     attempt.values = [value for value in attempt.values if value.kind is not Kind.FAULT]
-    attempt.began_at, attempt.sent_at, attempt.ended_at, attempt.answer_id = now, 0.0, 0.0, ""
+    attempt.began_at = now
+    attempt.sent_at = 0.0
+    attempt.ended_at = 0.0
+    attempt.answer_id = ""
     attempt.wrong_reference, attempt.supplier, attempt.number = "", "", attempt.number + 1
     return write(run, at)[0]
 
 
 def confirm(run: Run, at: int, now: float) -> None:
-    """Record that the broker has the robot's message. Nobody acknowledges an acknowledgement or an error report."""
+    """Record that the broker has the robot's message. Nobody acknowledges an acknowledgement or an
+    error report."""
     attempt = run.attempts[at]
     attempt.unconfirmed, attempt.sent_at = "", attempt.sent_at or now
     if run.case.steps[at].is_answer:
@@ -321,29 +375,55 @@ def confirm(run: Run, at: int, now: float) -> None:
 
 
 def expire(run: Run, now: float, hub_back_at: float) -> bool:
-    """End the steps whose time is over, and return whether there was one. Time counts from the hub's return."""
-    seconds, timed = f"{run.timeout_seconds:g} s", run.timed
+    """End the steps whose time is over, and return whether there was one. Time counts from the
+    hub's return."""
+    seconds = f"{run.timeout_seconds:g} s"
+    timed = run.timed
     for step, attempt in timed:
-        if attempt.unconfirmed or now - max(attempt.began_at, attempt.sent_at, hub_back_at) < run.timeout_seconds:
+        if (
+            attempt.unconfirmed
+            or now - max(attempt.began_at, attempt.sent_at, hub_back_at) < run.timeout_seconds
+        ):
             continue
         if step.type == "send":
-            attempt.fail(now, f"Aucun {step.model} reçu en {seconds}.", f"No {step.model} came within {seconds}.")
+            attempt.fail(
+                now,
+                f"Aucun {step.model} reçu en {seconds}.",
+                f"No {step.model} came within {seconds}.",
+            )
         elif attempt.wrong_reference:
-            texts = "L'acquittement désigne un autre message.", "The acknowledgement names another message."
-            attempt.fail(now, *texts, "$.reference.distributionID", attempt.message_ids[-1], attempt.wrong_reference)
+            texts = (
+                "L'acquittement désigne un autre message.",
+                "The acknowledgement names another message.",
+            )
+            attempt.fail(
+                now,
+                *texts,
+                "$.reference.distributionID",
+                attempt.message_ids[-1],
+                attempt.wrong_reference,
+            )
         else:
-            attempt.fail(now, f"Aucun acquittement en {seconds}.", f"No acknowledgement within {seconds}.")
+            attempt.fail(
+                now, f"Aucun acquittement en {seconds}.", f"No acknowledgement within {seconds}."
+            )
     return any(attempt.ended_at for _, attempt in timed)
 
 
 def reference_in(content: dict[str, Any]) -> str:
-    """Return the distributionID that an acknowledgement or an error report is about; "" for any other use case."""
-    return next((str(content[root].get(name, "")) for root, name in REFERENCES.values() if root in content), "")
+    """Return the distributionID that an acknowledgement or an error report is about; "" for any
+    other use case."""
+    return next(
+        (str(content[root].get(name, "")) for root, name in REFERENCES.values() if root in content),
+        "",
+    )
 
 
 def step_that_sent(run: Run, distribution_id: str) -> int | None:
     """Return the index of the step whose message has this id, whoever sent it."""
-    return next((at for at, each in enumerate(run.attempts) if distribution_id in each.message_ids), None)
+    return next(
+        (at for at, each in enumerate(run.attempts) if distribution_id in each.message_ids), None
+    )
 
 
 def wants(run: Run, content: dict[str, Any]) -> bool:
@@ -357,11 +437,16 @@ def wants(run: Run, content: dict[str, Any]) -> bool:
     return not case_id or run.ids.get(CASE, case_id) == case_id
 
 
-def take(run: Run, read: Summary, envelope: dict[str, Any], pack: Pack, now: float, supplier: Supplier) -> int | None:
-    """Take a whole message from the editor. Return the index of the `send` step whose message it is, if any."""
-    distribution_id, content = read.distribution_id, use_case_of(envelope)
+def take(
+    run: Run, read: Summary, envelope: dict[str, Any], pack: Pack, now: float, supplier: Supplier
+) -> int | None:
+    """Take a whole message from the editor. Return the index of the `send` step whose message it
+    is, if any."""
+    distribution_id = read.distribution_id
+    content = use_case_of(envelope)
     if (earlier := step_that_sent(run, distribution_id)) is not None:
-        french, english = "Reçu deux fois, compté une fois.", "It came twice, and counts once."
+        french = "Reçu deux fois, compté une fois."
+        english = "It came twice, and counts once."
         run.attempts[earlier].remark(now, french, english, distribution_id)
         return earlier
     at = _corrected_step(run, content) or (run.awaited if wants(run, content) else None)
@@ -369,13 +454,18 @@ def take(run: Run, read: Summary, envelope: dict[str, Any], pack: Pack, now: flo
         _take_answer(run, read, content, now, supplier, is_awaited=at is not None)
         answered = step_that_sent(run, reference_in(content))
         if at is None and answered is not None:
-            _add_contradictions(run.attempts[answered], envelope_faults(envelope, run.started_at, now))
+            _add_contradictions(
+                run.attempts[answered], envelope_faults(envelope, run.started_at, now)
+            )
     elif at is None:
         _take_stray(run, distribution_id, content, now, supplier)
     if at is not None:
         attempt = run.attempts[at]
-        attempt.message_ids, attempt.supplier = [distribution_id], supplier
-        attempt.began_at, attempt.sent_at, attempt.ended_at = attempt.began_at or now, now, now
+        attempt.message_ids = [distribution_id]
+        attempt.supplier = supplier
+        attempt.began_at = attempt.began_at or now
+        attempt.sent_at = now
+        attempt.ended_at = now
         if size_of(content) > MOST_SIZE:
             attempt.fail(now, "Ce message a trop de valeurs.", "This message has too many values.")
         else:
@@ -395,21 +485,29 @@ def take_report(run: Run, error: dict[str, Any], now: float) -> None:
     if error["errorCode"]["statusCode"] == _NOT_FINAL:  # it may arrive, or have arrived
         run.attempts[at].remark(now, f"Le hub signale : {french}", f"The hub reports: {english}")
     else:
-        run.attempts[at].fail(now, f"Le hub ne l'a pas remis : {french}", f"The hub has not delivered it: {english}")
+        run.attempts[at].fail(
+            now, f"Le hub ne l'a pas remis : {french}", f"The hub has not delivered it: {english}"
+        )
 
 
 def _is_receipt(content: dict[str, Any]) -> bool:
     """Return whether a use case is the plain acknowledgement that every message gets."""
     reference = content.get("reference")
-    return reference is not None and not reference.get("refused") and reference.get("step", RECEIVED) == RECEIVED
+    return (
+        reference is not None
+        and not reference.get("refused")
+        and reference.get("step", RECEIVED) == RECEIVED
+    )
 
 
 def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
-    """Return the step that this acknowledgement corrects: its only difference is the `step` of an earlier one.
+    """Return the step that this acknowledgement corrects: its only difference is the `step` of an
+    earlier one.
 
     Software may send INTEGRE before the CONSULTE that the book awaits.
     """
-    about, said = step_that_sent(run, reference_in(content)), content.get("reference", {}).get("step")
+    about = step_that_sent(run, reference_in(content))
+    said = content.get("reference", {}).get("step")
     if about is None or about + 1 == len(run.attempts):
         return None
     found = [each for each in run.attempts[about + 1].values if each.kind is Kind.DIFFERENT]
@@ -418,29 +516,56 @@ def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
 
 
 def _take_answer(
-    run: Run, read: Summary, content: dict[str, Any], now: float, supplier: Supplier, is_awaited: bool
+    run: Run,
+    read: Summary,
+    content: dict[str, Any],
+    now: float,
+    supplier: Supplier,
+    is_awaited: bool,
 ) -> None:
-    answer_id, about = read.distribution_id, reference_in(content)
-    at, current = step_that_sent(run, about), run.attempts[run.at]
-    if at is None or run.case.steps[at].type == "send" or run.attempts[at].answer_id and _is_receipt(content):
-        # A second receipt is right for a second copy, and wrong if it stands for that of the current step.
+    answer_id = read.distribution_id
+    about = reference_in(content)
+    at = step_that_sent(run, about)
+    current = run.attempts[run.at]
+    if (
+        at is None
+        or run.case.steps[at].type == "send"
+        or run.attempts[at].answer_id
+        and _is_receipt(content)
+    ):
+        # A second receipt is right for a second copy, and wrong if it stands for that of the
+        # current step.
         current.wrong_reference = about[:300]
         if at is None and not is_awaited:
-            current.remark(now, f"Une réponse désigne {about:.300}.", f"An answer names {about:.300}.", answer_id)
+            current.remark(
+                now,
+                f"Une réponse désigne {about:.300}.",
+                f"An answer names {about:.300}.",
+                answer_id,
+            )
         return
-    attempt, reference, error = run.attempts[at], content.get("reference", {}), content.get("error")
+    attempt = run.attempts[at]
+    reference = content.get("reference", {})
+    error = content.get("error")
     if run.case.steps[at].is_answer:
         french = "On ne répond ni à un acquittement ni à un rapport d'erreur."
-        return attempt.remark(now, french, "Answer no acknowledgement and no error report.", answer_id)
+        return attempt.remark(
+            now, french, "Answer no acknowledgement and no error report.", answer_id
+        )
     if attempt.ended_at and not attempt.answer_id:
-        attempt.remark(now, "La réponse est arrivée trop tard.", "The answer came too late.", answer_id)
+        attempt.remark(
+            now, "La réponse est arrivée trop tard.", "The answer came too late.", answer_id
+        )
     attempt.supplier = attempt.supplier if attempt.answer_id else supplier
     attempt.answer_id, attempt.ended_at = attempt.answer_id or answer_id, attempt.ended_at or now
     refusal = "Votre logiciel a refusé le message.", "Your software has refused the message."
     if supplier == "page":
         refusal = "Le message a été refusé par la page.", "The page has refused the message."
-    is_error_due = any((step.type, step.root) == ("send", "error") for step in run.case.steps[at + 1 : at + 2])
-    if is_awaited or is_error_due:  # the next step asks for this answer or for a refusal, and judges it
+    is_error_due = any(
+        (step.type, step.root) == ("send", "error") for step in run.case.steps[at + 1 : at + 2]
+    )
+    # The next step asks for this answer or for a refusal, and judges it.
+    if is_awaited or is_error_due:
         return
     if error is not None:
         attempt.fail(now, *refusal, "$.error.errorCause", None, error["errorCause"][:2000])
@@ -449,13 +574,19 @@ def _take_answer(
     elif reference.get("step") == ERROR_STEP:
         attempt.fail(now, *refusal, "$.reference.step", RECEIVED, ERROR_STEP)
     elif read.distribution_kind != "Ack":  # the hub does not count it (docs/protocol.md)
-        texts = "Un acquittement a le distributionKind Ack.", "An acknowledgement has the distributionKind Ack."
+        texts = (
+            "Un acquittement a le distributionKind Ack.",
+            "An acknowledgement has the distributionKind Ack.",
+        )
         attempt.fail(now, *texts, "$.distributionKind", "Ack", read.distribution_kind)
 
 
-def _take_stray(run: Run, distribution_id: str, content: dict[str, Any], now: float, supplier: Supplier) -> None:
+def _take_stray(
+    run: Run, distribution_id: str, content: dict[str, Any], now: float, supplier: Supplier
+) -> None:
     """Take a message that no step asks for. It counts if the software sent it in the run's case."""
-    model, at = USE_CASES.get(next(iter(content), ""), "?"), run.awaited
+    model = USE_CASES.get(next(iter(content), ""), "?")
+    at = run.awaited
     case_id = case_of(content)[:300] if supplier == "software" else ""
     if case_id and case_id == run.ids.get(CASE):
         # The step that had this model is the one whose message the partner now sees replaced.
@@ -468,13 +599,25 @@ def _take_stray(run: Run, distribution_id: str, content: dict[str, Any], now: fl
         if at is None or run.case.steps[at].model == model:
             return
     if at is None:
-        texts = f"Un {model} est arrivé, qui n'était pas attendu.", f"{model} came, and nothing was awaited."
+        texts = (
+            f"Un {model} est arrivé, qui n'était pas attendu.",
+            f"{model} came, and nothing was awaited.",
+        )
     elif (due := run.case.steps[at].model) != model:
-        texts = f"Un {model} est arrivé ; nous attendons un {due}.", f"{model} came; we wait for {due}."
+        texts = (
+            f"Un {model} est arrivé ; nous attendons un {due}.",
+            f"{model} came; we wait for {due}.",
+        )
     else:
-        other, own = case_of(content)[:300], run.ids[CASE]
-        texts = f"Un {model} du dossier {other} est arrivé, pas de {own}.", f"{model} came for {other}, not for {own}."
-    run.attempts[run.at if at is None else at].remark(now, *texts, distribution_id, "" if CASE in run.ids else case_id)
+        other = case_of(content)[:300]
+        own = run.ids[CASE]
+        texts = (
+            f"Un {model} du dossier {other} est arrivé, pas de {own}.",
+            f"{model} came for {other}, not for {own}.",
+        )
+    run.attempts[run.at if at is None else at].remark(
+        now, *texts, distribution_id, "" if CASE in run.ids else case_id
+    )
 
 
 def _count_early_strays(run: Run, attempt: Attempt) -> None:
@@ -491,22 +634,33 @@ def _add_surplus(attempt: Attempt, distribution_id: str, model: str) -> None:
             f"Un {model} de ce dossier est arrivé, qu'aucune étape ne demande.",
             f"No step asks for this {model} of the case.",
         )
-        attempt.values.append(Value(f"+{len(known) + 1}", Kind.SURPLUS, None, distribution_id[:300], why))
+        attempt.values.append(
+            Value(f"+{len(known) + 1}", Kind.SURPLUS, None, distribution_id[:300], why)
+        )
 
 
 def _add_contradictions(attempt: Attempt, found: list[Value]) -> None:
     """Add contradictions to a step. A value that is already wrong is not blamed twice."""
-    blamed = {value.path for value in attempt.values if value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION)}
+    blamed = {
+        value.path for value in attempt.values if value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION)
+    }
     for value in found[:MOST_EXTRAS]:
         if value.path not in blamed:
             blamed.add(value.path)
             attempt.values.append(_shortened(value))
 
 
-def _judge_in_story(run: Run, at: int, content: dict[str, Any], comparison: Comparison, pack: Pack, now: float) -> None:
+def _judge_in_story(
+    run: Run, at: int, content: dict[str, Any], comparison: Comparison, pack: Pack, now: float
+) -> None:
     """Judge a message against the earlier steps, and keep it for the later ones."""
-    attempt, due = run.attempts[at], run.case.steps[at].content
-    earlier = [(step, each) for step, each in zip(run.case.steps[:at], run.attempts, strict=False) if each.content]
+    attempt = run.attempts[at]
+    due = run.case.steps[at].content
+    earlier = [
+        (step, each)
+        for step, each in zip(run.case.steps[:at], run.attempts, strict=False)
+        if each.content
+    ]
     told = [(each.content, step.type == "send") for step, each in earlier]
     story = Story(told, [*(step.content for step, _ in earlier), due], pack, now)
     faults = story_faults(story, content, comparison.extras)
@@ -518,17 +672,24 @@ def _judge_in_story(run: Run, at: int, content: dict[str, Any], comparison: Comp
         "This time precedes one that it follows in the book.",
     )
     for time in too_early([*comparison.times], editors, robots):
-        faults.append(Value(path_of(time.place), Kind.CONTRADICTION, None, comparison.times[time], why))
+        faults.append(
+            Value(path_of(time.place), Kind.CONTRADICTION, None, comparison.times[time], why)
+        )
 
-    # A wrong id also makes a note speak of nobody, and a wrong code disowns its label. One line for each is enough.
+    # A wrong id also makes a note speak of nobody, and a wrong code disowns its label. One line for
+    # each is enough.
     different = [value for value in attempt.values if value.kind is Kind.DIFFERENT]
     labels = {value.path.removesuffix(".code") + ".label" for value in different}
     named = [value.received for value in different]
-    _add_contradictions(attempt, [each for each in faults if each.received not in named and each.path not in labels])
+    _add_contradictions(
+        attempt, [each for each in faults if each.received not in named and each.path not in labels]
+    )
     wrong_values = [fault.received for fault in faults]
     attempt.times = [time for time, text in comparison.times.items() if text not in wrong_values]
     kept = abridged(content)
-    is_small = len(msgspec.json.encode(kept)) <= 2 * len(msgspec.json.encode(due)) + MOST_SURPLUS_BYTES
+    is_small = (
+        len(msgspec.json.encode(kept)) <= 2 * len(msgspec.json.encode(due)) + MOST_SURPLUS_BYTES
+    )
     attempt.content = kept if is_small else {}
 
 
@@ -548,10 +709,18 @@ def _status_due(run: Run, at: int) -> str:
 
 
 def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> Comparison:
-    step, attempt, known, fixed = run.case.steps[at], run.attempts[at], run.ids, _fixed(run, at)
-    if step.is_answer and at and (about := reference_in(content)) in run.attempts[at - 1].message_ids:
+    step = run.case.steps[at]
+    attempt = run.attempts[at]
+    known = run.ids
+    fixed = _fixed(run, at)
+    if (
+        step.is_answer
+        and at
+        and (about := reference_in(content)) in run.attempts[at - 1].message_ids
+    ):
         fixed[REFERENCES[step.root]] = about
-    ids, due = dict(known), step.content
+    ids = dict(known)
+    due = step.content
     if content.get("reference", {}).get("refused") and due["reference"].get("step") != ERROR_STEP:
         due = {"reference": {"refused": False} | due["reference"]}  # a refusal is no harmless extra
     if fixed.get(_OWNER) == run.client:  # the same organisation may own vehicles later
@@ -559,13 +728,21 @@ def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> Compa
     fixed = _new_owner(run, step, content) | fixed
     comparison = Comparison(ids, fixed, _ignored(run, step), run.case.is_strict)
     values = comparison.compare(due, content)
-    attempt.status, status_due = read.status, _status_due(run, at)
+    attempt.status = read.status
+    status_due = _status_due(run, at)
     if status_due:
         kind = Kind.EQUAL if read.status == status_due else Kind.DIFFERENT
         values.insert(0, Value("$.distributionStatus", kind, status_due, read.status))
     if read.distribution_kind not in step.right_kinds:
-        values.insert(0, Value("$.distributionKind", Kind.DIFFERENT, step.distribution_kind, read.distribution_kind))
-    unasked = sorted((value for value in values if value.due is None), key=lambda value: value.kind is Kind.EXTRA)
+        values.insert(
+            0,
+            Value(
+                "$.distributionKind", Kind.DIFFERENT, step.distribution_kind, read.distribution_kind
+            ),
+        )
+    unasked = sorted(
+        (value for value in values if value.due is None), key=lambda value: value.kind is Kind.EXTRA
+    )
     kept = *(value for value in values if value.due is not None), *unasked[:MOST_EXTRAS]
     surplus = [value for value in attempt.values if value.kind is Kind.SURPLUS]
     attempt.values = [*map(_shortened, kept), *surplus]
@@ -574,7 +751,11 @@ def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> Compa
 
 
 def _shortened(value: Value) -> Value:
-    text = value.received if isinstance(value.received, str) else msgspec.json.encode(value.received).decode()
+    text = (
+        value.received
+        if isinstance(value.received, str)
+        else msgspec.json.encode(value.received).decode()
+    )
     if len(text) > (most := len(str(value.due)) + MOST_SURPLUS_CHARACTERS):
         value.received = f"{text[:most]}…"
     value.path = value.path[:MOST_PATH_CHARACTERS]

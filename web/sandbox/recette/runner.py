@@ -1,7 +1,7 @@
 """Plays the runs of all editors through the robot, on the event loop of `hubex ihm`.
 
-Each change of a run is read, made and stored without an `await` between. A message is stored before it is published and
-until it is confirmed, so a run goes on after a restart of anything.
+Each change of a run is read, made and stored without an `await` between. A message is stored before
+it is published and until it is confirmed, so a run goes on after a restart of anything.
 """
 
 import asyncio
@@ -32,24 +32,31 @@ from web.shared.parties import Parties, Party
 
 TICK_SECONDS: Final = 1.0
 IDLE_SECONDS: Final = 3600.0
-"""A run that nobody has changed for so long takes only messages of its own case, until somebody opens it again."""
+"""A run that nobody has changed for so long takes only messages of its own case, until somebody
+opens it again."""
 LATE_SECONDS: Final = 600.0
-"""For so long, a run that has ended takes late answers, second copies and further messages of its case."""
+"""For so long, a run that has ended takes late answers, second copies and further messages of its
+case."""
 
 
 class Runner:
     """`more` is set, and replaced, whenever a run has changed. Methods raise sqlite3.Error."""
 
     def __init__(self, store: Store, parties: Parties, robots: Robots, history: History) -> None:
-        self.store, self._parties, self._robots, self._history = store, parties, robots, history
+        self.store = store
+        self._parties = parties
+        self._robots = robots
+        self._history = history
         self.more = asyncio.Event()
         self.why_away = ""
         """Why no step's time is running; "" while the hub passes messages."""
-        self._started_at, self._heard = time.time(), history.last_change
+        self._started_at = time.time()
+        self._heard = history.last_change
         self._back_at: dict[str, float] = {}
         """By robot: when it was last unable to pass messages."""
         self._maybe_busy = store.open_ids()
-        """The client and the id of each run that may have a message to publish, or a step whose time is running."""
+        """The client and the id of each run that may have a message to publish, or a step whose
+        time is running."""
         robots.script = self._take
 
     async def run(self) -> None:
@@ -59,7 +66,8 @@ class Runner:
             tasks.create_task(self._keep_time())
 
     def start(self, run: Run) -> None:
-        """Begin a new run. It ends the client's earlier one of this case, and any other that goes on by itself."""
+        """Begin a new run. It ends the client's earlier one of this case, and any other that goes
+        on by itself."""
         for other in self.store.open_runs(run.client):
             is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
             if is_same or not other.is_attended and not run.is_attended:
@@ -79,7 +87,8 @@ class Runner:
         self._enqueue(run, at, rules.reopen(run, at, time.time()))
 
     def save(self, run: Run) -> None:
-        """Store a run. One without a person first goes on to the next step that is not judged, or ends."""
+        """Store a run. One without a person first goes on to the next step that is not judged, or
+        ends."""
         while not run.is_attended and not run.is_closed and run.attempts[run.at].ended_at:
             if run.at + 1 == len(run.attempts):
                 run.is_closed = True
@@ -97,14 +106,19 @@ class Runner:
 
     def why_waiting(self, run: Run) -> str:
         """Return why the time of a run's steps is stopped, or ""."""
-        return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or (self.why_away if _has_waited(run) else "")
+        return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or (
+            self.why_away if _has_waited(run) else ""
+        )
 
     def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
         """Return a block in which an unexpected error ends this run, unfinished, and no other."""
 
         def close(why: str) -> None:
             if (stored := self.store.run(run.client, run.id)) is not None:
-                texts = f"Le hub ne peut pas jouer cette étape ({why}).", f"The hub cannot play this step ({why})."
+                texts = (
+                    f"Le hub ne peut pas jouer cette étape ({why}).",
+                    f"The hub cannot play this step ({why}).",
+                )
                 stored.attempts[stored.at].remark(time.time(), *texts)
                 stored.is_closed = True
                 self.save(stored)
@@ -112,8 +126,13 @@ class Runner:
         return surviving(close)
 
     def _busy_runs(self) -> list[Run]:
-        """Return the runs that wait for the broker or the clock. Any other is not read again until it is saved."""
-        runs = [run for key in self._maybe_busy if (run := self.store.run(*key)) is not None and _is_busy(run)]
+        """Return the runs that wait for the broker or the clock. Any other is not read again until
+        it is saved."""
+        runs = [
+            run
+            for key in self._maybe_busy
+            if (run := self.store.run(*key)) is not None and _is_busy(run)
+        ]
         self._maybe_busy = {(run.client, run.id) for run in runs}
         return runs
 
@@ -122,16 +141,24 @@ class Runner:
         self.more = asyncio.Event()
 
     def _enqueue(self, run: Run, at: int, content: dict[str, Any]) -> None:
-        step, attempt, pack = run.case.steps[at], run.attempts[at], self._parties.packs[run.vhost]
-        body = stories.wrap(content, pack, run.partner, run.client, step.distribution_kind, step.status)
+        step = run.case.steps[at]
+        attempt = run.attempts[at]
+        pack = self._parties.packs[run.vhost]
+        body = stories.wrap(
+            content, pack, run.partner, run.client, step.distribution_kind, step.status
+        )
         attempt.unconfirmed = body.decode()
         attempt.message_ids = [*attempt.message_ids[-20:], summary(body).distribution_id]
 
     # ---- what the robot receives -----------------------------------------------------------------
 
-    def _take(self, robot: Party, received: Received, read: Summary, envelope: dict[str, Any]) -> Claim:
-        content, pack = use_case_of(envelope), self._parties.packs[robot.vhost]
-        now, about = time.time(), rules.reference_in(content)
+    def _take(
+        self, robot: Party, received: Received, read: Summary, envelope: dict[str, Any]
+    ) -> Claim:
+        content = use_case_of(envelope)
+        pack = self._parties.packs[robot.vhost]
+        now = time.time()
+        about = rules.reference_in(content)
         if not received.publisher:  # the hub's own report
             for run in self.store.open_since(now - IDLE_SECONDS) if "error" in content else ():
                 if run.partner == robot.client.id and rules.step_that_sent(run, about) is not None:
@@ -141,24 +168,37 @@ class Runner:
             return Claim.NONE
         is_the_pages = self._history.is_sent_by_page(received.publisher, read.distribution_id)
         supplier: rules.Supplier = "page" if is_the_pages else "software"
-        # A second copy, or a late answer, of a case that has just ended must not count for the next one.
-        for run in self.store.closed_with(received.publisher, now - LATE_SECONDS, about or read.distribution_id):
+        # A second copy, or a late answer, of a case that has just ended must not count for the next
+        # one.
+        for run in self.store.closed_with(
+            received.publisher, now - LATE_SECONDS, about or read.distribution_id
+        ):
             if rules.step_that_sent(run, about or read.distribution_id) is not None:
-                if about and not run.is_attended and run.awaited is None:  # it may be a refusal after the receipt
+                # It may be a refusal after the receipt.
+                if about and not run.is_attended and run.awaited is None:
                     rules.take(run, read, envelope, pack, now, supplier)
                     self.save(run)
                 return Claim.ACKNOWLEDGE
-        runs = [run for run in self.store.open_runs(received.publisher) if run.partner == robot.client.id]
+        runs = [
+            run
+            for run in self.store.open_runs(received.publisher)
+            if run.partner == robot.client.id
+        ]
         ended = self.store.ended_in_case(received.publisher, now - LATE_SECONDS, case_of(content))
         ended = [run for run in ended if run.partner == robot.client.id]
-        if not content or (found := _choose(runs, ended, read.distribution_id, content, now)) is None:
+        if (
+            not content
+            or (found := _choose(runs, ended, read.distribution_id, content, now)) is None
+        ):
             return Claim.NONE
         at = None
         with self._closing_on_error(found):
             at = rules.take(found, read, envelope, pack, now, supplier)
             self.save(found)
         following = () if at is None else found.case.steps[at + 1 : at + 2]
-        is_refused_next = any((step.type, step.model) == ("receive", "RS-ERROR") for step in following)
+        is_refused_next = any(
+            (step.type, step.model) == ("receive", "RS-ERROR") for step in following
+        )
         return Claim.SILENCE if is_refused_next else Claim.ACKNOWLEDGE
 
     # ---- what the robot sends --------------------------------------------------------------------
@@ -168,7 +208,9 @@ class Runner:
             more = self.more
             with suppress(sqlite3.Error), surviving():
                 for run in self._busy_runs():
-                    for at in (at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed):
+                    for at in (
+                        at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed
+                    ):
                         # It is sent again, with the same id.
                         with suppress(ClientError, SettingsError), self._closing_on_error(run):
                             await self._publish(run, at)
@@ -177,11 +219,14 @@ class Runner:
                     await more.wait()
 
     async def _publish(self, run: Run, at: int) -> None:
-        body, began_at = run.attempts[at].unconfirmed, time.time()
+        body = run.attempts[at].unconfirmed
+        began_at = time.time()
         if (robot := await self._parties.named(f"{run.partner}@{run.vhost}")) is None:
             return
         await self._robots.send(robot, body.encode(), run.case.steps[at].copies)
-        if (stored := self.store.run(run.client, run.id)) is not None and stored.attempts[at].unconfirmed == body:
+        if (stored := self.store.run(run.client, run.id)) is not None and stored.attempts[
+            at
+        ].unconfirmed == body:
             rules.confirm(stored, at, began_at)
             async with resting():  # saving may write the next message, and so on for the whole case
                 self.save(stored)
@@ -209,16 +254,23 @@ class Runner:
                 self._back_at[old.partner] = time.time()
             elif (run := self.store.run(old.client, old.id)) is not None and not run.is_closed:
                 with self._closing_on_error(run):
-                    if rules.expire(run, asked_at, self._back_at.get(run.partner, self._started_at)):
+                    if rules.expire(
+                        run, asked_at, self._back_at.get(run.partner, self._started_at)
+                    ):
                         self.save(run)
 
     def _note_refusals(self) -> None:
-        """Show the editor's messages that the hub has refused, with their cause. The robot never sees them."""
+        """Show the editor's messages that the hub has refused, with their cause. The robot never
+        sees them."""
         if self._heard == self._history.last_change:
             return
         runs = self.store.open_since(time.time() - IDLE_SECONDS)
-        heard, self._heard = self._heard, self._history.last_change
-        refusals = {party: [*self._refusals(heard, *party)] for party in {(run.vhost, run.client) for run in runs}}
+        heard = self._heard
+        self._heard = self._history.last_change
+        refusals = {
+            party: [*self._refusals(heard, *party)]
+            for party in {(run.vhost, run.client) for run in runs}
+        }
         for run in runs:
             attempt = run.attempts[run.at if run.awaited is None else run.awaited]
             before = attempt.remarks
@@ -230,11 +282,15 @@ class Runner:
 
     def _refusals(self, heard: int, vhost: str, client: str) -> Iterator[rules.Remark]:
         changed = self._history.changed_since(heard, vhost, client)
-        refused = [each for each in changed if each.publisher == client and each.state == State.REFUSED]
+        refused = [
+            each for each in changed if each.publisher == client and each.state == State.REFUSED
+        ]
         for message in refused[-rules.MOST_REMARKS :]:
             if status := self._history.status(message, client):
                 french, _, english = (
-                    (describe(status).cause or message.reason).replace(MESSAGE_PATH, "$").partition(" / ")
+                    (describe(status).cause or message.reason)
+                    .replace(MESSAGE_PATH, "$")
+                    .partition(" / ")
                 )
                 texts = f"Refusé par le hub : {french}", f"Refused by the hub: {english or french}"
                 yield rules.Remark(message.at, texts, message.id)
@@ -245,7 +301,9 @@ def _is_live(run: Run, now: float) -> bool:
 
 
 def _is_busy(run: Run) -> bool:
-    return _is_live(run, time.time()) and (bool(run.timed) or any(attempt.unconfirmed for attempt in run.attempts))
+    return _is_live(run, time.time()) and (
+        bool(run.timed) or any(attempt.unconfirmed for attempt in run.attempts)
+    )
 
 
 def _has_waited(run: Run) -> bool:
@@ -253,13 +311,16 @@ def _has_waited(run: Run) -> bool:
     return any(time.time() - attempt.began_at > TICK_SECONDS for _, attempt in run.timed)
 
 
-def _choose(runs: list[Run], ended: list[Run], distribution_id: str, content: dict[str, Any], now: float) -> Run | None:
+def _choose(
+    runs: list[Run], ended: list[Run], distribution_id: str, content: dict[str, Any], now: float
+) -> Run | None:
     """Return the run that an editor's message belongs to.
 
-    `runs` are the open ones, the one that changed last first. `ended` are those of the message's case that
-    have just ended.
+    `runs` are the open ones, the one that changed last first. `ended` are those of the message's
+    case that have just ended.
     """
-    ids, case_id = {distribution_id, rules.reference_in(content)} - {""}, case_of(content)
+    ids = {distribution_id, rules.reference_in(content)} - {""}
+    case_id = case_of(content)
     live = [run for run in runs if _is_live(run, now)]
     of_case = [run for run in runs if case_id and run.ids.get(CASE) == case_id]
     choices = (

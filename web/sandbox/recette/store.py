@@ -1,4 +1,5 @@
-"""Runs, imported books and issued reports, in an SQLite file of their own. For one thread; a command may use it too."""
+"""Runs, imported books and issued reports, in an SQLite file of their own. For one thread; a
+command may use it too."""
 
 import time
 from pathlib import Path
@@ -15,10 +16,13 @@ from web.sandbox.recette.values import CASE
 from web.shared.database import RECETTE_STEPS, open_database
 
 EVERYBODY: Final = ""
-CLIENT_MAX_BYTES, CLIENT_MAX_RUNS = 50_000_000, 5000
+CLIENT_MAX_BYTES = 50_000_000
+CLIENT_MAX_RUNS = 5000
 """Above this, a client's oldest runs go. Our book takes about 0.4 MB each time."""
-OPEN_MAX_BYTES, OPEN_MAX_RUNS = 3_000_000, 100
-"""Of one client's open runs, which are read for each of its messages. Beyond that, the oldest are closed."""
+OPEN_MAX_BYTES = 3_000_000
+OPEN_MAX_RUNS = 100
+"""Of one client's open runs, which are read for each of its messages. Beyond that, the oldest are
+closed."""
 CLIENT_MAX_BOOKS: Final = 5
 CLIENT_MAX_REPORTS: Final = 1000
 
@@ -43,8 +47,11 @@ class Store:
     """Methods raise sqlite3.Error."""
 
     def __init__(self, ihm_file: Path) -> None:
-        """Open the file beside `ihm.file`, whose size limit is for messages. Raises SettingsError."""
-        self._database = open_database(ihm_file.with_name(f"{ihm_file.stem}-recette.sqlite"), RECETTE_STEPS)
+        """Open the file beside `ihm.file`, whose size limit is for messages. Raises
+        SettingsError."""
+        self._database = open_database(
+            ihm_file.with_name(f"{ihm_file.stem}-recette.sqlite"), RECETTE_STEPS
+        )
 
     def close(self) -> None:
         self._database.close()
@@ -52,8 +59,14 @@ class Store:
     def add_book(self, book: Book, client: str = EVERYBODY) -> None:
         """Offer a book to one client or to all. It replaces an older one of the same name."""
         with transaction(self._database) as database:
-            old = [each.edition for each in self._books_of(client) if each.edition.key != book.edition.key]
-            kept = [each for each in old if each.name != book.edition.name][: CLIENT_MAX_BOOKS - 1 if client else None]
+            old = [
+                each.edition
+                for each in self._books_of(client)
+                if each.edition.key != book.edition.key
+            ]
+            kept = [each for each in old if each.name != book.edition.name][
+                : CLIENT_MAX_BOOKS - 1 if client else None
+            ]
             gone = [(client, each.key) for each in old if each not in kept]
             database.executemany("DELETE FROM recette_book WHERE client = ? AND key = ?", gone)
             row = book.edition.key, client, time.time(), msgspec.json.encode(book)
@@ -64,20 +77,34 @@ class Store:
         return [*self._books_of(EVERYBODY), *self._books_of(client)]
 
     def _books_of(self, client: str) -> list[Shelved]:
-        rows = self._database.execute("SELECT book FROM recette_book WHERE client = ? ORDER BY at DESC", (client,))
+        rows = self._database.execute(
+            "SELECT book FROM recette_book WHERE client = ? ORDER BY at DESC", (client,)
+        )
         return [shelved(book, "operator" if client == EVERYBODY else "guest") for (book,) in rows]
 
     def save(self, run: Run) -> None:
         """Store a run, and close those of its client for which there is no more room."""
         self._write(run)
-        for old in self._runs(_SURPLUS.format("NOT is_closed"), run.client, OPEN_MAX_BYTES, OPEN_MAX_RUNS):
+        for old in self._runs(
+            _SURPLUS.format("NOT is_closed"), run.client, OPEN_MAX_BYTES, OPEN_MAX_RUNS
+        ):
             old.is_closed, old.changed_at = True, old.changed_at + 0.001
             self._write(old)
 
     def _write(self, run: Run) -> None:
-        facts = run.id, run.client, run.edition.key, run.number, run.pack, verdict_of(run), run.is_attended
+        facts = (
+            run.id,
+            run.client,
+            run.edition.key,
+            run.number,
+            run.pack,
+            verdict_of(run),
+            run.is_attended,
+        )
         row = *facts, run.is_closed, run.started_at, run.changed_at, msgspec.json.encode(run)
-        self._database.execute("INSERT OR REPLACE INTO recette_run VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row)
+        self._database.execute(
+            "INSERT OR REPLACE INTO recette_run VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", row
+        )
 
     def trim(self, client: str) -> None:
         query = f"DELETE FROM recette_run WHERE {_SURPLUS.format('TRUE')}"  # noqa: S608
@@ -86,12 +113,19 @@ class Store:
     def forget(self, before: dict[str, float]) -> None:
         """Drop the runs, books and reports of these clients, each before its epoch seconds."""
         with transaction(self._database) as database:
-            database.executemany("DELETE FROM recette_run WHERE client = ? AND started_at < ?", before.items())
-            database.executemany("DELETE FROM recette_book WHERE client = ? AND at < ?", before.items())
-            database.executemany("DELETE FROM recette_report WHERE client = ? AND at < ?", before.items())
+            database.executemany(
+                "DELETE FROM recette_run WHERE client = ? AND started_at < ?", before.items()
+            )
+            database.executemany(
+                "DELETE FROM recette_book WHERE client = ? AND at < ?", before.items()
+            )
+            database.executemany(
+                "DELETE FROM recette_report WHERE client = ? AND at < ?", before.items()
+            )
 
     def issue(self, report: Confirmation) -> Confirmation:
-        """Keep the facts of a report, and return them as they were first issued. The client's oldest ones go."""
+        """Keep the facts of a report, and return them as they were first issued. The client's
+        oldest ones go."""
         if (known := self.confirmation(report.id)) is not None:
             return known
         with transaction(self._database) as database:
@@ -99,17 +133,21 @@ class Store:
             database.execute("INSERT OR IGNORE INTO recette_report VALUES (?, ?, ?, ?)", row)
             database.execute(
                 "DELETE FROM recette_report WHERE id IN"
-                " (SELECT id FROM recette_report WHERE client = ? ORDER BY at DESC LIMIT -1 OFFSET ?)",
+                " (SELECT id FROM recette_report WHERE client = ? ORDER BY at DESC "
+                "LIMIT -1 OFFSET ?)",
                 (report.client, CLIENT_MAX_REPORTS),
             )
         return report
 
     def confirmation(self, report_id: str) -> Confirmation | None:
-        row = self._database.execute("SELECT report FROM recette_report WHERE id = ?", (report_id,)).fetchone()
+        row = self._database.execute(
+            "SELECT report FROM recette_report WHERE id = ?", (report_id,)
+        ).fetchone()
         return None if row is None else msgspec.json.decode(row[0], type=Confirmation)
 
     def verdicts_now(self, report: Confirmation) -> dict[str, Verdict]:
-        """Return the present verdict of each run of a report that is still kept, by the run's id."""
+        """Return the present verdict of each run of a report that is still kept, by the run's
+        id."""
         query = "SELECT verdict FROM recette_run WHERE id = ?"
         return {
             case.run_id: Verdict(verdict)
@@ -125,14 +163,18 @@ class Store:
         return self._runs("NOT is_closed AND client = ? ORDER BY changed_at DESC", client)
 
     def last_change(self, client: str, identifier: str) -> tuple[str, float]:
-        """Return a run's id and `changed_at` without reading it, or ("", 0). "current" is the first of `open_runs`."""
+        """Return a run's id and `changed_at` without reading it, or ("", 0). "current" is the first
+        of `open_runs`."""
         which = "NOT is_closed" if identifier == "current" else "id = :id"
         query = f"SELECT id, max(changed_at) FROM recette_run WHERE client = :client AND {which}"  # noqa: S608
-        found, changed_at = self._database.execute(query, {"client": client, "id": identifier}).fetchone()
+        found, changed_at = self._database.execute(
+            query, {"client": client, "id": identifier}
+        ).fetchone()
         return found or "", changed_at or 0.0
 
     def open_since(self, moment: float) -> list[Run]:
-        """Return the open runs of all clients that have changed since then, or that go on by themselves."""
+        """Return the open runs of all clients that have changed since then, or that go on by
+        themselves."""
         return self._runs("NOT is_closed AND (changed_at > ? OR NOT is_attended)", moment)
 
     def open_ids(self) -> set[tuple[str, str]]:
@@ -140,19 +182,29 @@ class Store:
         return set(self._database.execute("SELECT client, id FROM recette_run WHERE NOT is_closed"))
 
     def closed_with(self, client: str, since: float, distribution_id: str) -> list[Run]:
-        """Return a client's first closed runs that have changed since then, and mention this id somewhere."""
-        where = "client = ? AND is_closed AND changed_at > ? AND instr(run, ?) ORDER BY started_at LIMIT 3"
+        """Return a client's first closed runs that have changed since then, and mention this id
+        somewhere."""
+        where = (
+            "client = ? AND is_closed AND changed_at > ? AND instr(run, "
+            "?) ORDER BY started_at LIMIT 3"
+        )
         return self._runs(where, client, since, msgspec.json.encode(distribution_id))
 
     def ended_in_case(self, client: str, since: float, case_id: str) -> list[Run]:
-        """Return the client's newest run in a case, if it went to its end without a person since then."""
+        """Return the client's newest run in a case, if it went to its end without a person since
+        then."""
         if not case_id:
             return []
-        where = "client = ? AND is_closed AND changed_at > ? AND instr(run, ?) ORDER BY started_at DESC LIMIT 1"
+        where = (
+            "client = ? AND is_closed AND changed_at > ? AND instr(run, "
+            "?) ORDER BY started_at DESC LIMIT 1"
+        )
         return [
             run
             for run in self._runs(where, client, since, msgspec.json.encode(case_id))
-            if run.ids.get(CASE) == case_id and not run.is_attended and all(each.ended_at for each in run.attempts)
+            if run.ids.get(CASE) == case_id
+            and not run.is_attended
+            and all(each.ended_at for each in run.attempts)
         ]
 
     def latest(self, client: str, most: int) -> list[Run]:
@@ -164,6 +216,9 @@ class Store:
 
     def last_runs(self, client: str) -> dict[tuple[str, int], LastRun]:
         """Return the client's newest run of each case, by the book's key and the case's index."""
-        query = "SELECT book, number, id, verdict, started_at, pack, is_attended FROM recette_run WHERE client = ?"
+        query = (
+            "SELECT book, number, id, verdict, started_at, pack, "
+            "is_attended FROM recette_run WHERE client = ?"
+        )
         rows = self._database.execute(f"{query} ORDER BY started_at", (client,))
         return {(book, number): LastRun(*rest) for book, number, *rest in rows}

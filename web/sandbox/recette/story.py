@@ -1,7 +1,8 @@
 """Judges a message of the editor by what the partner believes after it. Pure.
 
-The comparison with a step's file sees one message. Here the message is read after the earlier ones of its run: it must
-contradict neither itself nor them (docs/reference/acceptance-book.md#the-story).
+The comparison with a step's file sees one message. Here the message is read after the earlier ones
+of its run: it must contradict neither itself nor them
+(docs/reference/acceptance-book.md#the-story).
 """
 
 import re
@@ -16,7 +17,16 @@ from web.sandbox.case import Case, Contradiction, Position, fold_case
 from web.sandbox.case.checks import CLOCK_TOLERANCE_SECONDS
 from web.sandbox.case.fields import Field
 from web.sandbox.recette.texts import as_seen
-from web.sandbox.recette.values import FieldPath, Kind, Value, changed, family_of, leaves, moment_of, path_of
+from web.sandbox.recette.values import (
+    FieldPath,
+    Kind,
+    Value,
+    changed,
+    family_of,
+    leaves,
+    moment_of,
+    path_of,
+)
 
 Content = dict[str, Any]
 """A use case under its root."""
@@ -44,7 +54,8 @@ _STATUS_ROOTS: Final = ("resourcesInfo", "resourcesInfoCisu", "resourcesStatus")
 
 
 class Story(Struct, frozen=True):
-    """The earlier steps of a run. `told` has each use case that was sent, and whether the editor sent it.
+    """The earlier steps of a run. `told` has each use case that was sent, and whether the editor
+    sent it.
 
     `in_book` has the book's files of the same steps, and last that of the step that is judged.
     """
@@ -55,35 +66,54 @@ class Story(Struct, frozen=True):
     now_seconds: float
 
     def believed_after(self, content: Content) -> Case:
-        # The robot's statuses may be dated a little ahead, so `times` compares those with a tolerance.
-        earlier = [each for each, is_editors in self.told if is_editors or next(iter(each)) not in _STATUS_ROOTS]
-        return fold_case([*earlier, {"distributionID": _THIS_MESSAGE} | content], self.now_seconds, [self.pack])
+        # The robot's statuses may be dated a little ahead, so `times` compares those with a
+        # tolerance.
+        earlier = [
+            each
+            for each, is_editors in self.told
+            if is_editors or next(iter(each)) not in _STATUS_ROOTS
+        ]
+        return fold_case(
+            [*earlier, {"distributionID": _THIS_MESSAGE} | content], self.now_seconds, [self.pack]
+        )
 
 
 def abridged(content: Content) -> Content:
     """Return a use case as a run keeps it for its story: without the ends of long texts."""
-    texts = {place: value[:_KEPT_CHARACTERS] for place, value in leaves(content) if isinstance(value, str)}
+    texts = {
+        place: value[:_KEPT_CHARACTERS]
+        for place, value in leaves(content)
+        if isinstance(value, str)
+    }
     shorter: Content = changed(content, texts)
     return shorter
 
 
-def envelope_faults(envelope: dict[str, Any], run_started_at: float, now_seconds: float) -> list[Value]:
-    """Return a difference for each contradiction in an envelope, with its header, or with the run."""
-    found = fold_case([envelope], now_seconds, packs=()).contradictions  # without a pack, no use case is read
+def envelope_faults(
+    envelope: dict[str, Any], run_started_at: float, now_seconds: float
+) -> list[Value]:
+    """Return a difference for each contradiction in an envelope, with its header, or with the
+    run."""
+    # Without a pack, no use case is read.
+    found = fold_case([envelope], now_seconds, packs=()).contradictions
     faults = _differences(found, envelope)
 
     sent = Field(envelope).get("dateTimeSent")
     sent_seconds = sent.seconds()
     if sent_seconds is not None and sent_seconds < run_started_at - CLOCK_TOLERANCE_SECONDS:
         why = (
-            "Ce message est daté d'avant le début du cas : vérifiez l'horloge et le fuseau horaire.",
+            "Ce message est daté d'avant le début du cas : "
+            "vérifiez l'horloge et le fuseau horaire.",
             "This message is dated before the case began: check the clock and the time zone.",
         )
         faults.append(Value(sent.path, Kind.CONTRADICTION, received=sent.value, why=why))
 
     # A step is compared with the first use case alone, but the partner may read them all.
     for block in Field(envelope).each("content")[1:]:
-        why = "Aucune étape ne demande ce contenu de plus.", "No step asks for this further content."
+        why = (
+            "Aucune étape ne demande ce contenu de plus.",
+            "No step asks for this further content.",
+        )
         for root in use_case_of({"content": [block.value]}):
             faults.append(Value(block.path, Kind.CONTRADICTION, received=root, why=why))
     return faults
@@ -96,7 +126,10 @@ def story_faults(story: Story, content: Content, extras: Sequence[FieldPath]) ->
     """
     content = abridged(content)
     believed = story.believed_after(content)
-    faults = [*_new_contradictions(story, content, believed), *_contradicting_extras(story, content, extras)]
+    faults = [
+        *_new_contradictions(story, content, believed),
+        *_contradicting_extras(story, content, extras),
+    ]
     if extras:
         asked_for = story.believed_after(_without(content, set(extras)))
         faults += _changes_of_state(next(iter(content)), asked_for, believed)
@@ -130,15 +163,27 @@ def _as_sentence(text: str) -> str:
 
 def _value_at(path: str, value: Any) -> Any:
     for name, index in re.findall(r"\.(\w+)|\[(\d+)\]", path):
-        value = value[int(index)] if isinstance(value, list) else value.get(name) if isinstance(value, dict) else None
+        value = (
+            value[int(index)]
+            if isinstance(value, list)
+            else value.get(name)
+            if isinstance(value, dict)
+            else None
+        )
     return value
 
 
 def _new_contradictions(story: Story, content: Content, believed: Case) -> list[Value]:
     """Return the contradictions of this message, except those that the book's own file has."""
     *earlier, due = story.in_book
-    by_the_book = fold_case([*earlier, {"distributionID": _THIS_MESSAGE} | due], float("inf"), [story.pack])
-    excused = {_without_indices(each) for each in by_the_book.contradictions if each.message_id == _THIS_MESSAGE}
+    by_the_book = fold_case(
+        [*earlier, {"distributionID": _THIS_MESSAGE} | due], float("inf"), [story.pack]
+    )
+    excused = {
+        _without_indices(each)
+        for each in by_the_book.contradictions
+        if each.message_id == _THIS_MESSAGE
+    }
     times_of_the_book = [value for place, value in leaves(due) if moment_of(place, value)]
     found = [
         each
@@ -152,7 +197,9 @@ def _without_indices(contradiction: Contradiction) -> tuple[str, str]:
     return contradiction.rule, re.sub(r"\[\d+\]", "", contradiction.path)
 
 
-def _contradicting_extras(story: Story, content: Content, extras: Sequence[FieldPath]) -> Iterator[Value]:
+def _contradicting_extras(
+    story: Story, content: Content, extras: Sequence[FieldPath]
+) -> Iterator[Value]:
     said: dict[FieldPath, list[Any]] = {}
     for earlier, _ in story.told:
         # One message may give a fact several values: a published file gives one id to two notes.
@@ -176,9 +223,11 @@ def _plain(value: Any) -> Any:
 
 
 def _facts(content: Content) -> Iterator[tuple[FieldPath, FieldPath, Any]]:
-    """Yield the name, the place and the value of each lasting fact. The name is the same in every message.
+    """Yield the name, the place and the value of each lasting fact. The name is the same in every
+    message.
 
-    In a name, an element of a list is known by its id. Elements without one are additions, and replace nothing.
+    In a name, an element of a list is known by its id. Elements without one are additions, and
+    replace nothing.
     """
     ((root, body),) = content.items()
     if root not in _SUBJECTS:
@@ -192,7 +241,9 @@ def _facts(content: Content) -> Iterator[tuple[FieldPath, FieldPath, Any]]:
             names = value.keys() - _EXPECTED_TO_CHANGE - ({"label"} if "code" in value else set())
             if "medicalNote" in place:  # another text under a note's id replaces that note
                 names |= value.keys() & {"freetext"}
-            waiting += [((*fact, name), (*place, name), value[name]) for name in sorted(names, reverse=True)]
+            waiting += [
+                ((*fact, name), (*place, name), value[name]) for name in sorted(names, reverse=True)
+            ]
         elif isinstance(value, list):
             for at, element in enumerate(value):
                 ids = [element.get(name) for name in _IDS_OF_ELEMENTS.get(str(place[-1]), ())]
@@ -206,7 +257,8 @@ def _are_apart(one: Position, other: Position) -> bool:
 
 
 def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Value]:
-    """Yield what the extra fields change in the state of the case, although no earlier message names that field."""
+    """Yield what the extra fields change in the state of the case, although no earlier message
+    names that field."""
 
     def change(field: str, due: Any, received: Any, french: str, english: str) -> Value:
         why = (
@@ -217,14 +269,25 @@ def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Va
 
     if believed.is_closed and not asked_for.is_closed:
         status = asked_for.status or None
-        yield change("qualification.details.status", status, believed.status, "clôt le dossier", "closes the case")
+        yield change(
+            "qualification.details.status",
+            status,
+            believed.status,
+            "clôt le dossier",
+            "closes the case",
+        )
     if 0 < len(asked_for.victims) < len(believed.victims):
         counts = len(asked_for.victims), len(believed.victims)
-        yield change("patient", *counts, "ajoute un patient au dossier", "adds a patient to the case")
-    due_position, position = asked_for.place.position, believed.place.position
+        yield change(
+            "patient", *counts, "ajoute un patient au dossier", "adds a patient to the case"
+        )
+    due_position = asked_for.place.position
+    position = believed.place.position
     if due_position and position and _are_apart(due_position, position):
         due_text, text = (f"{each.lat}, {each.lon}" for each in (due_position, position))
-        yield change("location.geometry.point.coord", due_text, text, "déplace le dossier", "moves the case")
+        yield change(
+            "location.geometry.point.coord", due_text, text, "déplace le dossier", "moves the case"
+        )
     cancelled = {request.id for request in asked_for.requests if request.is_cancelled}
     if any(request.is_cancelled and request.id not in cancelled for request in believed.requests):
         yield change("status", None, "ANNULEE", "annule la demande", "cancels the request")
@@ -233,5 +296,9 @@ def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Va
         due = statuses.get(vehicle.id) or None
         if vehicle.status != (due or "") and (due or vehicle.status == "ANNULE"):
             yield change(
-                "resource", due, vehicle.status, "change le statut d'un véhicule", "changes a vehicle's status"
+                "resource",
+                due,
+                vehicle.status,
+                "change le statut d'un véhicule",
+                "changes a vehicle's status",
             )

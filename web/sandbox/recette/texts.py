@@ -1,4 +1,5 @@
-"""Compares texts as a person sees them, by character (docs/reference/acceptance-book.md#what-is-compared). Pure."""
+"""Compares texts as a person sees them, by character
+(docs/reference/acceptance-book.md#what-is-compared). Pure."""
 
 import unicodedata
 from difflib import SequenceMatcher
@@ -11,31 +12,41 @@ _LOOKALIKES: Final = {
     **dict.fromkeys(map(ord, "’‘‛ʼʹ′´`＇"), "'"),
     **dict.fromkeys((0xAD, *range(0x200B, 0x2010), 0x2060, 0xFEFF), ""),
     **dict.fromkeys((0x2010, 0x2011), "-"),
-    **{ord(sign): unicodedata.normalize("NFKD", sign) for sign in "…µﬀﬁﬂﬃﬄ"},  # not all of NFKD: 10² is not 102
+    # Not all of NFKD: 10² is not 102.
+    **{ord(sign): unicodedata.normalize("NFKD", sign) for sign in "…µﬀﬁﬂﬃﬄ"},
 }
 _NORMALISED_CHARACTERS: Final = 64
 _MATCHED_CHARACTERS: Final = 300
-"""Normalising a run of accents, and matching two texts, take at least the square of their length."""
+"""Normalising a run of accents, and matching two texts, take at least the square of their
+length."""
 _SHOWN_CHARACTERS: Final = 200
 
 
 def as_seen(text: str, is_strict: bool = False) -> str:
-    """Return a text without what nobody can see. Even a strict one loses its CR: a form in a browser writes CR LF."""
+    """Return a text without what nobody can see. Even a strict one loses its CR: a form in a
+    browser writes CR LF."""
     if is_strict:
         return text.replace("\r\n", "\n")
     if not text.isascii():
         starts = range(0, len(text), _NORMALISED_CHARACTERS)
-        text = "".join(unicodedata.normalize("NFD", text[at : at + _NORMALISED_CHARACTERS]) for at in starts)
-    return "\n".join(" ".join(line.split()) for line in text.translate(_LOOKALIKES).strip().splitlines())
+        text = "".join(
+            unicodedata.normalize("NFD", text[at : at + _NORMALISED_CHARACTERS]) for at in starts
+        )
+    return "\n".join(
+        " ".join(line.split()) for line in text.translate(_LOOKALIKES).strip().splitlines()
+    )
 
 
 def _common_start(left: str, right: str) -> str:
-    differing = (at for at, (one, other) in enumerate(zip(left, right, strict=False)) if one != other)
+    differing = (
+        at for at, (one, other) in enumerate(zip(left, right, strict=False)) if one != other
+    )
     return left[: next(differing, len(right))]
 
 
 def difference(due: str, received: str) -> tuple[Pieces, Pieces]:
-    """Return both texts in pieces. Where they have little in common, all between their equal ends is one piece."""
+    """Return both texts in pieces. Where they have little in common, all between their equal ends
+    is one piece."""
     head = _common_start(due, received)
     tail = _common_start(due[len(head) :][::-1], received[len(head) :][::-1])[::-1]
     left, right = (text[len(head) : len(text) - len(tail)] for text in (due, received))
@@ -45,7 +56,9 @@ def difference(due: str, received: str) -> tuple[Pieces, Pieces]:
         if matcher.ratio() > 0.6:
             middle = [(left[a:b], right[c:d]) for _, a, b, c, d in matcher.get_opcodes()]
     pairs = (head, head), *middle, (tail, tail)
-    return [_piece(one, other) for one, other in pairs if one], [_piece(other, one) for one, other in pairs if other]
+    return [_piece(one, other) for one, other in pairs if one], [
+        _piece(other, one) for one, other in pairs if other
+    ]
 
 
 def _piece(text: str, other: str) -> tuple[str, bool]:
@@ -60,4 +73,6 @@ def _piece(text: str, other: str) -> tuple[str, bool]:
 def _visible(sign: str) -> str:
     if sign == "\n":
         return "↵"
-    return sign if sign.isprintable() and not unicodedata.combining(sign) else f"<U+{ord(sign):04X}>"
+    return (
+        sign if sign.isprintable() and not unicodedata.combining(sign) else f"<U+{ord(sign):04X}>"
+    )

@@ -1,7 +1,7 @@
 """Checks that the editor's times keep the order that they have in the book. Pure.
 
-Software dates its messages with the real time, so only the order counts. The rules and their reasons are in
-docs/reference/acceptance-book.md#the-story.
+Software dates its messages with the real time, so only the order counts. The rules and their
+reasons are in docs/reference/acceptance-book.md#the-story.
 """
 
 from collections.abc import Sequence
@@ -12,7 +12,13 @@ from msgspec import Struct
 
 from validators import is_date_time, parse_date_time
 from web.sandbox.case.checks import CLOCK_TOLERANCE_SECONDS
-from web.sandbox.recette.values import MAY_LIE_AHEAD, ONE_STORY_SECONDS, FieldPath, leaves, moment_of
+from web.sandbox.recette.values import (
+    MAY_LIE_AHEAD,
+    ONE_STORY_SECONDS,
+    FieldPath,
+    leaves,
+    moment_of,
+)
 
 ROUNDING_SECONDS: Final = 60
 """Software may give one field to the minute and another to the second."""
@@ -21,7 +27,8 @@ TYPING_SECONDS: Final = 1800
 
 
 class Time(Struct, frozen=True, array_like=True):
-    """A time of a step: its place in the book's file, and its epoch seconds in the book and in the run."""
+    """A time of a step: its place in the book's file, and its epoch seconds in the book and in the
+    run."""
 
     place: FieldPath
     in_book: float
@@ -36,51 +43,71 @@ class Time(Struct, frozen=True, array_like=True):
 def time_of(place: FieldPath, in_book: Any, in_run: Any) -> Time | None:
     """Return the time at a place, or None unless both values date something that has happened."""
     moment = moment_of(place, in_book)
-    if moment is None or place[-1] in MAY_LIE_AHEAD or not isinstance(in_run, str) or not is_date_time(in_run):
+    if (
+        moment is None
+        or place[-1] in MAY_LIE_AHEAD
+        or not isinstance(in_run, str)
+        or not is_date_time(in_run)
+    ):
         return None
     return Time(place, moment.timestamp(), parse_date_time(in_run))
 
 
 def times_written(in_book: dict[str, Any], written: dict[str, Any]) -> list[Time]:
-    """Return the times of a use case that was written from the book's file, and so has the same places."""
+    """Return the times of a use case that was written from the book's file, and so has the same
+    places."""
     in_run = dict(leaves(written))
-    return [time for place, value in leaves(in_book) if (time := time_of(place, value, in_run[place]))]
+    return [
+        time for place, value in leaves(in_book) if (time := time_of(place, value, in_run[place]))
+    ]
 
 
 def too_early(times: Sequence[Time], editors: Sequence[Time], robots: Sequence[Time]) -> list[Time]:
     """Return those of a message's times that lie before a time that they follow in the book.
 
-    `editors` and `robots` are the times of each side's earlier steps. A time that is the book's own is always right.
+    `editors` and `robots` are the times of each side's earlier steps. A time that is the book's own
+    is always right.
     """
     early = {*_before_earlier_steps(times, editors, robots), *_before_their_own_message(times)}
     return [time for time in times if time in early and time.in_run != time.in_book]
 
 
-def _before_earlier_steps(times: Sequence[Time], editors: Sequence[Time], robots: Sequence[Time]) -> list[Time]:
+def _before_earlier_steps(
+    times: Sequence[Time], editors: Sequence[Time], robots: Sequence[Time]
+) -> list[Time]:
     if not times:
         return []
     # Some published files have a date with a wrong month, which says nothing about the order.
     horizon = max(time.in_book for time in times) + ONE_STORY_SECONDS
-    editors, robots = ([time for time in side if time.in_book < horizon] for side in (editors, robots))
+    editors, robots = (
+        [time for time in side if time.in_book < horizon] for side in (editors, robots)
+    )
     story_so_far = max((time.in_book for time in (*editors, *robots)), default=0.0)
     repeated = {(time.field, time.in_run) for time in editors}
     after_robot = _latest(robots) - CLOCK_TOLERANCE_SECONDS
     after_editor = _latest(editors) - ROUNDING_SECONDS
-    latest_by_field = {time.field: time.in_run for time in sorted(editors, key=lambda time: time.in_run)}
+    latest_by_field = {
+        time.field: time.in_run for time in sorted(editors, key=lambda time: time.in_run)
+    }
 
     def is_early(time: Time) -> bool:
         # A message may recall what happened before the previous step, and repeat what it has said.
         if time.in_book < story_so_far or (time.field, time.in_run) in repeated:
             return False
         if time.in_book == story_so_far:
-            return time.in_run < after_robot and any(each.in_book == story_so_far for each in robots)
-        return time.in_run < max(after_robot, after_editor, latest_by_field.get(time.field, after_editor))
+            return time.in_run < after_robot and any(
+                each.in_book == story_so_far for each in robots
+            )
+        return time.in_run < max(
+            after_robot, after_editor, latest_by_field.get(time.field, after_editor)
+        )
 
     return [time for time in times if is_early(time)]
 
 
 def _before_their_own_message(times: Sequence[Time]) -> list[Time]:
-    early, latest = [], float("-inf")
+    early = []
+    latest = float("-inf")
     for time in sorted(times, key=lambda time: (time.in_book, time.in_run)):
         if time.in_run < latest - TYPING_SECONDS:
             early.append(time)

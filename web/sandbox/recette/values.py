@@ -34,18 +34,25 @@ _FAMILIES: Final = {
     **dict.fromkeys(("patientId", "idPat"), "patient"),
     **dict.fromkeys(("medicalNoteId", "idObs"), "note"),
     **dict.fromkeys(("resourceId", "RESOURCE_ID"), "resource"),
-    **dict.fromkeys(("MISSION_ID", "MAIN_MISSION_ID", "PARENT_MISSION_ID", "CHILD_MISSION_ID"), "mission"),
+    **dict.fromkeys(
+        ("MISSION_ID", "MAIN_MISSION_ID", "PARENT_MISSION_ID", "CHILD_MISSION_ID"), "mission"
+    ),
     **dict.fromkeys(("senderCaseId", "EVENT_ID"), "local"),
     **dict.fromkeys(("locID", "LOC_ID", "CONTEXT_ID", "LINK_ID", "RGEO_ID", "messageId"), "free"),
-    **{name: name for name in ("requestId", "missionId", "operationId", "reportId", "appointmentId")},
+    **{
+        name: name
+        for name in ("requestId", "missionId", "operationId", "reportId", "appointmentId")
+    },
     **dict.fromkeys(("initialAlert_ID", "newAlert_ID"), "alert"),
 }
-"""The fields that hold ids. Each side has its own "local" ones, and the "free" ones may change with each message."""
+"""The fields that hold ids. Each side has its own "local" ones, and the "free" ones may change with
+each message."""
 _DATE_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d")
 MAY_LIE_AHEAD: Final = ("start", "end", "START_TIME", "END_TIME")
 _MOST_AHEAD_SECONDS: Final = 120
 ONE_STORY_SECONDS: Final = 86_400
-"""A file that is so much older than the others of its case was written for another story: it is dated by itself."""
+"""A file that is so much older than the others of its case was written for another story: it is
+dated by itself."""
 MOST_DEPTH: Final = 16
 _MOST_SEARCHED_VALUES: Final = 20_000
 _WILDCARD: Final = re.compile(r"\.\.|[*:~]")
@@ -61,9 +68,11 @@ class Kind(StrEnum):
     EXTRA = "extra"
     """The editor filled a field of which the book says nothing. That alone is no fault."""
     CONTRADICTION = "contradiction"
-    """A value cannot be true together with the rest of its message, or with the earlier messages."""
+    """A value cannot be true together with the rest of its message, or with the earlier
+    messages."""
     SURPLUS = "surplus"
-    """The editor sent a message of the case that no step asks for. `received` is its distributionID."""
+    """The editor sent a message of the case that no step asks for. `received` is its
+    distributionID."""
     FAULT = "fault"
     """An acknowledgement or a message is missing or wrong. No person can let that pass."""
 
@@ -76,7 +85,8 @@ class Mark(StrEnum):
 
 
 class Value(Struct):
-    """One thing that is judged. `due` and `received` are JSON, None if absent. `why` is French, then English."""
+    """One thing that is judged. `due` and `received` are JSON, None if absent. `why` is French,
+    then English."""
 
     path: str
     kind: Kind
@@ -136,12 +146,17 @@ def is_supported(path: str) -> bool:
 
 
 def is_searchable(paths: Iterable[str | None] | None, content: dict[str, Any]) -> bool:
-    """Return whether these paths cost little, though each one with a wildcard may visit all values."""
-    return sum(bool(_WILDCARD.search(path or "")) for path in paths or ()) * size_of(content) <= _MOST_SEARCHED_VALUES
+    """Return whether these paths cost little, though each one with a wildcard may visit all
+    values."""
+    return (
+        sum(bool(_WILDCARD.search(path or "")) for path in paths or ()) * size_of(content)
+        <= _MOST_SEARCHED_VALUES
+    )
 
 
 def select(paths: Sequence[str | None] | None, content: dict[str, Any]) -> set[FieldPath]:
-    """Return the places that JSONPaths name in a use case. Wildcards name none unless it `is_searchable`."""
+    """Return the places that JSONPaths name in a use case. Wildcards name none unless it
+    `is_searchable`."""
     found: set[FieldPath] = set()
     if not is_searchable(paths, content):
         paths = [path for path in paths or () if not _WILDCARD.search(path or "")]
@@ -152,7 +167,9 @@ def select(paths: Sequence[str | None] | None, content: dict[str, Any]) -> set[F
 
 
 def is_within(place: FieldPath, others: set[FieldPath]) -> bool:
-    return bool(others) and any(place[:length] in others for length in range(min(len(place), MOST_DEPTH) + 1))
+    return bool(others) and any(
+        place[:length] in others for length in range(min(len(place), MOST_DEPTH) + 1)
+    )
 
 
 # ---- ids and dates -------------------------------------------------------------------------------
@@ -165,17 +182,28 @@ def family_of(place: FieldPath) -> str:
 
 
 def id_key(place: FieldPath, value: Any, side: str) -> str:
-    """Return the name of a book's id in `Ids`, or "" for any other value. `side` tells who writes the message."""
+    """Return the name of a book's id in `Ids`, or "" for any other value. `side` tells who writes
+    the message."""
     family = family_of(place) if isinstance(value, str) else ""
     # The files of a published story disagree about its case id, so all are one.
-    return family if family in ("", CASE) else f"{family} {side if family == 'local' else ''} {value}"
+    return (
+        family if family in ("", CASE) else f"{family} {side if family == 'local' else ''} {value}"
+    )
 
 
 def case_of(content: dict[str, Any]) -> str:
     """Return the case id of a use case, or "" if it has none."""
     bodies = [body for body in content.values() if isinstance(body, dict)]
-    parts = [part for body in bodies for part in (body, *islice(body.values(), 50)) if isinstance(part, dict)]
-    return next((part[name] for part in parts for name in _CASE_FIELDS if isinstance(part.get(name), str)), "")
+    parts = [
+        part
+        for body in bodies
+        for part in (body, *islice(body.values(), 50))
+        if isinstance(part, dict)
+    ]
+    return next(
+        (part[name] for part in parts for name in _CASE_FIELDS if isinstance(part.get(name), str)),
+        "",
+    )
 
 
 def moment_of(place: FieldPath, value: Any) -> datetime | None:
@@ -188,16 +216,22 @@ def moment_of(place: FieldPath, value: Any) -> datetime | None:
 
 def latest_moment(content: Any) -> float:
     """Return the latest time of things that have happened, in epoch seconds; 0 if there is none."""
-    moments = (moment_of(place, value) for place, value in leaves(content) if place[-1] not in MAY_LIE_AHEAD)
+    moments = (
+        moment_of(place, value)
+        for place, value in leaves(content)
+        if place[-1] not in MAY_LIE_AHEAD
+    )
     return max((moment.timestamp() for moment in moments if moment), default=0.0)
 
 
 class Clock(Struct, frozen=True):
     """Turns the times of a story into those of a run.
 
-    `sent` has, for earlier messages, the latest time in the story and when the message was sent. Software dates its
-    own messages with the real time, and rightly keeps the newer of two statuses: so what follows such a message in the
-    story must follow it in the run, by a second for each minute."""
+    `sent` has, for earlier messages, the latest time in the story and when the message was sent.
+    Software dates its own messages with the real time, and rightly keeps the newer of two statuses:
+    so what follows such a message in the story must follow it in the run, by a second for each
+    minute.
+    """
 
     shift_seconds: float
     sent: Sequence[tuple[float, float]] = ()
@@ -212,18 +246,24 @@ class Clock(Struct, frozen=True):
         return moment + timedelta(seconds=max((round(self.shift_seconds), *after)))
 
 
-def renew(content: dict[str, Any], ids: Ids, side: str, author: str, seed: str, clock: Clock) -> dict[str, Any]:
-    """Return a use case as `author` would write it: later, and with the run's ids. Add those that it makes to `ids`."""
+def renew(
+    content: dict[str, Any], ids: Ids, side: str, author: str, seed: str, clock: Clock
+) -> dict[str, Any]:
+    """Return a use case as `author` would write it: later, and with the run's ids. Add those that
+    it makes to `ids`."""
     news: dict[FieldPath, Any] = {}
     for place, value in leaves(content):
         if moment := moment_of(place, value):
             with suppress(OverflowError):
                 news[place] = date_time(clock.moved(place, moment))
         elif key := id_key(place, value, side):
-            unique, family = sha256(f"{seed} {key}".encode()).hexdigest()[:8].upper(), family_of(place)
+            unique = sha256(f"{seed} {key}".encode()).hexdigest()[:8].upper()
+            family = family_of(place)
             if family == _ORGANISATION:  # nobody knows yet whether it is the editor's
                 news[place] = ids.get(key, author if side == "send" else value)
             else:
-                news[place] = ids.setdefault(key, f"{author}.{unique}" if family == CASE else f"{value}-{unique}")
+                news[place] = ids.setdefault(
+                    key, f"{author}.{unique}" if family == CASE else f"{value}-{unique}"
+                )
     renewed: dict[str, Any] = changed(content, news)
     return renewed

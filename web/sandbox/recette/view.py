@@ -1,4 +1,5 @@
-"""Runs in words, for the page, the terminal and the reports: each value with its label, in one language."""
+"""Runs in words, for the page, the terminal and the reports: each value with its label, in one
+language."""
 
 import re
 from collections import Counter
@@ -26,7 +27,10 @@ _TRUTH: Final = {"fr": ("non", "oui"), "en": ("no", "yes")}
 _SUPPLIERS: Final = {
     "hubex": ("livré avec hubex", "shipped with hubex"),
     "operator": ("fourni par l'équipe du hub", "supplied by the hub's team"),
-    "guest": ("apporté par l'éditeur ({}), pas par le hub", "brought by the editor ({}), not by the hub"),
+    "guest": (
+        "apporté par l'éditeur ({}), pas par le hub",
+        "brought by the editor ({}), not by the hub",
+    ),
     "robot": ("par le robot du hub", "by the hub's robot"),
     "software": ("par le logiciel de l'éditeur", "by the editor's software"),
     "page": ("par la page, pas par le logiciel", "by the page, not by the software"),
@@ -56,7 +60,9 @@ def describe_book(edition: Edition, lang: Lang) -> View:
 def describe(run: Run, models: Models, lang: Lang) -> View:
     """Return a run as docs/reference/acceptance-book.md#the-api describes it."""
     steps = [_step(run, at, models, lang) for at in range(len(run.attempts))]
-    names = "id client partner vhost pack number at is_attended is_closed software connected_as people".split()
+    names = (
+        "id client partner vhost pack number at is_attended is_closed software connected_as people"
+    ).split()
     return {
         **{name: getattr(run, name) for name in (*names, "started_at", "changed_at")},
         "book": describe_book(run.edition, lang),
@@ -97,21 +103,30 @@ def summarise(runs: Sequence[View], issued: Confirmation, address: str) -> View:
         "steps": count(steps),
         "steps_by_page": sum(step["supplier"] == "page" for step in steps),
         "values_compared": sum(value["kind"] in (Kind.EQUAL, Kind.DIFFERENT) for value in values),
-        "values_looked_at": sum(value["kind"] is Kind.SHOWN and bool(value["mark"]) for value in values),
+        "values_looked_at": sum(
+            value["kind"] is Kind.SHOWN and bool(value["mark"]) for value in values
+        ),
         "values_unseen": sum(value["kind"] is Kind.SHOWN and not value["mark"] for value in values),
         "runs": runs,
     }
 
 
 def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
-    step, attempt, side = run.case.steps[at], run.attempts[at], lang == "en"
+    step = run.case.steps[at]
+    attempt = run.attempts[at]
+    side = lang == "en"
     names = "began_at sent_at ended_at number message_ids answer_id supplier".split()
     view = {
-        **{name: getattr(step, name) or "" for name in ("id", "type", "label", "description", "model")},
+        **{
+            name: getattr(step, name) or ""
+            for name in ("id", "type", "label", "description", "model")
+        },
         **{name: getattr(attempt, name) for name in names},
         "verdict": rules.verdict_of_step(attempt, run.is_attended),
         "is_answer": step.is_answer,
-        "sent_by": _SUPPLIERS[attempt.supplier if step.type == "send" else "robot"][side] if attempt.sent_at else "",
+        "sent_by": _SUPPLIERS[attempt.supplier if step.type == "send" else "robot"][side]
+        if attempt.sent_at
+        else "",
         "answered_by": _SUPPLIERS[attempt.supplier][side] if attempt.answer_id else "",
         "strict": _STRICT[side] if run.case.is_strict and step.type == "send" else "",
         "values": [_value(value, run, at, models, lang) for value in attempt.values],
@@ -122,7 +137,9 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
     }
     if at == run.at and step.type == "send" and not attempt.ended_at and not run.is_closed:
         example, _ = rules.write(run, at)
-        to_enter = [_value(value, run, at, models, lang) for value in rules.values_to_show(run, at, example)]
+        to_enter = [
+            _value(value, run, at, models, lang) for value in rules.values_to_show(run, at, example)
+        ]
         view["awaited"] = {
             "kind": step.distribution_kind,
             "status": step.status,
@@ -133,7 +150,10 @@ def _step(run: Run, at: int, models: Models, lang: Lang) -> View:
 
 
 def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
-    fields, titles, dotted, field = models.by_name.get(run.case.steps[at].model or "", {}), [], [], None
+    fields = models.by_name.get(run.case.steps[at].model or "", {})
+    titles = []
+    dotted = []
+    field = None
     for name, index in _PART.findall(value.path)[1:]:
         dotted.append(name)
         field = fields.get(".".join(dotted))
@@ -141,10 +161,13 @@ def _value(value: Value, run: Run, at: int, models: Models, lang: Lang) -> View:
         titles.append(f"{title} {int(index) + 1}" if index else title)
     if len(titles) > 1 and dotted[-1] in ("label", "code"):  # "Motif", not "Libellé"
         titles[-2:] = [titles[-2] + " (code)" * (dotted[-1] == "code")]
-    labels = _labels_of(models, field.nomenclature) if field is not None and field.nomenclature else {}
+    labels = (
+        _labels_of(models, field.nomenclature) if field is not None and field.nomenclature else {}
+    )
     why = value.why[lang == "en"]
     is_sentence = value.kind is Kind.FAULT or not value.path.startswith("$") and bool(why)
-    due, received = _text(value.due, labels, lang), _text(value.received, labels, lang)
+    due = _text(value.due, labels, lang)
+    received = _text(value.received, labels, lang)
     is_spelled = value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.FAULT) and due and received
     due_pieces, received_pieces = difference(due, received) if is_spelled else ([], [])
     return {

@@ -1,1 +1,2 @@
-"""The robot partner: test clients that `hubex ihm` plays, so that an editor who works alone gets answers."""
+"""The robot partner: test clients that `hubex ihm` plays, so that an editor who works alone gets
+answers."""

@@ -1,7 +1,7 @@
 """Plays the clients of `ihm.robots` on the broker (docs/how-to/editors/test-with-the-robot.md).
 
-A robot is an ordinary test client. It serves all guests at once, and tells them apart by the publisher that the broker
-vouches for: how it treats one guest changes nothing for another.
+A robot is an ordinary test client. It serves all guests at once, and tells them apart by the
+publisher that the broker vouches for: how it treats one guest changes nothing for another.
 """
 
 import asyncio
@@ -38,7 +38,12 @@ from router.settings.strict import SettingsError
 from validators.documents import judge
 from web.sandbox.contents import message_of
 from web.sandbox.history import History
-from web.sandbox.robot.replies import CALLS_FOR_VEHICLES, answer_to_request, too_large_to_answer, vehicles_for
+from web.sandbox.robot.replies import (
+    CALLS_FOR_VEHICLES,
+    answer_to_request,
+    too_large_to_answer,
+    vehicles_for,
+)
 from web.sandbox.robot.turns import MOST_WAITING, Turns
 from web.shared.fairness import resting
 from web.shared.parties import Parties, Party
@@ -63,7 +68,8 @@ class Behaviour(StrEnum):
 
 
 class Claim(Enum):
-    """What a script, such as a case of the acceptance book, makes of a message that a robot has received."""
+    """What a script, such as a case of the acceptance book, makes of a message that a robot has
+    received."""
 
     NONE = auto()
     """It is none of the script's: the robot behaves as usual."""
@@ -72,7 +78,8 @@ class Claim(Enum):
 
 
 Script = Callable[[Party, Received, Summary, dict[str, Any]], Claim]
-"""Gets the robot, its delivery, and the message's summary and parsed JSON. An sqlite3.Error causes a redelivery."""
+"""Gets the robot, its delivery, and the message's summary and parsed JSON. An sqlite3.Error causes
+a redelivery."""
 
 
 class MessageTooLarge(ValueError):
@@ -81,22 +88,27 @@ class MessageTooLarge(ValueError):
 
 @contextmanager
 def surviving(then: Callable[[str], None] = lambda _: None) -> Iterator[None]:
-    """Log an error that a second try would meet again, and give its name to `then`. One guest's message or book must
-    not stop what serves all. Raises ClientError, SettingsError, sqlite3.Error."""
+    """Log an error that a second try would meet again, and give its name to `then`. One guest's
+    message or book must not stop what serves all. Raises ClientError, SettingsError, sqlite3.Error.
+    """
     try:
         yield
     except (ClientError, SettingsError, sqlite3.Error):
         raise
     except Exception as error:
-        complain_on_stderr(f"the robot gives up on a message: {type(error).__name__} in {traceback_of(error)}")
+        complain_on_stderr(
+            f"the robot gives up on a message: {type(error).__name__} in {traceback_of(error)}"
+        )
         then(type(error).__name__)
 
 
 class Robots:
-    """The robots of one `hubex ihm`, on its event loop. `behaviours` is by client id, and ends with the process."""
+    """The robots of one `hubex ihm`, on its event loop. `behaviours` is by client id, and ends with
+    the process."""
 
     def __init__(self, parties: Parties, history: History) -> None:
-        self._parties, self._history = parties, history
+        self._parties = parties
+        self._history = history
         self.behaviours: dict[str, Behaviour] = {}
         self.script: Script = lambda *_: Claim.NONE
         self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
@@ -105,7 +117,8 @@ class Robots:
         self._answered: OrderedDict[tuple[str, str], None] = OrderedDict()
 
     async def run(self) -> None:
-        """Play each robot on each vhost where it receives, until cancelled. Follow changes of the directory."""
+        """Play each robot on each vhost where it receives, until cancelled. Follow changes of the
+        directory."""
         playing: dict[Party, asyncio.Task[None]] = {}
         try:
             while self._parties.config.ihm.robots:
@@ -113,12 +126,18 @@ class Robots:
                     ClientError, SettingsError
                 ):  # the broker is away: the robots that already run keep reconnecting
                     wanted = await self._all()
-                    await cancel_all(*(playing.pop(robot) for robot in playing.keys() - set(wanted)))
-                    for robot in (each for each in wanted if each not in playing or playing[each].done()):
+                    await cancel_all(
+                        *(playing.pop(robot) for robot in playing.keys() - set(wanted))
+                    )
+                    for robot in (
+                        each for each in wanted if each not in playing or playing[each].done()
+                    ):
                         playing[robot] = asyncio.create_task(self._play(robot))
                 await asyncio.sleep(AGAIN_SECONDS)
         finally:
-            await cancel_all(*playing.values(), *(task for tasks in self._rescues.values() for task in tasks))
+            await cancel_all(
+                *playing.values(), *(task for tasks in self._rescues.values() for task in tasks)
+            )
 
     async def partners_of(self, party: Party) -> list[Party]:
         """Return the robots that a client can talk to on its vhost, those of another force first.
@@ -135,10 +154,15 @@ class Robots:
 
     def trouble_of(self, robot_name: str) -> str:
         """Return why a robot (`CLIENT@VHOST`) cannot send now, or ""."""
-        return "" if robot_name in self._channels else self._troubles.get(robot_name, "it is connecting")
+        return (
+            ""
+            if robot_name in self._channels
+            else self._troubles.get(robot_name, "it is connecting")
+        )
 
     async def send(self, robot: Party, body: bytes, copies: int = 1) -> None:
-        """Publish a JSON message as a robot, and wait for the confirm. Raises ClientError, MessageTooLarge."""
+        """Publish a JSON message as a robot, and wait for the confirm. Raises ClientError,
+        MessageTooLarge."""
         if len(body) > self._parties.config.delivery.max_message_bytes:
             raise MessageTooLarge
         read = summary(body)
@@ -152,9 +176,13 @@ class Robots:
         return 2 if self.behaviours.get(client_id) is Behaviour.TWICE else 1
 
     def _keep_copy(self, robot: Party, guest: str, publisher: str, body: bytes) -> None:
-        """Keep a body for the pages of `guest`, unless that may be a real client (docs/concepts/data-protection.md)."""
-        # Without real peers the router lets only test clients through, also one that these pages do not know yet.
-        if not robot.client.real_peers or any(each.test and each.id == guest for each in self._parties.content.clients):
+        """Keep a body for the pages of `guest`, unless that may be a real client
+        (docs/concepts/data-protection.md)."""
+        # Without real peers the router lets only test clients through, also one that these pages do
+        # not know yet.
+        if not robot.client.real_peers or any(
+            each.test and each.id == guest for each in self._parties.content.clients
+        ):
             message = message_of(body, self._parties.packs[robot.vhost], robot.vhost, publisher)
             with suppress(sqlite3.Error):  # on a full disk the robot still answers
                 self._history.keep_robot_copy(message, guest, body)
@@ -165,7 +193,9 @@ class Robots:
             robot
             for robot_id in ihm.robots
             for robot in await self._parties.of(robot_id)
-            if robot.client.test and robot.vhost in ihm.vhosts and robot.client.receives_on(robot.vhost)
+            if robot.client.test
+            and robot.vhost in ihm.vhosts
+            and robot.client.receives_on(robot.vhost)
         ]
 
     async def _play(self, robot: Party) -> None:
@@ -175,10 +205,15 @@ class Robots:
                 login = client_login(config, robot.client, robot.vhost)
                 async with (
                     connected(login) as connection,
-                    Inboxes(connection, login, await as_in_force(config, robot.client), PREFETCH) as inboxes,
+                    Inboxes(
+                        connection, login, await as_in_force(config, robot.client), PREFETCH
+                    ) as inboxes,
                 ):
                     async with refusals(login):
-                        self._channels[robot.name] = await connection.channel(timeout=RPC_TIMEOUT_SECONDS), login
+                        self._channels[robot.name] = (
+                            await connection.channel(timeout=RPC_TIMEOUT_SECONDS),
+                            login,
+                        )
                     await self._serve(robot, inboxes)
             except LongSilence:
                 continue
@@ -189,7 +224,8 @@ class Robots:
             await asyncio.sleep(AGAIN_SECONDS)
 
     async def _serve(self, robot: Party, inboxes: Inboxes) -> None:
-        """Treat the guests' messages in turn, until an error. Those that still wait are then delivered again."""
+        """Treat the guests' messages in turn, until an error. Those that still wait are then
+        delivered again."""
         turns = Turns()
         while True:
             for _ in range(max(inboxes.arrived, 0 if turns else 1)):
@@ -206,39 +242,58 @@ class Robots:
 
     async def _give_up(self, robot: Party, read: Summary) -> None:
         limit_bytes = self._parties.config.delivery.max_message_bytes
-        await self.send(robot, too_large_to_answer(robot.client, self._parties.packs[robot.vhost], read, limit_bytes))
+        await self.send(
+            robot,
+            too_large_to_answer(robot.client, self._parties.packs[robot.vhost], read, limit_bytes),
+        )
 
     async def _react(self, robot: Party, received: Received) -> None:
-        pack, guest = self._parties.packs[robot.vhost], received.publisher
+        pack = self._parties.packs[robot.vhost]
+        guest = received.publisher
         if received.first_seen_at < self._parties.removed_at.get(guest, 0):
             return  # its copy and the answers would go to the id's next holder
         if guest:
             self._keep_copy(robot, guest, guest, received.body)
         text = judge(pack, received.body).json or b"{}"
         envelope = orjson.loads(text)
-        read, content = summary(text), use_case_of(envelope)
+        read = summary(text)
+        content = use_case_of(envelope)
         claim = self.script(robot, received, read, envelope)
-        behaviour = self.behaviours.get(guest, Behaviour.ANSWERS) if claim is Claim.NONE else Behaviour.ANSWERS
-        if received.kind != names.MESSAGE or claim is Claim.SILENCE or behaviour is Behaviour.SILENT:
+        behaviour = (
+            self.behaviours.get(guest, Behaviour.ANSWERS)
+            if claim is Claim.NONE
+            else Behaviour.ANSWERS
+        )
+        if (
+            received.kind != names.MESSAGE
+            or claim is Claim.SILENCE
+            or behaviour is Behaviour.SILENT
+        ):
             return
         if not read.sender or not read.distribution_id:
             return
-        refuses, copies = behaviour is Behaviour.REFUSES, 2 if behaviour is Behaviour.TWICE else 1
+        refuses = behaviour is Behaviour.REFUSES
+        copies = 2 if behaviour is Behaviour.TWICE else 1
         await self.send(robot, answer_to(read, robot.client.id, pack, refused=refuses), copies)
         if claim is not Claim.NONE or refuses or read.use_case not in CALLS_FOR_VEHICLES:
             return
         (case,) = content.values()
         if (guest, read.distribution_id) in self._answered:
             return
-        if read.use_case == "RS-DR" and (answer := answer_to_request(robot.client, pack, read, case)):
+        if read.use_case == "RS-DR" and (
+            answer := answer_to_request(robot.client, pack, read, case)
+        ):
             await self.send(robot, answer, copies)
         self._remember(guest, read.distribution_id)
-        rescues, rescue = self._rescues.setdefault(guest, set()), f"{robot.name} {case['caseId']}"
+        rescues = self._rescues.setdefault(guest, set())
+        rescue = f"{robot.name} {case['caseId']}"
         # Each start of a kit's client opens the same case again, and should get vehicles again.
         opens_case = read.use_case != "RS-DR" and read.distribution_kind == "Report"
         if (opens_case or (guest, rescue) not in self._answered) and len(rescues) < MOST_RESCUES:
             self._remember(guest, rescue)
-            vehicles = vehicles_for(robot.client, await self._parties.directory(robot.vhost), pack, read, case)
+            vehicles = vehicles_for(
+                robot.client, await self._parties.directory(robot.vhost), pack, read, case
+            )
             task = asyncio.create_task(self._send_slowly(robot, read, vehicles, copies))
             rescues.add(task)
             task.add_done_callback(rescues.discard)
@@ -248,8 +303,11 @@ class Robots:
         if len(self._answered) > MOST_REMEMBERED:
             self._answered.popitem(last=False)
 
-    async def _send_slowly(self, robot: Party, about: Summary, bodies: Iterable[bytes], copies: int) -> None:
-        """Send one message every few seconds. Each is tried for a minute, so that a broker may restart."""
+    async def _send_slowly(
+        self, robot: Party, about: Summary, bodies: Iterable[bytes], copies: int
+    ) -> None:
+        """Send one message every few seconds. Each is tried for a minute, so that a broker may
+        restart."""
         await asyncio.sleep(VEHICLE_SECONDS)
         for body in bodies:
             until = time.monotonic() + 60

@@ -1,4 +1,5 @@
-"""What the robot sends after it has acknowledged a case or a request: its answer, its vehicles, their statuses."""
+"""What the robot sends after it has acknowledged a case or a request: its answer, its vehicles,
+their statuses."""
 
 from collections.abc import Iterator
 from typing import Any, Final
@@ -12,25 +13,31 @@ from web.sandbox import stories
 
 CALLS_FOR_VEHICLES: Final = ("RC-EDA", "RS-EDA", "RS-DR")
 _VEHICLES: Final = {
-    # By whether the robot, and the sender, are of the health force. Only RC-RI may cross between forces.
+    # By whether the robot, and the sender, are of the health force. Only RC-RI may cross between
+    # forces.
     (True, True): ("chest-engaged", "chest-arrived"),
     (True, False): ("fire-smur-engaged", "fire-smur-arrived"),
     (False, True): ("fire-engaged", "fire-arrived"),
 }
 
 
-def answer_to_request(robot: Client, pack: Pack, read: Summary, request: dict[str, Any]) -> bytes | None:
+def answer_to_request(
+    robot: Client, pack: Pack, read: Summary, request: dict[str, Any]
+) -> bytes | None:
     """Return the RS-RR that accepts an RS-DR; None if the pack's models cannot say it."""
     content = stories.content("chest-answer", robot.id, request["caseId"])
     content["resourcesResponse"]["requestId"] = request["request"]["requestId"]
-    content["resourcesResponse"]["response"]["freetext"] = "EXERCICE. Demande acceptée, départ immédiat."
+    content["resourcesResponse"]["response"]["freetext"] = (
+        "EXERCICE. Demande acceptée, départ immédiat."
+    )
     return _valid(stories.wrap(content, pack, robot.id, read.sender, "Report", read.status), pack)
 
 
 def vehicles_for(
     robot: Client, directory: Directory, pack: Pack, read: Summary, case: dict[str, Any]
 ) -> Iterator[bytes]:
-    """Yield the messages in which vehicles leave for a case and arrive. Each is dated when it is asked for."""
+    """Yield the messages in which vehicles leave for a case and arrive. Each is dated when it is
+    asked for."""
     request_id = case.get("request", {}).get("requestId")
     to_health = directory.routes.clients.get(read.sender, Client(read.sender)).is_health
     if robot.is_health and not directory.carries("RS-RI"):
@@ -40,14 +47,21 @@ def vehicles_for(
         for resource in next(iter(content.values())).get("resource", ()):
             resource.pop("requestId", None)
             resource |= {"requestId": request_id} if request_id else {}
-        if body := _valid(stories.wrap(content, pack, robot.id, read.sender, stories.kind_of(name), read.status), pack):
+        if body := _valid(
+            stories.wrap(content, pack, robot.id, read.sender, stories.kind_of(name), read.status),
+            pack,
+        ):
             yield body
 
 
 def too_large_to_answer(robot: Client, pack: Pack, read: Summary, limit_bytes: int) -> bytes:
-    """Return the error report about a message whose ids are so long that the robot's answer cannot be sent."""
+    """Return the error report about a message whose ids are so long that the robot's answer cannot
+    be sent."""
     error = {
-        "errorCode": {"statusCode": int(Code.INVALID_MESSAGE), "statusString": Code.INVALID_MESSAGE.name},
+        "errorCode": {
+            "statusCode": int(Code.INVALID_MESSAGE),
+            "statusString": Code.INVALID_MESSAGE.name,
+        },
         "errorCause": f"La réponse du robot dépasserait {limit_bytes} octets : raccourcissez vos identifiants."
         f" / The robot's answer would exceed {limit_bytes} bytes: shorten your ids.",
         "referencedDistributionID": cut(read.distribution_id),

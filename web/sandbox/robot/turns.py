@@ -1,7 +1,8 @@
 """Whose message a robot treats next (docs/how-to/editors/test-with-the-robot.md). No I/O.
 
-Law: guests take turns, and each one's messages keep their order. A robot's inbox is one queue for all guests, so a
-flood must leave it for the others to be seen: the guest who takes the most room loses its newest messages.
+Law: guests take turns, and each one's messages keep their order. A robot's inbox is one queue for
+all guests, so a flood must leave it for the others to be seen: the guest who takes the most room
+loses its newest messages.
 """
 
 from collections import deque
@@ -26,10 +27,14 @@ class Turns:
         return bool(self._lines)
 
     def add(self, received: Received) -> list[Received]:
-        """Let a message wait. Return those for which there is no room: never the only one of a guest."""
+        """Let a message wait. Return those for which there is no room: never the only one of a
+        guest."""
         self._lines.setdefault(received.publisher, deque()).append(received)
-        lines, surplus = self._lines.values(), []
-        while sum(map(_places, lines)) > MOST_WAITING and (long := [line for line in lines if len(line) > 1]):
+        lines = self._lines.values()
+        surplus = []
+        while sum(map(_places, lines)) > MOST_WAITING and (
+            long := [line for line in lines if len(line) > 1]
+        ):
             surplus.append(max(long, key=_places).pop())
         return surplus
 

@@ -1,4 +1,5 @@
-"""The hub's protocol as an AsyncAPI 3 document, from the packs, the configuration and the directory of the hub."""
+"""The hub's protocol as an AsyncAPI 3 document, from the packs, the configuration and the directory
+of the hub."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -31,7 +32,8 @@ ANYBODY: Final = Client("{client}")
 _SCHEMAS: Final = "#/components/schemas/"
 _ANY: Final = "any"
 _MESSAGE_OF: Final = {names.MESSAGE: _ANY, names.ACK: ACK_MODEL, names.INFO: ERROR_MODEL}
-"""One message for each channel. Of several, generators make a union that cannot be read: all have the same envelope."""
+"""One message for each channel. Of several, generators make a union that cannot be read: all have
+the same envelope."""
 _LANGUAGES: Final = ("fr", "en")
 _HEADERS: Final = {
     names.HEADER_CLIENT: ("string", "Who published it; no client can forge it."),
@@ -48,21 +50,36 @@ def kind_of(case: UseCase) -> str:
 
 def sendable(models: Models, client: Client) -> list[UseCase]:
     """Return the use cases that a client may send: health models stay among health actors."""
-    return [case for case in models.manifest.use_cases if client.is_health or case.model in MAY_LEAVE]
+    return [
+        case for case in models.manifest.use_cases if client.is_health or case.model in MAY_LEAVE
+    ]
 
 
-def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client: Client | None) -> dict[str, Any]:
-    """Build the AsyncAPI document with a client's own names, or with a parameter `client` if it is None."""
+def document(
+    models: Models, config: Config, all_vhosts: Iterable[Vhost], client: Client | None
+) -> dict[str, Any]:
+    """Build the AsyncAPI document with a client's own names, or with a parameter `client` if it is
+    None."""
     who = client or ANYBODY
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
     cases = sendable(models, who) if client else list(models.manifest.use_cases)
     bundle = Bundle(models.folder, _SCHEMAS)
     messages = {case.model: _message(models, case, bundle, who) for case in cases}
-    messages[_ANY] = _any_message(models, [case for case in cases if kind_of(case) == names.MESSAGE], bundle)
-    vhosts = [vhost.name for vhost in all_vhosts if vhost.pack == models.manifest.pack and who.is_on(vhost.name)]
+    messages[_ANY] = _any_message(
+        models, [case for case in cases if kind_of(case) == names.MESSAGE], bundle
+    )
+    vhosts = [
+        vhost.name
+        for vhost in all_vhosts
+        if vhost.pack == models.manifest.pack and who.is_on(vhost.name)
+    ]
     notes = [read_protocol("en")]
     if client and client.wire_format is Format.XML:
-        notes.insert(0, "**XML.** The hub writes this client's messages in XML; schemas and examples are of JSON.")
+        notes.insert(
+            0,
+            "**XML.** The hub writes this client's messages in XML; "
+            "schemas and examples are of JSON.",
+        )
     return {
         "asyncapi": "3.0.0",
         "info": {
@@ -76,8 +93,12 @@ def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client
         "operations": dict(_operations(cases)),
         "components": {
             "messages": messages,
-            "schemas": {name: _named(schema, _pascal(name)) for name, schema in bundle.definitions.items()},
-            "securitySchemes": {"certificate": {"type": "X509", "description": "SASL EXTERNAL; the user is the CN."}},
+            "schemas": {
+                name: _named(schema, _pascal(name)) for name, schema in bundle.definitions.items()
+            },
+            "securitySchemes": {
+                "certificate": {"type": "X509", "description": "SASL EXTERNAL; the user is the CN."}
+            },
         },
         "x-max-message-bytes": config.delivery.max_message_bytes,
         "x-inbox-ttl-seconds": config.delivery.inbox_ttl_seconds,
@@ -95,7 +116,9 @@ def document(models: Models, config: Config, all_vhosts: Iterable[Vhost], client
 
 def _key(name: str) -> str:
     """Replace the characters that AsyncAPI forbids in a key with `_`."""
-    return "".join(char if char.isascii() and (char.isalnum() or char in ".-_") else "_" for char in name)
+    return "".join(
+        char if char.isascii() and (char.isalnum() or char in ".-_") else "_" for char in name
+    )
 
 
 def _server(config: Config, address: str, vhost: str) -> dict[str, Any]:
@@ -106,19 +129,31 @@ def _server(config: Config, address: str, vhost: str) -> dict[str, Any]:
         "protocol": "amqp" if is_local else "amqps",
         "protocolVersion": "0-9-1",
         "description": f"The vhost {vhost}.",
-        **({} if is_local else {"security": [{"$ref": "#/components/securitySchemes/certificate"}]}),
+        **(
+            {} if is_local else {"security": [{"$ref": "#/components/securitySchemes/certificate"}]}
+        ),
     }
 
 
-def _channels(client: Client, cases: list[UseCase], vhosts: list[str]) -> Iterator[tuple[str, dict[str, Any]]]:
+def _channels(
+    client: Client, cases: list[UseCase], vhosts: list[str]
+) -> Iterator[tuple[str, dict[str, Any]]]:
     vhost = vhosts[0] if vhosts else "/"
-    parameters = {"parameters": {"client": {"description": "The client's id."}}} if client is ANYBODY else {}
+    parameters = (
+        {"parameters": {"client": {"description": "The client's id."}}} if client is ANYBODY else {}
+    )
     flat = Client(client.id, naming=Naming.FLAT)
     for kind in names.KINDS:
         one = _MESSAGE_OF[kind]
         is_sent = any(kind_of(case) == kind for case in cases)
         messages = {"messages": {one: {"$ref": f"#/components/messages/{one}"}} if is_sent else {}}
-        exchange = {"name": names.ENTRANCE, "type": "topic", "durable": True, "autoDelete": False, "vhost": vhost}
+        exchange = {
+            "name": names.ENTRANCE,
+            "type": "topic",
+            "durable": True,
+            "autoDelete": False,
+            "vhost": vhost,
+        }
         queue = {
             "name": client.inbox(kind),
             "durable": True,
@@ -127,7 +162,12 @@ def _channels(client: Client, cases: list[UseCase], vhosts: list[str]) -> Iterat
             "vhost": vhost,
         }
         for name, address, other, binding in (
-            (f"{kind}-out", publish_key(client, kind), flat.id, {"is": "routingKey", "exchange": exchange}),
+            (
+                f"{kind}-out",
+                publish_key(client, kind),
+                flat.id,
+                {"is": "routingKey", "exchange": exchange},
+            ),
             (f"{kind}-in", client.inbox(kind), flat.inbox(kind), {"is": "queue", "queue": queue}),
         ):
             also = {"x-flat-address": other} if client is ANYBODY else {}
@@ -143,11 +183,19 @@ def _operations(cases: list[UseCase]) -> Iterator[tuple[str, dict[str, Any]]]:
             by_hand = {"amqp": {"ack": True, "bindingVersion": "0.3.0"}}
             yield (
                 f"publish-{kind}",
-                {"action": "send", "channel": {"$ref": f"#/channels/{kind}-out"}, "bindings": persistent},
+                {
+                    "action": "send",
+                    "channel": {"$ref": f"#/channels/{kind}-out"},
+                    "bindings": persistent,
+                },
             )
             yield (
                 f"read-{kind}",
-                {"action": "receive", "channel": {"$ref": f"#/channels/{kind}-in"}, "bindings": by_hand},
+                {
+                    "action": "receive",
+                    "channel": {"$ref": f"#/channels/{kind}-in"},
+                    "bindings": by_hand,
+                },
             )
 
 
@@ -174,13 +222,20 @@ def _message(models: Models, case: UseCase, bundle: Bundle, client: Client) -> d
 
 
 def _any_message(models: Models, cases: list[UseCase], bundle: Bundle) -> dict[str, Any]:
-    """Return the envelope with each use case as an optional field: a reader does not know which one comes."""
-    fields = _header(models, bundle)["properties"] | {case.root: bundle.reference(case.file) for case in cases}
+    """Return the envelope with each use case as an optional field: a reader does not know which one
+    comes."""
+    fields = _header(models, bundle)["properties"] | {
+        case.root: bundle.reference(case.file) for case in cases
+    }
     return {
         "title": "Un message, de n'importe quel modèle",
-        "summary": "A message has exactly one use case. components.messages has the exact form of each.",
+        "summary": (
+            "A message has exactly one use case. components.messages has the exact form of each."
+        ),
         "headers": _headers(),
-        "payload": _named(_payload(models, {"type": "object", "properties": fields}, bundle), "Envelope"),
+        "payload": _named(
+            _payload(models, {"type": "object", "properties": fields}, bundle), "Envelope"
+        ),
     }
 
 
@@ -194,8 +249,9 @@ def _headers() -> dict[str, Any]:
 
 
 def _payload(models: Models, content: dict[str, Any], bundle: Bundle) -> Any:
-    """Return the envelope with `content` as its message. Tools resolve each reference: with all use cases in each
-    envelope, they take minutes."""
+    """Return the envelope with `content` as its message. Tools resolve each reference: with all use
+    cases in each envelope, they take minutes.
+    """
     shell = orjson.loads((models.folder / models.manifest.envelope.file).read_bytes())
 
     def inlined(value: Any) -> Any:
@@ -208,15 +264,20 @@ def _payload(models: Models, content: dict[str, Any], bundle: Bundle) -> Any:
             return content
         if name.startswith(DEFINITION):
             return inlined(shell["definitions"][name.removeprefix(DEFINITION)])
-        return bundle.reference(name) if name else {key: inlined(each) for key, each in value.items()}
+        return (
+            bundle.reference(name) if name else {key: inlined(each) for key, each in value.items()}
+        )
 
-    return inlined({key: value for key, value in shell.items() if key not in ("$schema", "$id", "definitions")})
+    return inlined(
+        {key: value for key, value in shell.items() if key not in ("$schema", "$id", "definitions")}
+    )
 
 
 def _named(schema: Any, name: str) -> Any:
     """Give each object and list of codes a `title` of its own, and keep its label as `x-label`.
 
-    Generators name their classes by `title`, and make one class of all that share it. Labels are not unique.
+    Generators name their classes by `title`, and make one class of all that share it. Labels are
+    not unique.
     """
     if not isinstance(schema, dict):
         return schema
@@ -224,7 +285,9 @@ def _named(schema: Any, name: str) -> Any:
     if "items" in schema:
         made["items"] = _named(schema["items"], f"{name}Item")
     if "properties" in schema:
-        made["properties"] = {key: _named(each, name + _pascal(key)) for key, each in schema["properties"].items()}
+        made["properties"] = {
+            key: _named(each, name + _pascal(key)) for key, each in schema["properties"].items()
+        }
     if schema.get("type") == "object" or "enum" in schema:
         made |= {"x-label": schema["title"]} if "title" in schema else {}
         made["title"] = name
@@ -234,4 +297,6 @@ def _named(schema: Any, name: str) -> Any:
 def _pascal(name: str) -> str:
     """Turn `RC-EDA.wayName` into `RcEdaWayName`."""
     words = re.findall("[A-Za-z0-9]+", name)
-    return "".join(word.capitalize() if word.isupper() else word[0].upper() + word[1:] for word in words)
+    return "".join(
+        word.capitalize() if word.isupper() else word[0].upper() + word[1:] for word in words
+    )

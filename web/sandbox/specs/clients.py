@@ -10,7 +10,13 @@ from router import names
 from router.core.directory.clients import Client
 
 NAMES: Final = ("client.py", "client.js", "Client.java", "pom.xml")
-OLDEST: Final = {"PIKA": "1.2.0", "AMQPLIB": "0.10.7", "XMLDOM": "0.8.10", "AMQP_CLIENT": "5.7.3", "GSON": "2.8.9"}
+OLDEST: Final = {
+    "PIKA": "1.2.0",
+    "AMQPLIB": "0.10.7",
+    "XMLDOM": "0.8.10",
+    "AMQP_CLIENT": "5.7.3",
+    "GSON": "2.8.9",
+}
 """The oldest version of each library with which the clients pass their conformance test."""
 _FACT: Final = re.compile("@([A-Z_]+)@")
 
@@ -25,10 +31,14 @@ def filled(name: str, facts: Mapping[str, str]) -> str:
     return _FACT.sub(lambda found: facts[found[1]], template(name))
 
 
-def facts(client: Client, has_step: Mapping[str, bool], address: str, sample: str, max_bytes: int) -> dict[str, str]:
-    """Return the values for a client's templates. `address` is `host:port`; `sample` is the first file to send.
+def facts(
+    client: Client, has_step: Mapping[str, bool], address: str, sample: str, max_bytes: int
+) -> dict[str, str]:
+    """Return the values for a client's templates. `address` is `host:port`; `sample` is the first
+    file to send.
 
-    `has_step` has the vhosts to read, and says whether the RC-REF of each has a `step`. The client sends on the first.
+    `has_step` has the vhosts to read, and says whether the RC-REF of each has a `step`. The client
+    sends on the first.
     """
     host, _, port = address.rpartition(":")
     return {

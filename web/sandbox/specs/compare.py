@@ -1,7 +1,9 @@
-"""What changes from one pack to another, and whom each change breaks. Pure but for the packs' files.
+"""What changes from one pack to another, and whom each change breaks. Pure but for the packs'
+files.
 
-A change breaks senders when a message that the old pack takes is refused by the new one, and recipients when the new
-pack takes a message that the old one refused. So what breaks senders from A to B breaks recipients from B to A.
+A change breaks senders when a message that the old pack takes is refused by the new one, and
+recipients when the new pack takes a message that the old one refused. So what breaks senders from A
+to B breaks recipients from B to A.
 """
 
 from collections.abc import Iterator, Mapping
@@ -23,7 +25,10 @@ _SENTENCES: Final[Mapping[str, tuple[str, str]]] = {
     "model_added": ("le modèle est nouveau", "the model is new"),
     "model_removed": ("le modèle n'existe plus", "the model is gone"),
     "renamed": ("s'appelait {old}", "was called {old}"),
-    "namespace": ("l'espace de noms passe de {old} à {new}", "the namespace goes from {old} to {new}"),
+    "namespace": (
+        "l'espace de noms passe de {old} à {new}",
+        "the namespace goes from {old} to {new}",
+    ),
     "added": ("est nouveau ({new})", "is new ({new})"),
     "removed": ("n'existe plus", "is gone"),
     "required": ("devient obligatoire", "becomes required"),
@@ -31,7 +36,10 @@ _SENTENCES: Final[Mapping[str, tuple[str, str]]] = {
     "cardinality": ("passe de {old} à {new}", "goes from {old} to {new}"),
     "type": ("change de type : {old} → {new}", "changes its type: {old} → {new}"),
     "pattern": ("change de forme : {old} → {new}", "changes its pattern: {old} → {new}"),
-    "pattern_detail": ("change un détail de sa forme ({new})", "changes a detail of its pattern ({new})"),
+    "pattern_detail": (
+        "change un détail de sa forme ({new})",
+        "changes a detail of its pattern ({new})",
+    ),
     "limits": ("change de limites : {old} → {new}", "changes its limits: {old} → {new}"),
     "filled": ("n'accepte plus de liste vide", "takes no empty list any more"),
     "emptied": ("accepte une liste vide", "takes an empty list"),
@@ -69,7 +77,8 @@ class Change(Struct, frozen=True):
 
     def sentence(self, lang: Lang) -> str:
         """Describe the change in words, without the field's name."""
-        old, new = self.old, self.new
+        old = self.old
+        new = self.new
         if self.what == "type":
             old, new = (words.shape(each, lang) for each in (old, new))
         elif self.what == "pattern":
@@ -85,19 +94,26 @@ class Change(Struct, frozen=True):
 
 
 def compare(old: Models, new: Models) -> list[Change]:
-    """Return every change between two packs: first those that break senders, then those that break recipients."""
+    """Return every change between two packs: first those that break senders, then those that break
+    recipients."""
     changes = list(_models(old, new))
-    return sorted(changes, key=lambda change: (not change.breaks_senders, not change.breaks_recipients))
+    return sorted(
+        changes, key=lambda change: (not change.breaks_senders, not change.breaks_recipients)
+    )
 
 
 def _models(old: Models, new: Models) -> Iterator[Change]:
     """Yield the changes of all models, matching them by root element rather than by name."""
-    was, is_now = old.manifest.base_namespace, new.manifest.base_namespace
+    was = old.manifest.base_namespace
+    is_now = new.manifest.base_namespace
     if was != is_now:
         aliases = (old.manifest.namespace_aliases, new.manifest.namespace_aliases)
-        yield Change("XML", "", "namespace", was not in aliases[1], is_now not in aliases[0], was, is_now)
+        yield Change(
+            "XML", "", "namespace", was not in aliases[1], is_now not in aliases[0], was, is_now
+        )
     for root in dict.fromkeys((*old.entries, *new.entries)):
-        before, after = old.entries.get(root), new.entries.get(root)
+        before = old.entries.get(root)
+        after = new.entries.get(root)
         if before is None and after is not None:
             yield Change(after.model, "", "model_added", False, True)
         elif after is None and before is not None:
@@ -105,7 +121,9 @@ def _models(old: Models, new: Models) -> Iterator[Change]:
         elif before is not None and after is not None:
             if before.model != after.model:
                 yield Change(after.model, "", "renamed", False, False, before.model)
-            yield from _fields(after.model, old.by_name[before.model], new.by_name[after.model], old, new)
+            yield from _fields(
+                after.model, old.by_name[before.model], new.by_name[after.model], old, new
+            )
 
 
 def _fields(
@@ -114,7 +132,8 @@ def _fields(
     for name, field in before.items():
         above = ".".join(field.path[:-1])
         if name not in after and above in after:
-            # A removed field breaks senders unless its class is open, and recipients if it was required.
+            # A removed field breaks senders unless its class is open, and recipients if it was
+            # required.
             yield Change(model, name, "removed", not after[above].is_open, field.low > 0)
     for name, field in after.items():
         above = ".".join(field.path[:-1])
@@ -122,7 +141,14 @@ def _fields(
             for change in _field(before[name], field, old, new):
                 yield structs.replace(change, model=model, field=name)
         elif above in before:
-            yield Change(model, name, "added", field.low > 0, not before[above].is_open, new=field.cardinality)
+            yield Change(
+                model,
+                name,
+                "added",
+                field.low > 0,
+                not before[above].is_open,
+                new=field.cardinality,
+            )
 
 
 def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Change]:
@@ -131,7 +157,9 @@ def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
         # Every whole number is a number, and every date a text.
         widened = (words.shape_of(before), words.shape_of(after)) in _WIDER
         narrowed = (words.shape_of(after), words.shape_of(before)) in _WIDER
-        yield Change("", "", "type", not widened, not narrowed, words.shape_of(before), words.shape_of(after))
+        yield Change(
+            "", "", "type", not widened, not narrowed, words.shape_of(before), words.shape_of(after)
+        )
         if widened or narrowed:
             yield from _limits(before, after)
         return
@@ -139,7 +167,13 @@ def _field(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
     yield from _times(before, after)
     yield from _texts(before, after, old, new)
     if before.is_open != after.is_open:
-        yield Change("", "", "fields_opened" if after.is_open else "fields_closed", before.is_open, after.is_open)
+        yield Change(
+            "",
+            "",
+            "fields_opened" if after.is_open else "fields_closed",
+            before.is_open,
+            after.is_open,
+        )
 
 
 def _times(before: Field, after: Field) -> Iterator[Change]:
@@ -148,23 +182,33 @@ def _times(before: Field, after: Field) -> Iterator[Change]:
         yield Change("", "", "required" if after.low else "optional", after.low > 0, before.low > 0)
     most, most_now = (field.high or inf for field in (before, after))
     if most != most_now or max(before.fewest, after.fewest) > 1 and before.fewest != after.fewest:
-        fewer, more = most_now < most or after.fewest > before.fewest, most_now > most or after.fewest < before.fewest
+        fewer = most_now < most or after.fewest > before.fewest
+        more = most_now > most or after.fewest < before.fewest
         yield Change("", "", "cardinality", fewer, more, before.cardinality, after.cardinality)
     elif before.fewest != after.fewest:
-        yield Change("", "", "filled" if after.fewest else "emptied", after.fewest > 0, before.fewest > 0)
+        yield Change(
+            "", "", "filled" if after.fewest else "emptied", after.fewest > 0, before.fewest > 0
+        )
 
 
 def _limits(before: Field, after: Field) -> Iterator[Change]:
     """Yield the change in the limits of a number, or of a text's length."""
     if before.limits != after.limits:
-        old, new = (", ".join(f"{each.keyword} {each.number}" for each in field.limits) for field in (before, after))
-        yield Change("", "", "limits", _is_stricter(after, before), _is_stricter(before, after), old, new)
+        old, new = (
+            ", ".join(f"{each.keyword} {each.number}" for each in field.limits)
+            for field in (before, after)
+        )
+        yield Change(
+            "", "", "limits", _is_stricter(after, before), _is_stricter(before, after), old, new
+        )
 
 
 def _is_stricter(field: Field, other: Field) -> bool:
     """Return whether `field` has a limit that `other` lacks or has wider."""
     theirs = {limit.is_lower: limit.strictness() for limit in other.limits}
-    return any(limit.strictness() > theirs.get(limit.is_lower, (-inf, False)) for limit in field.limits)
+    return any(
+        limit.strictness() > theirs.get(limit.is_lower, (-inf, False)) for limit in field.limits
+    )
 
 
 def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Change]:
@@ -176,9 +220,12 @@ def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
             yield Change("", "", "pattern", fewer, more, before.pattern, after.pattern)
         elif before.nomenclature and after.nomenclature:
             # Codes outside an open list are warned of, never refused.
-            was, is_now = old.codes_of(before.nomenclature).keys(), new.codes_of(after.nomenclature).keys()
+            was = old.codes_of(before.nomenclature).keys()
+            is_now = new.codes_of(after.nomenclature).keys()
             if was != is_now:
-                yield Change("", "", "labels", False, False, new=f"+{len(is_now - was)} −{len(was - is_now)}")
+                yield Change(
+                    "", "", "labels", False, False, new=f"+{len(is_now - was)} −{len(was - is_now)}"
+                )
         return
     if before.codes is None:
         yield Change("", "", "list_closed", True, False)
@@ -191,7 +238,11 @@ def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Ch
 
 
 def _takes(field: Field, code: str) -> bool:
-    return code in field.codes if field.codes is not None else not field.pattern or bool(matcher(field.pattern)(code))
+    return (
+        code in field.codes
+        if field.codes is not None
+        else not field.pattern or bool(matcher(field.pattern)(code))
+    )
 
 
 def _listed(codes: list[str]) -> str:
@@ -205,9 +256,11 @@ def _listed(codes: list[str]) -> str:
 def _takes_more(pattern: str, other: str, is_date: bool) -> bool:
     """Return whether `pattern` accepts a text that `other` refuses; "" accepts all.
 
-    It walks both automata together and stops at the first such text: building their difference would take seconds.
+    It walks both automata together and stops at the first such text: building their difference
+    would take seconds.
     """
-    one, two = _automaton(pattern, is_date), _automaton(other, is_date)
+    one = _automaton(pattern, is_date)
+    two = _automaton(other, is_date)
     alphabet, (letters, others) = Alphabet.union(one.alphabet, two.alphabet)
     waiting: list[tuple[Any, Any]] = [(one.initial, two.initial)]
     seen = set(waiting)
@@ -226,8 +279,10 @@ def _takes_more(pattern: str, other: str, is_date: bool) -> bool:
 
 @lru_cache(maxsize=256)
 def _automaton(pattern: str, is_date: bool) -> interegular.FSM:
-    """Build the automaton of the whole texts that a pattern matches. JSON Schema patterns are unanchored by default."""
+    """Build the automaton of the whole texts that a pattern matches. JSON Schema patterns are
+    unanchored by default."""
     inner = pattern.removeprefix("^").removesuffix("$")
-    before, after = ("" if pattern.startswith("^") else "(.|\\n)*"), ("" if pattern.endswith("$") else "(.|\\n)*")
+    before = "" if pattern.startswith("^") else "(.|\\n)*"
+    after = "" if pattern.endswith("$") else "(.|\\n)*"
     taken = interegular.parse_pattern(f"{before}({inner}){after}").to_fsm()
     return taken & interegular.parse_pattern(_DATE).to_fsm() if is_date else taken

@@ -1,4 +1,5 @@
-"""The pages of `docs/` that the hub hands to editors: the protocol on its own pages, and `docs/fr/` in each kit."""
+"""The pages of `docs/` that the hub hands to editors: the protocol on its own pages, and `docs/fr/`
+in each kit."""
 
 import re
 from pathlib import Path
@@ -12,7 +13,9 @@ _PROTOCOLS: Final = {"fr": "fr/protocole.md", "en": "protocol.md"}
 _LINK: Final = re.compile(r"\[([^]]+)]\([^)]+\)")
 _LINK_OUT_OF_FOLDER: Final = re.compile(r"\[([^]]+)]\(\.\./[^)]+\)")
 _COMMENT: Final = re.compile(r"<!--.*?-->\n+")
-_FRENCH_ERROR_CODES: Final = "*Le site et le kit mettent ici les phrases de `web/sandbox/specs/error_codes.py`.*"
+_FRENCH_ERROR_CODES: Final = (
+    "*Le site et le kit mettent ici les phrases de `web/sandbox/specs/error_codes.py`.*"
+)
 
 
 def read_protocol(language: str) -> str:
@@ -27,7 +30,9 @@ def read_protocol(language: str) -> str:
 def list_error_codes(language: str) -> str:
     """Return a section of Markdown for each error code, in "fr" or "en"."""
     at = ("fr", "en").index(language)
-    return "\n\n".join(f"## {each.code} {each.name}\n\n{each.cause[at]} {each.remedy[at]}" for each in ERROR_CODES)
+    return "\n\n".join(
+        f"## {each.code} {each.name}\n\n{each.cause[at]} {each.remedy[at]}" for each in ERROR_CODES
+    )
 
 
 def with_french_error_codes(page: str) -> str:
@@ -36,7 +41,8 @@ def with_french_error_codes(page: str) -> str:
 
 
 def french_pages() -> dict[str, str]:
-    """Return the files of `docs/fr/` by name, complete and without links to the rest of the site."""
+    """Return the files of `docs/fr/` by name, complete and without links to the rest of the
+    site."""
     pages = {file.name: file.read_text("utf-8") for file in sorted((_DOCS / "fr").iterdir())}
     return {
         name: _LINK_OUT_OF_FOLDER.sub(r"\1", _COMMENT.sub("", with_french_error_codes(page)))

@@ -1,4 +1,5 @@
-"""What each code of an error report means, in French and English. The pages and the site show these sentences."""
+"""What each code of an error report means, in French and English. The pages and the site show these
+sentences."""
 
 from typing import Final
 
@@ -19,7 +20,10 @@ _BETWEEN_CLIENTS: Final = (
     "Dit par le logiciel du destinataire, pas par le hub.",
     "Told by the recipient's software, not by the hub.",
 )
-_ASK: Final = ("Voyez errorCause, et demandez au destinataire.", "See errorCause, and ask the recipient.")
+_ASK: Final = (
+    "Voyez errorCause, et demandez au destinataire.",
+    "See errorCause, and ask the recipient.",
+)
 ERROR_CODES: Final = (
     ErrorCode(
         100,
@@ -30,7 +34,10 @@ ERROR_CODES: Final = (
     ErrorCode(
         101,
         "NOT_ALLOWED_CONTENT_TYPE",
-        ("content_type manque, ou n'est ni JSON ni XML.", "content_type is missing, or neither JSON nor XML."),
+        (
+            "content_type manque, ou n'est ni JSON ni XML.",
+            "content_type is missing, or neither JSON nor XML.",
+        ),
         ("Mettez application/json ou application/xml.", "Set application/json or application/xml."),
     ),
     ErrorCode(
@@ -51,7 +58,10 @@ ERROR_CODES: Final = (
     ErrorCode(
         300,
         "INVALID_MESSAGE",
-        ("Le message n'est pas conforme ; errorCause dit où.", "The message is not valid; errorCause says where."),
+        (
+            "Le message n'est pas conforme ; errorCause dit où.",
+            "The message is not valid; errorCause says where.",
+        ),
         _MODELS,
     ),
     ErrorCode(
@@ -70,9 +80,11 @@ ERROR_CODES: Final = (
         500,
         "DEAD_LETTER_QUEUED",
         (
-            "Le message est expiré, rejeté par le destinataire, mis de côté, sans acquittement à temps, ou sans "
+            "Le message est expiré, rejeté par le destinataire, mis de côté, "
+            "sans acquittement à temps, ou sans "
             "acquittement alors que le broker a perdu des données. La cause le dit.",
-            "The message has expired, was rejected by its recipient, is parked, has no acknowledgement in time, or had "
+            "The message has expired, was rejected by its recipient, is parked, "
+            "has no acknowledgement in time, or had "
             "none when the broker lost data. The cause says which.",
         ),
         (
@@ -95,10 +107,15 @@ ERROR_CODES: Final = (
     ErrorCode(
         600,
         "MESSAGE_CONVERSION_ERROR",
-        ("Le format du destinataire ne peut porter ce message.", "The recipient's format cannot carry this message."),
         (
-            "Voyez errorCause : un caractère, un contenu libre… Pour des véhicules, il dit si le reste a été remis.",
-            "See errorCause: a character, free content… For vehicles, it says whether the rest was delivered.",
+            "Le format du destinataire ne peut porter ce message.",
+            "The recipient's format cannot carry this message.",
+        ),
+        (
+            "Voyez errorCause : un caractère, un contenu libre… Pour des véhicules, "
+            "il dit si le reste a été remis.",
+            "See errorCause: a character, free content… For vehicles, "
+            "it says whether the rest was delivered.",
         ),
     ),
     ErrorCode(700, "INTERNAL_CLIENT_ERROR", _BETWEEN_CLIENTS, _ASK),

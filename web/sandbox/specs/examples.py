@@ -1,4 +1,5 @@
-"""Generates an example of each model with all its fields, using values from the stories where they fit."""
+"""Generates an example of each model with all its fields, using values from the stories where they
+fit."""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -46,7 +47,9 @@ def text_for(field: Field) -> str:
         codes = [code for code in field.codes if admit(field.limits, len(code))] or field.codes
         return next((text for text in _told_of(field) if text in codes), codes[0])
     matches = matcher(field.pattern) if field.pattern else lambda _: True
-    fitting = (text for text in _texts(field) if text and admit(field.limits, len(text)) and matches(text))
+    fitting = (
+        text for text in _texts(field) if text and admit(field.limits, len(text)) and matches(text)
+    )
     return next(fitting, "")
 
 
@@ -54,14 +57,19 @@ def _texts(field: Field) -> Iterator[str]:
     """Yield texts that may suit the field, the most telling first."""
     if field.is_day:
         moment = datetime.fromisoformat(DATE_TIME)
-        yield from (moment.replace(year).date().isoformat() for year in range(moment.year, 1900, -1))
+        yield from (
+            moment.replace(year).date().isoformat() for year in range(moment.year, 1900, -1)
+        )
     yield from (text for text in _told_of(field) if isinstance(text, str))
     yield (plain := example_of(field.pattern) if field.pattern else field.french)
     for limit in field.limits:
         length = int(limit.number)
         if limit.is_lower:  # a pattern may let any of the characters repeat
             start = plain or "x"
-            yield from (start[:at] + start[at] * (length - len(start)) + start[at:] for at in range(len(start))[::-1])
+            yield from (
+                start[:at] + start[at] * (length - len(start)) + start[at:]
+                for at in range(len(start))[::-1]
+            )
         else:
             yield plain[:length]
 
@@ -69,18 +77,31 @@ def _texts(field: Field) -> Iterator[str]:
 def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[str, Any]:
     made: dict[str, Any] = {} if path in inside else dict(_FREE)
     for field in inside.get(path, ()):
-        value = _group(field.name, inside, models) if field.kind == "group" else value_for(field, models)
+        value = (
+            _group(field.name, inside, models)
+            if field.kind == "group"
+            else value_for(field, models)
+        )
         made[field.path[-1]] = [value] * max(1, field.fewest) if field.is_list else value
         if field.path[-1] == "label":
-            code = next((each for each in inside[path] if each.path[-1] == "code" and each.nomenclature), None)
-            made["label"] = models.codes_of(code.nomenclature).get(made["code"], value) if code else value
+            code = next(
+                (each for each in inside[path] if each.path[-1] == "code" and each.nomenclature),
+                None,
+            )
+            made["label"] = (
+                models.codes_of(code.nomenclature).get(made["code"], value) if code else value
+            )
     return made
 
 
 def value_for(field: Field, models: Models) -> Any:
     """Return a valid value for a field that is not a group."""
     if field.kind == "text":
-        listed = models.codes_of(field.nomenclature) if field.nomenclature and field.codes is None else {}
+        listed = (
+            models.codes_of(field.nomenclature)
+            if field.nomenclature and field.codes is None
+            else {}
+        )
         text = text_for(field)
         return text if text in listed or not listed else next(iter(listed))
     if field.kind == "boolean":
@@ -102,7 +123,8 @@ def _told_of(field: Field) -> tuple[Any, ...]:
 
 @cache
 def _told() -> dict[tuple[str, ...], tuple[Any, ...]]:
-    """Collect the values in all stories, keyed by the last two names of their path and by the last one alone."""
+    """Collect the values in all stories, keyed by the last two names of their path and by the last
+    one alone."""
     found: dict[tuple[str, ...], dict[Any, None]] = {}
     for file in sorted(MESSAGES.glob("stories/*.json")):
         if file.name != "index.json":

@@ -1,5 +1,6 @@
-"""A pack's models as fields with their labels: what people read, compare and search. Read from the pack's own schemas,
-so it says what the hub enforces."""
+"""A pack's models as fields with their labels: what people read, compare and search. Read from the
+pack's own schemas, so it says what the hub enforces.
+"""
 
 from collections.abc import Iterator, Mapping
 from functools import cached_property
@@ -18,10 +19,11 @@ KINDS: Final = {"string": "text", "object": "group"}
 
 
 class Field(Struct, frozen=True):
-    """One field. `path` leads to it from the model's root, without indices. It occurs at least `low` times and at most
-    `high` (None: without limit). `is_list` when JSON has an array, which has `fewest` items at least where it is there.
-    `codes` is a closed list, None where every text passes; `nomenclature` names the list that the codes are of, open or
-    closed."""
+    """One field. `path` leads to it from the model's root, without indices. It occurs at least
+    `low` times and at most `high` (None: without limit). `is_list` when JSON has an array, which
+    has `fewest` items at least where it is there. `codes` is a closed list, None where every text
+    passes; `nomenclature` names the list that the codes are of, open or closed.
+    """
 
     path: tuple[str, ...]
     french: str
@@ -65,14 +67,19 @@ class Models:
     def entries(self) -> dict[str, ModelEntry | UseCase]:
         """By root element: the envelope, the header, and each use case."""
         manifest = self.manifest
-        entries: tuple[ModelEntry | UseCase, ...] = (manifest.envelope, manifest.header, *manifest.use_cases)
+        entries: tuple[ModelEntry | UseCase, ...] = (
+            manifest.envelope,
+            manifest.header,
+            *manifest.use_cases,
+        )
         return {entry.root: entry for entry in entries}
 
     @cached_property
     def by_name(self) -> dict[str, dict[str, Field]]:
         """Model -> its fields by name, in their order."""
         return {
-            entry.model: {field.name: field for field in self._fields(entry.file)} for entry in self.entries.values()
+            entry.model: {field.name: field for field in self._fields(entry.file)}
+            for entry in self.entries.values()
         }
 
     def codes_of(self, nomenclature: str) -> dict[str, str]:
@@ -80,21 +87,26 @@ class Models:
         path = self.folder / "nomenclatures" / f"{nomenclature}.json"
         if not path.is_file():
             return {}
-        return {code["code"]: code.get("label", "") for code in orjson.loads(path.read_bytes())["codes"]}
+        return {
+            code["code"]: code.get("label", "") for code in orjson.loads(path.read_bytes())["codes"]
+        }
 
     def _fields(self, file: str) -> Iterator[Field]:
         schema = orjson.loads((self.folder / file).read_bytes())
         yield self._field((), {**schema, "title": schema.get("title", "")}, schema, True)
         yield from self._inner((), schema, schema, frozenset())
 
-    def _inner(self, path: tuple[str, ...], node: Any, schema: Any, seen: frozenset[str]) -> Iterator[Field]:
+    def _inner(
+        self, path: tuple[str, ...], node: Any, schema: Any, seen: frozenset[str]
+    ) -> Iterator[Field]:
         required = node.get("required", ())
         for name, raw in node.get("properties", {}).items():
             inner = self._resolved(raw, schema)
             yield self._field((*path, name), inner, schema, name in required)
             item = self._resolved(inner["items"], schema) if inner["type"] == "array" else inner
             classes = {each.get("$ref", "") for each in (raw, raw.get("items", {}))} - {""}
-            if item["type"] == "object" and not classes & seen:  # the envelope holds a message, which holds no envelope
+            # The envelope holds a message, which holds no envelope.
+            if item["type"] == "object" and not classes & seen:
                 yield from self._inner((*path, name), item, schema, seen | classes)
 
     def _field(self, path: tuple[str, ...], node: Any, schema: Any, is_required: bool) -> Field:
@@ -116,7 +128,9 @@ class Models:
             None if codes is None else tuple(codes),
             item.get(NOMENCLATURE, ""),
             item["type"] == "object" and item.get("additionalProperties", True) is not False,
-            (own, own) if (own := node.get(NOTE) or item.get(NOTE)) else note_of(schema.get("$id", ""), path),
+            (own, own)
+            if (own := node.get(NOTE) or item.get(NOTE))
+            else note_of(schema.get("$id", ""), path),
             item.get("format") == "date",
             limits_of(item),
         )
@@ -131,11 +145,13 @@ class Models:
 
 
 def parents(code: str, labels: Mapping[str, str]) -> list[str]:
-    """Return the labels above a code, the highest first: of C04.00.00 and C04.02.00 for C04.02.01, of SMUR for
-    SMUR.PED."""
+    """Return the labels above a code, the highest first: of C04.00.00 and C04.02.00 for C04.02.01,
+    of SMUR for SMUR.PED.
+    """
     steps = code.split(".")
     found = []
     for depth in range(1, len(steps)):
-        short, padded = ".".join(steps[:depth]), ".".join(steps[:depth] + ["00"] * (len(steps) - depth))
+        short = ".".join(steps[:depth])
+        padded = ".".join(steps[:depth] + ["00"] * (len(steps) - depth))
         found.append(labels.get(short) or ("" if padded == code else labels.get(padded, "")))
     return [label for label in found if label]

@@ -1,5 +1,6 @@
-"""All that an editor needs for the first morning, as files: certificates, samples, three clients that run, the
-order of steps, and the French documents."""
+"""All that an editor needs for the first morning, as files: certificates, samples, three clients
+that run, the order of steps, and the French documents.
+"""
 
 import io
 import zipfile
@@ -30,7 +31,9 @@ from web.sandbox.specs.samples import sample_message
 SECRET: Final = ("cle.pem", "certificat.p12")
 """Files that only their owner may read."""
 COMMANDS: Final = {
-    "Python": "python3 -I -m venv .venv && .venv/bin/pip install pika && .venv/bin/python client.py",
+    "Python": (
+        "python3 -I -m venv .venv && .venv/bin/pip install pika && .venv/bin/python client.py"
+    ),
     "Node": "npm install amqplib @xmldom/xmldom && node client.js",
     "Java": "mvn -q dependency:copy-dependencies -DoutputDirectory=lib"
     ' && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java',
@@ -83,29 +86,44 @@ Si la machine du hub meurt, il écrit `reconnexion` et passe à l'adresse suivan
 def kit(
     config: Config, all_rules: Mapping[str, Rules], vhost: str, client: Client, identity: bytes
 ) -> dict[str, bytes]:
-    """Return the files of a client's kit by name. Raises PkiError, or OSError if the authorities are unreadable.
+    """Return the files of a client's kit by name. Raises PkiError, or OSError if the authorities
+    are unreadable.
 
-    The kit's clients send on `vhost`, and also read each other vhost of `all_rules` on which the client receives.
-    `identity` is the client's certificate and key in PEM, or b"" if another authority issues them.
+    The kit's clients send on `vhost`, and also read each other vhost of `all_rules` on which the
+    client receives. `identity` is the client's certificate and key in PEM, or b"" if another
+    authority issues them.
     """
-    rules, directory = all_rules[vhost], all_rules[vhost].directory
+    rules = all_rules[vhost]
+    directory = all_rules[vhost].directory
     read = dict.fromkeys([vhost, *filter(client.receives_on, all_rules)])
-    models = {name: Models(pack_folder(all_rules[name].pack.name, config.packs.folder)) for name in read}
+    models = {
+        name: Models(pack_folder(all_rules[name].pack.name, config.packs.folder)) for name in read
+    }
     robot = robot_for(config, directory, client)
     samples = dict(_samples(rules, client, robot, models[vhost]))
     names = {model: f"{_SAMPLES}/{model}.{client.wire_format}" for model in samples}
-    acknowledged = (model for model in (*_FIRST, *samples) if model in samples and model not in IN_ALL_PERIMETERS)
+    acknowledged = (
+        model
+        for model in (*_FIRST, *samples)
+        if model in samples and model not in IN_ALL_PERIMETERS
+    )
     sample = next((names[model] for model in acknowledged), "mon-message.json")
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
     has_step = {name: "step" in models[name].by_name[ACK_MODEL] for name in read}
     facts = clients.facts(client, has_step, address, sample, rules.max_message_bytes)
     others = {name: all_rules[name].pack.name for name in read if name != vhost}
     authorities = Path(config.broker.ca_file).read_bytes() if config.broker.ca_file else b""
-    readme = _readme_lines(client, facts | {"ROBOT": robot}, others, bool(identity), bool(authorities))
+    readme = _readme_lines(
+        client, facts | {"ROBOT": robot}, others, bool(identity), bool(authorities)
+    )
     return {
         "LISEZMOI.md": "".join(f"{line}\n" for line in readme).encode(),
         **(_identity(client, identity) if identity else {}),
-        **({"autorite.pem": authorities, "autorite.p12": trust_store(authorities)} if authorities else {}),
+        **(
+            {"autorite.pem": authorities, "autorite.p12": trust_store(authorities)}
+            if authorities
+            else {}
+        ),
         **{name: clients.filled(name, facts).encode() for name in clients.NAMES},
         **{names[model]: body for model, body in samples.items()},
         **{f"{_DOCUMENTS}/{name}": page.encode() for name, page in french_pages().items()},
@@ -113,11 +131,16 @@ def kit(
 
 
 def robot_for(config: Config, directory: Directory, client: Client) -> str:
-    """Return the robot to which a client should write first, or "". It is a SAMU, to which every model may go; one on
-    the client's own vhost is preferred."""
+    """Return the robot to which a client should write first, or "". It is a SAMU, to which every
+    model may go; one on the client's own vhost is preferred.
+    """
     routes = filter(None, map(directory.route, config.ihm.robots))
     played = (route for route in routes if route.reader.test and route.vhost in config.ihm.vhosts)
-    usable = [route for route in played if route.reader.is_health and client.may_exchange_with(route.reader)]
+    usable = [
+        route
+        for route in played
+        if route.reader.is_health and client.may_exchange_with(route.reader)
+    ]
     return min(usable, key=lambda route: route.vhost != directory.vhost).reader.id if usable else ""
 
 
@@ -131,23 +154,37 @@ def zipped(files: Mapping[str, bytes]) -> bytes:
 
 def _identity(client: Client, content: bytes) -> dict[str, bytes]:
     certificate, key = split(content)
-    return {"certificat.pem": certificate, "cle.pem": key, "certificat.p12": key_store(content, client.id)}
+    return {
+        "certificat.pem": certificate,
+        "cle.pem": key,
+        "certificat.p12": key_store(content, client.id),
+    }
 
 
-def _samples(rules: Rules, client: Client, robot: str, models: Models) -> Iterator[tuple[str, bytes]]:
+def _samples(
+    rules: Rules, client: Client, robot: str, models: Models
+) -> Iterator[tuple[str, bytes]]:
     """Yield each model that the hub would deliver for the client, with a sample.
 
-    It goes to the robot; failing that, to the client itself, or from another force to a health client.
+    It goes to the robot; failing that, to the client itself, or from another force to a health
+    client.
     """
-    directory, now = rules.directory, datetime.now().astimezone()
-    others = [client.id] if client.is_health else [other.id for other in directory.clients if other.is_health]
+    directory = rules.directory
+    now = datetime.now().astimezone()
+    others = (
+        [client.id]
+        if client.is_health
+        else [other.id for other in directory.clients if other.is_health]
+    )
     case_number = uuid4().hex[:8]
     for case in (each for each in sendable(models, client) if directory.carries(each.model)):
         for recipient in filter(None, (robot, *others)):
             body = sample_message(models, rules.pack, case, client.id, recipient, case_number)
             body = _written_for(client, rules.pack, body)
             decision = decision_about(rules, client, body, now)
-            if isinstance(decision, Forward) or (isinstance(decision, Relay) and not decision.left_out):
+            if isinstance(decision, Forward) or (
+                isinstance(decision, Relay) and not decision.left_out
+            ):
                 yield case.model, body
                 break
 
@@ -162,9 +199,14 @@ def _written_for(client: Client, pack: Pack, body: bytes) -> bytes:
 
 
 def _readme_lines(
-    client: Client, facts: Mapping[str, str], others: Mapping[str, str], has_identity: bool, has_authorities: bool
+    client: Client,
+    facts: Mapping[str, str],
+    others: Mapping[str, str],
+    has_identity: bool,
+    has_authorities: bool,
 ) -> Iterator[str]:
-    """Yield LISEZMOI.md. `others` has the pack's name for each vhost that the clients read besides their own."""
+    """Yield LISEZMOI.md. `others` has the pack's name for each vhost that the clients read besides
+    their own."""
     common_name = " ou ".join(f"`{login}`" for login in client.users)
     yield f"# Raccorder {client.id}\n"
     yield "| | |\n|---|---|"
@@ -174,31 +216,47 @@ def _readme_lines(
         yield f"| autre vhost à lire | `{vhost}`, modèles {pack} |"
     yield f"| publier | échange `hubsante`, clés `{facts['KEY_MESSAGE']}`, `{facts['KEY_ACK']}` |"
     if facts["ROBOT"]:
-        yield f"| premier destinataire | `{facts['ROBOT']}`, un robot qui acquitte et répond : il reçoit les exemples |"
-    yield f"| lire | `{facts['QUEUE_MESSAGE']}`, `{facts['QUEUE_ACK']}`, `{facts['QUEUE_INFO']}` |\n"
+        yield (
+            f"| premier destinataire | `{facts['ROBOT']}`, un robot qui acquitte et répond : "
+            "il reçoit les exemples |"
+        )
+    yield (
+        f"| lire | `{facts['QUEUE_MESSAGE']}`, `{facts['QUEUE_ACK']}`, `{facts['QUEUE_INFO']}` |\n"
+    )
     if others:
         yield (
-            f"Les clients envoient vos messages sur `{facts['VHOST']}`, et lisent ces trois files sur chaque vhost. "
-            "Un message est dans les modèles du vhost où il arrive, et s'acquitte sur ce vhost. Ne lancez qu'un client "
+            f"Les clients envoient vos messages sur `{facts['VHOST']}`, "
+            "et lisent ces trois files sur chaque vhost. "
+            "Un message est dans les modèles du vhost où il arrive, et s'acquitte sur ce vhost. "
+            "Ne lancez qu'un client "
             "à la fois, même si vous avez un kit par vhost : ils se partageraient vos messages.\n"
         )
     yield "## Dans l'ordre\n"
     if has_identity:
-        yield "1. `certificat.pem` et `cle.pem` sont à vous seuls. Les mêmes en un fichier : `certificat.p12`."
+        yield (
+            "1. `certificat.pem` et `cle.pem` sont à vous seuls. Les mêmes en un fichier : "
+            "`certificat.p12`."
+        )
     else:
         yield (
-            "1. Mettez ici votre certificat, `certificat.pem`, et sa clé, `cle.pem`. Leur autorité vous les donne ; le "
+            "1. Mettez ici votre certificat, `certificat.pem`, et sa clé, `cle.pem`. "
+            "Leur autorité vous les donne ; le "
             f"CN est {common_name}. Pour Java, les mêmes dans `certificat.p12`."
         )
     if has_authorities:
-        yield "2. `autorite.pem` dit à qui votre logiciel fait confiance. Pour Java : `autorite.p12`."
+        yield (
+            "2. `autorite.pem` dit à qui votre logiciel fait confiance. Pour Java : `autorite.p12`."
+        )
     else:
         yield "2. Mettez ici l'autorité du broker, `autorite.pem`, et pour Java `autorite.p12`."
     yield f"   Mot de passe des fichiers `.p12` : `{PASSWORD}`."
-    yield _CLIENTS.format(commands="\n   ".join(COMMANDS.values()), documents=_DOCUMENTS, **clients.OLDEST)
+    yield _CLIENTS.format(
+        commands="\n   ".join(COMMANDS.values()), documents=_DOCUMENTS, **clients.OLDEST
+    )
     if client.naming is not Naming.FLAT:
         yield "\n## SDK Java national\n"
         yield (
-            "Il déduit sa clé du nom de sa file, ce qui n'est juste qu'avec les noms `flat`. Avec ceux-ci, il acquitte "
+            "Il déduit sa clé du nom de sa file, ce qui n'est juste qu'avec les noms `flat`. "
+            "Avec ceux-ci, il acquitte "
             "par une mauvaise clé et cesse de lire : demandez à l'exploitant `--naming flat`."
         )

@@ -1,6 +1,8 @@
-"""The sample messages of a kit: the stories of `web/sandbox/stories.py`, cut to fit the models of the client's vhost.
+"""The sample messages of a kit: the stories of `web/sandbox/stories.py`, cut to fit the models of
+the client's vhost.
 
-A sample reads like a real exercise. For a message with every field of a model, see `web/sandbox/specs/examples.py`.
+A sample reads like a real exercise. For a message with every field of a model, see
+`web/sandbox/specs/examples.py`.
 """
 
 from collections.abc import Mapping
@@ -34,16 +36,27 @@ _TEXTS_OF_V1: Final = {
     "ressourceStructure": "SMUR de l'exercice",
 }
 """Only v1 requires these fields, so no story has them."""
-_TYPES: Final = {"text": (str,), "boolean": (bool,), "integer": (int,), "number": (int, float), "group": (dict,)}
+_TYPES: Final = {
+    "text": (str,),
+    "boolean": (bool,),
+    "integer": (int,),
+    "number": (int, float),
+    "group": (dict,),
+}
 
 
-def sample_message(models: Models, pack: Pack, case: UseCase, sender: str, recipient: str, case_number: str) -> bytes:
-    """Return a new JSON message of a use case. Samples with one `case_number` share the case of their story."""
+def sample_message(
+    models: Models, pack: Pack, case: UseCase, sender: str, recipient: str, case_number: str
+) -> bytes:
+    """Return a new JSON message of a use case. Samples with one `case_number` share the case of
+    their story."""
     if case.root == models.manifest.header.root:
         return _header_alone(case, pack, sender, recipient)
     name, body = _story(case, sender, recipient, case_number)
     kind = stories.kind_of(name) if name else stories.KIND_OF_ROOT.get(case.root, "Report")
-    return stories.wrap({case.root: _fit_group(body, (), models, case)}, pack, sender, recipient, kind)
+    return stories.wrap(
+        {case.root: _fit_group(body, (), models, case)}, pack, sender, recipient, kind
+    )
 
 
 def _header_alone(case: UseCase, pack: Pack, sender: str, recipient: str) -> bytes:
@@ -55,8 +68,11 @@ def _header_alone(case: UseCase, pack: Pack, sender: str, recipient: str) -> byt
     return orjson.dumps(message)
 
 
-def _story(case: UseCase, sender: str, recipient: str, case_number: str) -> tuple[str, Mapping[str, Any]]:
-    """Return the name and the body of a use case's first story. The name is "" if no story has this use case."""
+def _story(
+    case: UseCase, sender: str, recipient: str, case_number: str
+) -> tuple[str, Mapping[str, Any]]:
+    """Return the name and the body of a use case's first story. The name is "" if no story has this
+    use case."""
     for index, group in enumerate(stories.groups(), 1):
         for card in group["stories"]:
             content = stories.content(card["name"], sender, f"{sender}.EX{case_number}{index}")
@@ -67,24 +83,39 @@ def _story(case: UseCase, sender: str, recipient: str, case_number: str) -> tupl
         "reference": {"distributionID": received_id, "step": "RECU"},
         "error": {
             "errorCode": {"statusCode": 702, "statusString": "WRONG_MESSAGE_SEQUENCE"},
-            "errorCause": "EXERCICE. Cette mise à jour concerne un dossier que nous n'avons pas reçu.",
+            "errorCause": (
+                "EXERCICE. Cette mise à jour concerne un dossier que nous n'avons pas reçu."
+            ),
             "referencedDistributionID": received_id,
         },
-        "info": {"info": "EXERCICE. Notre logiciel sera arrêté cette nuit de 2 h à 3 h : téléphonez."},
+        "info": {
+            "info": "EXERCICE. Notre logiciel sera arrêté cette nuit de 2 h à 3 h : téléphonez."
+        },
     }
     return "", bodies.get(case.root, {})
 
 
-def _fit_group(told: Mapping[str, Any], path: tuple[str, ...], models: Models, case: UseCase) -> dict[str, Any]:
-    """Keep what the model admits of a story's group, and add the required fields that are then missing."""
-    fields = [field for field in models.by_name[case.model].values() if field.path and field.path[:-1] == path]
+def _fit_group(
+    told: Mapping[str, Any], path: tuple[str, ...], models: Models, case: UseCase
+) -> dict[str, Any]:
+    """Keep what the model admits of a story's group, and add the required fields that are then
+    missing."""
+    fields = [
+        field
+        for field in models.by_name[case.model].values()
+        if field.path and field.path[:-1] == path
+    ]
     if not fields:  # free content
         return dict(told)
     fitted: dict[str, Any] = {}
     for field in fields:
         name = field.path[-1]
         value = told.get(name, told.get(_NAMES_IN_STORIES.get(name, name)))
-        items = [item for item in (value if isinstance(value, list) else [value]) if _is_admitted(item, field)]
+        items = [
+            item
+            for item in (value if isinstance(value, list) else [value])
+            if _is_admitted(item, field)
+        ]
         if len(items) < max(1, field.fewest):
             if not field.low:
                 continue

@@ -1,4 +1,5 @@
-"""The JSON Schemas of a pack in one file, for editors' tools: every `$ref` leads to a definition in it."""
+"""The JSON Schemas of a pack in one file, for editors' tools: every `$ref` leads to a definition in
+it."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,7 +16,8 @@ DRAFT: Final = "http://json-schema.org/draft-07/schema#"
 
 
 class Bundle:
-    """Collects schemas and all that they refer to into `definitions`, rewriting each `$ref` to `place` plus a name."""
+    """Collects schemas and all that they refer to into `definitions`, rewriting each `$ref` to
+    `place` plus a name."""
 
     def __init__(self, folder: Path, place: str = DEFINITION) -> None:
         self.definitions: dict[str, Any] = {}
@@ -28,7 +30,11 @@ class Bundle:
         if name not in self.definitions:
             schema = orjson.loads((self._folder / file).read_bytes())
             self.definitions[name] = None  # it may lead to itself
-            own = {key: value for key, value in schema.items() if key not in ("$schema", "$id", "definitions")}
+            own = {
+                key: value
+                for key, value in schema.items()
+                if key not in ("$schema", "$id", "definitions")
+            }
             self.definitions[name] = self._moved(own, name)
             for inner, definition in schema.get("definitions", {}).items():
                 self.definitions[f"{name}.{inner}"] = self._moved(definition, name)
@@ -39,7 +45,11 @@ class Bundle:
 
     def case(self, entry: ModelEntry | UseCase) -> dict[str, Any]:
         """Return the schema of a use case under its root element."""
-        return {"type": "object", "required": [entry.root], "properties": {entry.root: self.reference(entry.file)}}
+        return {
+            "type": "object",
+            "required": [entry.root],
+            "properties": {entry.root: self.reference(entry.file)},
+        }
 
     def _moved(self, value: Any, name: str) -> Any:
         if isinstance(value, list):
@@ -53,13 +63,16 @@ class Bundle:
             return self.reference(target)
         moved = {key: self._moved(each, name) for key, each in value.items()}
         if isinstance(moved.get("enum"), list):
-            moved["enum"] = list(dict.fromkeys(moved["enum"]))  # a list of v1 has codes twice, which tools refuse
+            # A list of v1 has codes twice, which tools refuse.
+            moved["enum"] = list(dict.fromkeys(moved["enum"]))
         return moved
 
 
 def one_file(models: Models, root: str) -> dict[str, Any]:
-    """Return a self-contained schema of a use case, or of whole messages if `root` is the envelope's."""
-    bundle, entry = Bundle(models.folder), models.entries[root]
+    """Return a self-contained schema of a use case, or of whole messages if `root` is the
+    envelope's."""
+    bundle = Bundle(models.folder)
+    entry = models.entries[root]
     is_message = root == models.manifest.envelope.root
     own = bundle.definitions.pop(bundle.add(entry.file)) if is_message else bundle.case(entry)
     return {"$schema": DRAFT, **own, "definitions": bundle.definitions}
@@ -67,7 +80,17 @@ def one_file(models: Models, root: str) -> dict[str, Any]:
 
 def table(models: Models, root: str) -> Iterator[tuple[str, ...]]:
     """Yield a heading, then a row for each field of the model."""
-    yield ("champ", "libellé", "label", "cardinalité", "type", "forme", "codes", "nomenclature", "autres codes")
+    yield (
+        "champ",
+        "libellé",
+        "label",
+        "cardinalité",
+        "type",
+        "forme",
+        "codes",
+        "nomenclature",
+        "autres codes",
+    )
     for field in models.by_name[models.entries[root].model].values():
         if field.path:
             codes = field.codes if field.codes is not None else models.codes_of(field.nomenclature)

@@ -1,4 +1,5 @@
-"""The specifications within `hubex ihm`: their pages for everybody, and a client's kit for whoever is invited as it."""
+"""The specifications within `hubex ihm`: their pages for everybody, and a client's kit for whoever
+is invited as it."""
 
 import asyncio
 from collections.abc import Sequence
@@ -51,24 +52,35 @@ def _read(request: Request) -> Response:
 
 
 async def _kit(request: Request) -> Response:
-    """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the client."""
-    party, hub = await party_of(request), hub_of(request)
+    """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the
+    client."""
+    party = await party_of(request)
+    hub = hub_of(request)
     config = hub.parties.config
-    all_rules = {name: rules for name in await hub.parties.directories() if (rules := await hub.parties.rules(name))}
+    all_rules = {
+        name: rules
+        for name in await hub.parties.directories()
+        if (rules := await hub.parties.rules(name))
+    }
     if party.vhost not in all_rules:
         raise HTTPException(404)
     try:
         identity = await asyncio.to_thread(_identity, config, party, hub.parties.content.clients)
-        content = await off_loop(request, lambda: zipped(kit(config, all_rules, party.vhost, party.client, identity)))
+        content = await off_loop(
+            request, lambda: zipped(kit(config, all_rules, party.vhost, party.client, identity))
+        )
     except (OSError, PkiError) as error:
         raise ApiError(
-            500, f"Un certificat ne peut être lu : {error}", f"A certificate cannot be read: {error}"
+            500,
+            f"Un certificat ne peut être lu : {error}",
+            f"A certificate cannot be read: {error}",
         ) from None
     if party.playable:
         await hub.mailboxes.set_player(party, Player.SOFTWARE)
     guest = guest_of(request)
     note_download(Audit.of(config, guest.person), guest.name, party.client.id, identity)
-    # `revoke` ends the invitation and then reads the log: either it finds this line, or this check refuses the kit.
+    # `revoke` ends the invitation and then reads the log: either it finds this line, or this check
+    # refuses the kit.
     guest_of(request, party)
     told = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
     return Response(content, media_type="application/zip", headers=told)
@@ -80,7 +92,11 @@ def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:
     The key of a shared login is never given: it would open the inboxes of the others.
     """
     folder = config.directory.clients_certificates
-    own = (login for login in party.client.users if clients_of_login(login, clients) == [party.client.id])
+    own = (
+        login
+        for login in party.client.users
+        if clients_of_login(login, clients) == [party.client.id]
+    )
     files = (certificate_file(folder, login) for login in own if folder and party.playable)
     return next((file.read_bytes() for file in files if file.is_file()), b"")
 

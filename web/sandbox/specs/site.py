@@ -1,7 +1,8 @@
-"""The pages of the specifications with all that they read and offer, as files: `hubex ihm` serves them, and `hubex
-specs build` writes them.
+"""The pages of the specifications with all that they read and offer, as files: `hubex ihm` serves
+them, and `hubex specs build` writes them.
 
-Each file is made when it is first asked for. All addresses are relative, so that the site works in any folder.
+Each file is made when it is first asked for. All addresses are relative, so that the site works in
+any folder.
 """
 
 import csv
@@ -57,8 +58,11 @@ class Site:
     """The files of the site, each made on first use. `names` lists them. Thread-safe."""
 
     def __init__(self, config: Config, vhosts: tuple[Vhost, ...]) -> None:
-        self._config, self.vhosts = config, vhosts
-        self._models = {name: Models(folder) for name, folder in pack_folders(config.packs.folder).items()}
+        self._config = config
+        self.vhosts = vhosts
+        self._models = {
+            name: Models(folder) for name, folder in pack_folders(config.packs.folder).items()
+        }
         self._files: dict[str, File] = dict(self._all())
         self.read: Callable[[str], bytes] = cache(lambda name: self._files[name]())
         """A file's bytes. Raises KeyError."""
@@ -74,23 +78,36 @@ class Site:
             yield name, (PAGES.parents[2] / name).read_bytes
         for name in clients.NAMES:
             yield f"clients/{name}", partial(_text, partial(clients.template, name))
-        yield "data/protocol.json", partial(_json, lambda: {each: _render_protocol(each) for each in ("fr", "en")})
+        yield (
+            "data/protocol.json",
+            partial(_json, lambda: {each: _render_protocol(each) for each in ("fr", "en")}),
+        )
         yield "data/packs.json", partial(_json, self._packs)
         for name, models in self._models.items():
             yield from self._of_pack(f"data/{name}", name, models)
             for other in self._models.keys() - {name}:
-                yield f"data/{other}-{name}.json", partial(_json, partial(self._changes, other, name))
+                yield (
+                    f"data/{other}-{name}.json",
+                    partial(_json, partial(self._changes, other, name)),
+                )
 
     def _of_pack(self, place: str, name: str, models: Models) -> Iterator[tuple[str, File]]:
         envelope = models.manifest.envelope.root
         yield f"{place}/models.json", partial(_json, partial(self._fields, models))
         yield f"{place}/codes.json", partial(_json, lambda: dict(_lists(models)))
         yield f"{place}/codes.csv", partial(_csv, lambda: _codes_table(models))
-        yield f"{place}/asyncapi.json", partial(_readable, partial(document, models, self._config, self.vhosts, None))
-        yield f"{place}/messages.schema.json", partial(_readable, partial(schema.one_file, models, envelope))
+        yield (
+            f"{place}/asyncapi.json",
+            partial(_readable, partial(document, models, self._config, self.vhosts, None)),
+        )
+        yield (
+            f"{place}/messages.schema.json",
+            partial(_readable, partial(schema.one_file, models, envelope)),
+        )
         yield f"{place}/messages-xsd.zip", lambda: _zip(xsd.files(_pack(models.folder)))
         for case in models.manifest.use_cases:
-            file, root = f"{place}/{case.model}", case.root
+            file = f"{place}/{case.model}"
+            root = case.root
             yield f"{file}.schema.json", partial(_readable, partial(schema.one_file, models, root))
             yield f"{file}.xsd", partial(_text, partial(_case_xsd, models, root))
             yield f"{file}.csv", partial(_csv, partial(schema.table, models, root))
@@ -134,7 +151,10 @@ class Site:
             listed = names.get((field.codes, field.nomenclature))
             return _field(field, listed, counts[listed] if listed else 0)
 
-        return {model: [described(field) for field in fields.values()] for model, fields in models.by_name.items()}
+        return {
+            model: [described(field) for field in fields.values()]
+            for model, fields in models.by_name.items()
+        }
 
     def _changes(self, old: str, new: str) -> list[dict[str, Any]]:
         return as_json(compare(self._models[old], self._models[new]))
@@ -147,7 +167,8 @@ def _render_protocol(language: str) -> list[list[str]]:
 
 
 def _group(entry: ModelEntry | UseCase) -> str:
-    """Classify a model: `shared` between forces, `health` only, or `around` if it is not about a case."""
+    """Classify a model: `shared` between forces, `health` only, or `around` if it is not about a
+    case."""
     if not isinstance(entry, UseCase) or not entry.header or entry.model.startswith("TECHNICAL"):
         return "around"
     return "shared" if entry.model in MAY_LEAVE else "health"
@@ -165,9 +186,13 @@ def _field(field: Field, listed: str | None, count: int) -> dict[str, Any]:
         "is_list": field.is_list,
         "is_open": field.is_open,
         "pattern": field.pattern,
-        "asks": {lang: rule_of(field.pattern, lang) for lang in ("fr", "en")} if field.pattern else None,
+        "asks": {lang: rule_of(field.pattern, lang) for lang in ("fr", "en")}
+        if field.pattern
+        else None,
         "fits": text_for(field) if field.pattern or field.is_day else "",
-        "limits": {lang: words.limits(field, lang) for lang in ("fr", "en")} if field.limits else None,
+        "limits": {lang: words.limits(field, lang) for lang in ("fr", "en")}
+        if field.limits
+        else None,
         "codes": listed,
         "count": count,
         "is_closed": field.codes is not None,
@@ -182,7 +207,8 @@ Codes = tuple[tuple[str, ...] | None, str]
 
 
 def _named_lists(models: Models) -> dict[str, Codes]:
-    """Return each code list that fields use, named after its nomenclature, or after its first field on a clash."""
+    """Return each code list that fields use, named after its nomenclature, or after its first field
+    on a clash."""
     found: dict[str, Codes] = {}
     for model, fields in models.by_name.items():
         for field in fields.values():
@@ -194,7 +220,8 @@ def _named_lists(models: Models) -> dict[str, Codes]:
 
 
 def _lists(models: Models) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Yield each code list with its labels, those of each code's parents, and the fields that use it."""
+    """Yield each code list with its labels, those of each code's parents, and the fields that use
+    it."""
     for name, key in _named_lists(models).items():
         labels = models.codes_of(key[1]) if key[1] else {}
         codes = key[0] if key[0] is not None else tuple(labels)
@@ -204,7 +231,10 @@ def _lists(models: Models) -> Iterator[tuple[str, dict[str, Any]]]:
             for field in fields.values()
             if (field.codes, field.nomenclature) == key
         ]
-        listed = [[code, labels.get(code.strip(), ""), *parents(code.strip(), labels)] for code in dict.fromkeys(codes)]
+        listed = [
+            [code, labels.get(code.strip(), ""), *parents(code.strip(), labels)]
+            for code in dict.fromkeys(codes)
+        ]
         yield name, {"codes": listed, "fields": used, "is_closed": key[0] is not None}
 
 

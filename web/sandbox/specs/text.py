@@ -22,15 +22,24 @@ _SIDES: Final = (
 _MOST_CODES: Final = 400
 _COLUMNS: Final = 80
 _XML_TYPES: Final = {
-    "text": "xs:string", "date": "xs:dateTime", "day": "xs:date", "number": "xs:decimal", "integer": "xs:int",
-    "boolean": "xs:boolean", "group": "",
-}  # fmt: skip
+    "text": "xs:string",
+    "date": "xs:dateTime",
+    "day": "xs:date",
+    "number": "xs:decimal",
+    "integer": "xs:int",
+    "boolean": "xs:boolean",
+    "group": "",
+}
 
 
 def sides(changes: list[Change], lang: Lang) -> Iterator[tuple[str, list[Change]]]:
     """Group the changes by whom they break; yield each group's title and changes."""
     for senders, recipients, *titles in _SIDES:
-        found = [each for each in changes if (each.breaks_senders, each.breaks_recipients) == (senders, recipients)]
+        found = [
+            each
+            for each in changes
+            if (each.breaks_senders, each.breaks_recipients) == (senders, recipients)
+        ]
         if found:
             yield titles[lang == "en"], found
 
@@ -38,7 +47,9 @@ def sides(changes: list[Change], lang: Lang) -> Iterator[tuple[str, list[Change]
 def comparison(old: str, new: str, changes: list[Change], lang: Lang) -> Iterator[str]:
     """Yield a comparison for the terminal: the counts, then a line for each change."""
     if not changes:
-        yield f"{old} → {new}: nothing differs" if lang == "en" else f"{old} → {new} : rien ne change"
+        yield (
+            f"{old} → {new}: nothing differs" if lang == "en" else f"{old} → {new} : rien ne change"
+        )
         return
     yield f"{old} → {new}"
     for title, found in sides(changes, lang):
@@ -46,7 +57,9 @@ def comparison(old: str, new: str, changes: list[Change], lang: Lang) -> Iterato
     for title, found in sides(changes, lang):
         yield f"\n{title}"
         for change in found:
-            yield f"  {' '.join(filter(None, (change.model, change.field)))}  {change.sentence(lang)}"
+            yield (
+                f"  {' '.join(filter(None, (change.model, change.field)))}  {change.sentence(lang)}"
+            )
 
 
 def markdown(old: str, new: str, changes: list[Change], lang: Lang) -> Iterator[str]:
@@ -56,10 +69,16 @@ def markdown(old: str, new: str, changes: list[Change], lang: Lang) -> Iterator[
         yield "\nNothing differs." if lang == "en" else "\nRien ne change."
     heads = ("model", "field", "change") if lang == "en" else ("modèle", "champ", "changement")
     for title, found in sides(changes, lang):
-        yield f"\n## {title[0].upper()}{title[1:]} ({len(found)})\n\n| {' | '.join(heads)} |\n|---|---|---|"
+        yield (
+            f"\n## {title[0].upper()}{title[1:]} ({len(found)})\n\n| {' | '.join(heads)} "
+            "|\n|---|---|---|"
+        )
         for change in found:
             field = f"`{change.field}`" if change.field else ""
-            yield f"| {change.model} | {field} | {change.sentence(lang).replace('|', chr(92) + '|')} |"
+            yield (
+                f"| {change.model} | {field} | "
+                f"{change.sentence(lang).replace('|', chr(92) + '|')} |"
+            )
 
 
 def as_json(changes: Iterable[Change]) -> list[dict[str, Any]]:
@@ -84,8 +103,13 @@ def tree(models: Models, root: str, lang: Lang, *, as_xml: bool) -> Iterator[str
     """Yield a line for each field of a model: name, cardinality, type and label."""
     entry = models.entries[root]
     fields = list(models.by_name[entry.model].values())
-    yield f"{entry.model}  {label(fields[0], lang)}  <{root}>" + (f"  {entry.namespace}" if as_xml else "")
-    rows = [(f"{'  ' * len(field.path)}{field.path[-1]}", _type(field, lang, as_xml), field) for field in fields[1:]]
+    yield f"{entry.model}  {label(fields[0], lang)}  <{root}>" + (
+        f"  {entry.namespace}" if as_xml else ""
+    )
+    rows = [
+        (f"{'  ' * len(field.path)}{field.path[-1]}", _type(field, lang, as_xml), field)
+        for field in fields[1:]
+    ]
     names = max((len(name) for name, _, _ in rows), default=0)
     types = max((len(kind) for _, kind, _ in rows), default=0)
     for name, kind, field in rows:
@@ -115,20 +139,32 @@ def details(models: Models, root: str, field: Field, lang: Lang) -> Iterator[str
     yield f"  JSON  {root}.{field.name}"
     yield f"  XML   /{root}/{'/'.join(field.path)}  {entry.namespace}"
     if field.pattern:
-        yield f"  {'pattern' if english else 'forme'}  {field.pattern}  {rule_of(field.pattern, lang)}"
+        yield (
+            f"  {'pattern' if english else 'forme'}  {field.pattern}  "
+            f"{rule_of(field.pattern, lang)}"
+        )
     if field.kind == "text":
         yield f"  {'such as' if english else 'exemple'}  {orjson.dumps(text_for(field)).decode()}"
     listed = models.codes_of(field.nomenclature) if field.nomenclature else {}
     codes = field.codes if field.codes is not None else tuple(listed)
     if codes:
         yield f"  {_strictness(field, lang)}"
-        yield from (f"    {code}  {listed.get(code.strip(), '')}".rstrip(" ") for code in codes[:_MOST_CODES])
+        yield from (
+            f"    {code}  {listed.get(code.strip(), '')}".rstrip(" ")
+            for code in codes[:_MOST_CODES]
+        )
 
 
 def _strictness(field: Field, lang: Lang) -> str:
     name = f" {field.nomenclature}" if field.nomenclature else ""
     if field.codes is not None:
-        return f"codes{name}: any other is refused" if lang == "en" else f"codes{name} : tout autre est refusé"
+        return (
+            f"codes{name}: any other is refused"
+            if lang == "en"
+            else f"codes{name} : tout autre est refusé"
+        )
     return (
-        f"codes{name}: another is only warned of" if lang == "en" else f"codes{name} : un autre donne un avertissement"
+        f"codes{name}: another is only warned of"
+        if lang == "en"
+        else f"codes{name} : un autre donne un avertissement"
     )

@@ -27,7 +27,9 @@ def shape_of(field: Field) -> str:
 
 def limits(field: Field, lang: Lang) -> str:
     """Describe a field's limits: "≥ 0, < 100" or "length ≥ 1"; "" if it has none."""
-    told = ", ".join(f"{_SIGNS.get(each.kind.sign, each.kind.sign)} {each.number}" for each in field.limits)
+    told = ", ".join(
+        f"{_SIGNS.get(each.kind.sign, each.kind.sign)} {each.number}" for each in field.limits
+    )
     is_length = any(each.keyword in LENGTHS for each in field.limits)
     return f"{'length' if lang == 'en' else 'longueur'} {told}" if is_length else told
 

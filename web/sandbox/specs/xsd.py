@@ -1,7 +1,9 @@
-"""The XML Schema of a pack: for editors to download, and the judge that the tests compare the hub's XML reading with.
+"""The XML Schema of a pack: for editors to download, and the judge that the tests compare the hub's
+XML reading with.
 
-It is derived from the nodes of the JSON Schemas, and shares nothing else with `validators.xml`. A file a namespace:
-the envelope's (`main.xsd`), the message's (the base namespace), and one a use case.
+It is derived from the nodes of the JSON Schemas, and shares nothing else with `validators.xml`. A
+file a namespace: the envelope's (`main.xsd`), the message's (the base namespace), and one a use
+case.
 """
 
 import re
@@ -16,7 +18,9 @@ from validators.model import Array, Boolean, Node, Number, Object, Text
 
 XLINK = "http://www.w3.org/1999/xlink"
 DATE = "[0-9]{4}-[0-9]{2}-[0-9]{2}"
-DATE_TIME = r"\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+\-]\d{2}:\d{2})".replace(r"\d", "[0-9]")
+DATE_TIME = r"\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+\-]\d{2}:\d{2})".replace(
+    r"\d", "[0-9]"
+)
 SIMPLE = f"""
 <xs:simpleType name="dateTime"><xs:restriction base="xs:dateTime"><xs:pattern value=".*(Z|[+\\-]..:..)"/>
 </xs:restriction></xs:simpleType>
@@ -29,7 +33,8 @@ SIMPLE = f"""
 
 
 class _File:
-    """One schema document. Classes become named types, once each, with their own names where those are free."""
+    """One schema document. Classes become named types, once each, with their own names where those
+    are free."""
 
     def __init__(self, namespace: str, token: bool = False) -> None:
         """Start a schema document. With `token`, its texts are `xs:token`, as in the envelope."""
@@ -39,14 +44,20 @@ class _File:
         self.parts: list[str] = []
 
     def text(self, imports: dict[str, str]) -> str:
-        imported = "".join(f'<xs:import namespace="{ns}" schemaLocation="{at}"/>' for ns, at in imports.items())
+        imported = "".join(
+            f'<xs:import namespace="{ns}" schemaLocation="{at}"/>' for ns, at in imports.items()
+        )
         prefixes = "".join(f' xmlns:n{i}="{ns}"' for i, ns in enumerate(imports))
-        head = f'<xs:schema xmlns:xs="http://www.w3.org/2001/XMLSchema" xmlns="{self.namespace}"{prefixes}'
+        head = (
+            '<xs:schema xmlns:xs="http://www.w3.org/2001/XMLSchema" '
+            f'xmlns="{self.namespace}"{prefixes}'
+        )
         head += f' targetNamespace="{self.namespace}" elementFormDefault="qualified">'
         return head + imported + SIMPLE + "".join(self.parts) + "</xs:schema>"
 
     def element(self, name: str, node: Node, required: bool) -> str:
-        low, high = int(required), "1"
+        low = int(required)
+        high = "1"
         if isinstance(node, Array):
             low = max(node.min_items, 1) if required else 0
             high = "unbounded" if node.max_items is None else str(node.max_items)
@@ -57,7 +68,10 @@ class _File:
             return f'<xs:element name="{name}" type="{kind}" {bounds}/>'
         assert isinstance(node, Text | Number)
         base, facets = self._text_facets(node) if isinstance(node, Text) else _number_facets(node)
-        simple = f'<xs:simpleType><xs:restriction base="{base}">{facets}</xs:restriction></xs:simpleType>'
+        simple = (
+            "<xs:simpleType><xs:restriction "
+            f'base="{base}">{facets}</xs:restriction></xs:simpleType>'
+        )
         return f'<xs:element name="{name}" {bounds}>{simple}</xs:element>'
 
     def _named(self, node: Node) -> str | None:
@@ -81,8 +95,13 @@ class _File:
             return "envelopeTime" if self._token else "dateTime", facets
         if node.date:
             # Several patterns would be alternatives: the field's own stands alone.
-            return "xs:date", facets if node.pattern is not None else f'{facets}<xs:pattern value="{DATE}"/>'
-        facets += "".join(f'<xs:{limit.kind.facet} value="{limit.number}"/>' for limit in node.limits)
+            return (
+                "xs:date",
+                facets if node.pattern is not None else f'{facets}<xs:pattern value="{DATE}"/>',
+            )
+        facets += "".join(
+            f'<xs:{limit.kind.facet} value="{limit.number}"/>' for limit in node.limits
+        )
         return "xs:token" if self._token else "xs:string", facets
 
     def type_of(self, node: Object) -> str:
@@ -90,14 +109,22 @@ class _File:
             return "open"
         if id(node) not in self._types:
             taken = self._types.values()
-            name = self._types[id(node)] = node.name if node.name not in taken else f"{node.name}{len(taken)}"
-            fields = "".join(self.element(n, inner, n in node.required) for n, inner in node.fields.items())
-            self.parts.append(f'<xs:complexType name="{name}"><xs:sequence>{fields}</xs:sequence></xs:complexType>')
+            name = self._types[id(node)] = (
+                node.name if node.name not in taken else f"{node.name}{len(taken)}"
+            )
+            fields = "".join(
+                self.element(n, inner, n in node.required) for n, inner in node.fields.items()
+            )
+            self.parts.append(
+                f'<xs:complexType name="{name}"><xs:sequence>{fields}</xs:sequence>'
+                "</xs:complexType>"
+            )
         return self._types[id(node)]
 
 
 def _number_facets(node: Number) -> tuple[str, str]:
-    """Return the type that a number restricts, and the facets. A facet's value must itself be of that type."""
+    """Return the type that a number restricts, and the facets. A facet's value must itself be of
+    that type."""
     facets = ""
     for limit in node.limits:
         number = min(max(limit.number, -(2**31)), 2**31 - 1) if node.integer else limit.number
@@ -109,7 +136,8 @@ def _xsd_pattern(pattern: str) -> str:
     """Translate a JSON Schema pattern to XML Schema, whose patterns are always anchored."""
     body = pattern.removeprefix("^") if pattern.startswith("^") else "[\\s\\S]*" + pattern
     body = body.removesuffix("$") if body.endswith("$") else body + "[\\s\\S]*"
-    body = re.sub(r"(\[[^\]]*)\\d", r"\g<1>0-9", body).replace(r"\d", "[0-9]")  # here \d is any script's digit
+    # Here \d is any script's digit.
+    body = re.sub(r"(\[[^\]]*)\\d", r"\g<1>0-9", body).replace(r"\d", "[0-9]")
     return re.sub(r"([^\\])-\]", r"\1\\-]", body).replace("(?:", "(")
 
 
@@ -120,7 +148,8 @@ def case_file(pack: Pack, root: str) -> str:
 
 
 def files(pack: Pack) -> dict[str, str]:
-    """Return the schemas of whole messages and bare use cases by file name; `main.xsd` imports all others."""
+    """Return the schemas of whole messages and bare use cases by file name; `main.xsd` imports all
+    others."""
     return {name: indented(text) for name, text in _files(pack).items()}
 
 
@@ -164,12 +193,21 @@ def _message(pack: Pack, header: Object, cases: dict[str, Object]) -> str:
 
     for case in manifest.use_cases:
         if case.namespace == manifest.base_namespace:
-            file.parts.append(f'<xs:element name="{case.root}" type="{file.type_of(cases[case.root])}"/>')
-    fields = "".join(file.element(n, inner, n in header.required) for n, inner in header.fields.items())
+            file.parts.append(
+                f'<xs:element name="{case.root}" type="{file.type_of(cases[case.root])}"/>'
+            )
+    fields = "".join(
+        file.element(n, inner, n in header.required) for n, inner in header.fields.items()
+    )
     headed = "".join(reference(case) for case in manifest.use_cases if case.header)
     bare = "".join(reference(case) for case in manifest.use_cases if not case.header)
-    inside = f"<xs:choice><xs:sequence>{fields}<xs:choice>{headed}</xs:choice></xs:sequence>{bare}</xs:choice>"
-    file.parts.append(f'<xs:element name="message"><xs:complexType>{inside}</xs:complexType></xs:element>')
+    inside = (
+        f"<xs:choice><xs:sequence>{fields}<xs:choice>{headed}</xs:choice></xs:sequence>"
+        f"{bare}</xs:choice>"
+    )
+    file.parts.append(
+        f'<xs:element name="message"><xs:complexType>{inside}</xs:complexType></xs:element>'
+    )
     return file.text(imports)
 
 
@@ -183,24 +221,30 @@ def _envelope(pack: Pack, envelope: Object, header: Object, cases: dict[str, Obj
     def wrapped(name: str, inside: str, link: bool = False, more: str = "") -> str:
         attribute = '<xs:attribute ref="n1:type" fixed="resource"/>' if link else ""
         return (
-            f'<xs:element name="{name}"{more}><xs:complexType><xs:sequence>{inside}</xs:sequence>{attribute}'
+            f'<xs:element name="{name}"{more}><xs:complexType><xs:sequence>'
+            f"{inside}</xs:sequence>{attribute}"
             "</xs:complexType></xs:element>"
         )
 
     content = wrapped("embeddedXMLContent", '<xs:element ref="n0:message"/>')
-    content = wrapped("contentObject", wrapped("contentXML", content), True, ' maxOccurs="unbounded"')
+    content = wrapped(
+        "contentObject", wrapped("contentXML", content), True, ' maxOccurs="unbounded"'
+    )
     fields = ""
     for name, node in envelope.fields.items():
         if name == "content":
             fields += wrapped("content", content, True)
         elif name == "descriptor":
             assert isinstance(node, Object)
-            inner = "".join(file.element(n, child, n in node.required) for n, child in node.fields.items())
+            inner = "".join(
+                file.element(n, child, n in node.required) for n, child in node.fields.items()
+            )
             fields += wrapped("descriptor", inner, True)
         else:
             fields += file.element(name, node, name in envelope.required)
     file.parts.append(
-        f'<xs:element name="{manifest.envelope.root}"><xs:complexType><xs:sequence>{fields}</xs:sequence>'
+        f'<xs:element name="{manifest.envelope.root}"><xs:complexType><xs:sequence>'
+        f"{fields}</xs:sequence>"
         '<xs:attribute ref="n1:type" fixed="extended"/></xs:complexType></xs:element>'
     )
     return file.text(imports)

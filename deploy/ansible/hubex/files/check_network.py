@@ -1,10 +1,12 @@
-"""Checks that the machines reach each other on every port, and that their clocks agree. Run on each machine:
+"""Checks that the machines reach each other on every port, and that their clocks agree. Run on each
+machine:
 
     check_network.py listen ADDRESS PEERS PARITY RANGE…     prints the ports that it serves
     check_network.py probe NAME ADDRESS PORTS               prints each fault, and ends with 1 if there is one
 
-A closed port and a firewall that rejects look the same, so `listen` opens the ports that are free and answers with
-its time. It takes only the even or the odd ports (PARITY 0 or 1), so that a node that runs still finds a free one.
+A closed port and a firewall that rejects look the same, so `listen` opens the ports that are free
+and answers with its time. It takes only the even or the odd ports (PARITY 0 or 1), so that a node
+that runs still finds a free one.
 """
 
 import json
@@ -22,13 +24,16 @@ CONNECT_SECONDS = 3.0
 THREADS = 128
 GREETING = b"time?"
 GREETING_SECONDS = 0.5
-"""Only a visitor that greets is a probe. The balancers and nodes of a running hub knock at these ports too."""
+"""Only a visitor that greets is a probe. The balancers and nodes of a running hub knock at these
+ports too."""
 CLOCK_TOLERANCE_SECONDS = 2.0
-"""Health complains from 5 s on (router/broker/monitor.py). Synchronised clocks differ by milliseconds."""
+"""Health complains from 5 s on (router/broker/monitor.py). Synchronised clocks differ by
+milliseconds."""
 
 
 def listen(address: str, peers: int, parity: int, ranges: list[str]) -> None:
-    """Print the ports to probe, and answer on the free ones in the background until each peer has come."""
+    """Print the ports to probe, and answer on the free ones in the background until each peer has
+    come."""
     selector = selectors.DefaultSelector()
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
     ports: dict[str, list[int]] = {"answering": [], "in_use": []}
@@ -67,7 +72,8 @@ def _answer(selector: selectors.BaseSelector, peers: int) -> None:
     deadline = time.monotonic() + LISTEN_SECONDS
     while selector.get_map() and time.monotonic() < deadline:
         for key, _ in selector.select(1.0):
-            server, visitors = key.fileobj, key.data
+            server = key.fileobj
+            visitors = key.data
             assert isinstance(server, socket.socket)
             with suppress(OSError):
                 connection, visitor = server.accept()
@@ -82,10 +88,12 @@ def _answer(selector: selectors.BaseSelector, peers: int) -> None:
 
 
 def probe(name: str, address: str, ports: dict[str, list[int]]) -> list[str]:
-    """Return a sentence for each fault between this machine and another. `ports` is what its `listen` printed."""
+    """Return a sentence for each fault between this machine and another. `ports` is what its
+    `listen` printed."""
 
     def visit(port: int) -> float | None:
-        """Return by how many seconds the other clock is certainly off, or None if the port cannot be reached."""
+        """Return by how many seconds the other clock is certainly off, or None if the port cannot
+        be reached."""
         before = time.time()
         try:
             with socket.create_connection((address, port), CONNECT_SECONDS) as connection:
@@ -102,16 +110,23 @@ def probe(name: str, address: str, ports: dict[str, list[int]]) -> list[str]:
         offsets = dict(zip(all_ports, threads.map(visit, all_ports), strict=True))
     faults = []
     if closed := [port for port, offset in offsets.items() if offset is None]:
-        faults.append(f"{name} ({address}) cannot be reached on TCP {_as_ranges(closed)}: open the firewall.")
+        faults.append(
+            f"{name} ({address}) cannot be reached on TCP {_as_ranges(closed)}: open the firewall."
+        )
     offset_seconds = max((offset for offset in offsets.values() if offset is not None), default=0.0)
     if offset_seconds > CLOCK_TOLERANCE_SECONDS:
-        faults.append(f"The clock of {name} differs by {offset_seconds:.0f} s: synchronise both with NTP.")
+        faults.append(
+            f"The clock of {name} differs by {offset_seconds:.0f} s: synchronise both with NTP."
+        )
     return faults
 
 
 def _as_ranges(ports: list[int]) -> str:
     """Join ports of one parity that follow each other, as in "6000 to 6500"."""
-    runs = ([port for _, port in run] for _, run in groupby(enumerate(ports), lambda pair: pair[1] - 2 * pair[0]))
+    runs = (
+        [port for _, port in run]
+        for _, run in groupby(enumerate(ports), lambda pair: pair[1] - 2 * pair[0])
+    )
     return ", ".join(str(run[0]) if len(run) == 1 else f"{run[0]} to {run[-1]}" for run in runs)
 
 

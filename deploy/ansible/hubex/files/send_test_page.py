@@ -1,6 +1,8 @@
-"""send_test_page.py RECEIVER,… URL…: sends a critical test alert to the Alertmanagers at these URLs.
+"""send_test_page.py RECEIVER,… URL…: sends a critical test alert to the Alertmanagers at these
+URLs.
 
-It ends with 0 when each named receiver has taken a notification, and otherwise says which one has not.
+It ends with 0 when each named receiver has taken a notification, and otherwise says which one has
+not.
 """
 
 import json
@@ -13,7 +15,9 @@ from urllib.parse import urlsplit
 
 PATIENCE_SECONDS = 150.0
 """A new cluster settles for some seconds, and the routes wait 30 s for similar alerts."""
-COUNTER = re.compile(r'alertmanager_notification_requests(_failed)?_total\{.*receiver_name="(\w+)".*\} (\S+)')
+COUNTER = re.compile(
+    r'alertmanager_notification_requests(_failed)?_total\{.*receiver_name="(\w+)".*\} (\S+)'
+)
 
 
 def ask(url: str, path: str, posted: object = None) -> str:
@@ -22,7 +26,9 @@ def ask(url: str, path: str, posted: object = None) -> str:
         if posted is None:
             connection.request("GET", path)
         else:
-            connection.request("POST", path, json.dumps(posted), {"Content-Type": "application/json"})
+            connection.request(
+                "POST", path, json.dumps(posted), {"Content-Type": "application/json"}
+            )
         answer = connection.getresponse()
         if answer.status != 200:
             sys.exit(f"{url}{path} answers {answer.status}")
@@ -34,7 +40,11 @@ def ask(url: str, path: str, posted: object = None) -> str:
 def taken(urls: list[str], receiver: str) -> float:
     """Return how many notifications a receiver has accepted from all Alertmanagers together."""
     counters = (found for url in urls for found in COUNTER.findall(ask(url, "/metrics")))
-    return sum(-float(count) if failed else float(count) for failed, name, count in counters if name == receiver)
+    return sum(
+        -float(count) if failed else float(count)
+        for failed, name, count in counters
+        if name == receiver
+    )
 
 
 def send_test_page(receivers: list[str], urls: list[str]) -> list[str]:
@@ -43,7 +53,11 @@ def send_test_page(receivers: list[str], urls: list[str]) -> list[str]:
     now = datetime.now(UTC)
     alert = {
         # The time makes it a new alert, which no earlier test suppresses as a repeat.
-        "labels": {"alertname": f"HubTestPage{now:%Y%m%d%H%M%S}", "severity": "critical", "team": "hub"},
+        "labels": {
+            "alertname": f"HubTestPage{now:%Y%m%d%H%M%S}",
+            "severity": "critical",
+            "team": "hub",
+        },
         "annotations": {"summary": "This is a test by the playbook of hubex. Nothing is wrong."},
         "endsAt": (now + timedelta(seconds=PATIENCE_SECONDS)).isoformat(),
     }
@@ -52,10 +66,15 @@ def send_test_page(receivers: list[str], urls: list[str]) -> list[str]:
     deadline = time.monotonic() + PATIENCE_SECONDS
     while receivers and time.monotonic() < deadline:
         time.sleep(2)
-        receivers = [receiver for receiver in receivers if taken(urls, receiver) <= before[receiver]]
+        receivers = [
+            receiver for receiver in receivers if taken(urls, receiver) <= before[receiver]
+        ]
     return receivers
 
 
 if __name__ == "__main__":
     if silent := send_test_page(sys.argv[1].split(","), sys.argv[2:]):
-        sys.exit(f"The test page did not reach: {', '.join(silent)}. `journalctl -u prometheus-alertmanager` says why.")
+        sys.exit(
+            f"The test page did not reach: {', '.join(silent)}. "
+            "`journalctl -u prometheus-alertmanager` says why."
+        )

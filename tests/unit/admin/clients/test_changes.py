@@ -11,7 +11,11 @@ from router.core.directory.vhosts import FIRE, HEALTH, Vhost
 A = Client("fr.health.a", editor="X", test=True, groups=("g",), vhosts=("v",))
 B = Client("fr.fire.b", vhosts=("v", "w"), receives=("v",))
 C = Client("fr.health.c", naming=Naming.FLAT, format=Format.XML, vhosts=("v",))
-VHOSTS = (*(Vhost(name, "v3", HEALTH) for name in "vwx"), Vhost("fire", "v3", FIRE), Vhost("gps", "v3", "15-GPS"))
+VHOSTS = (
+    *(Vhost(name, "v3", HEALTH) for name in "vwx"),
+    Vhost("fire", "v3", FIRE),
+    Vhost("gps", "v3", "15-GPS"),
+)
 
 
 def added(clients: tuple[Client, ...], wanted: Wanted) -> tuple[Client, ...]:
@@ -46,12 +50,17 @@ def test_adding_vhosts_to_a_client_keeps_its_existing_ones() -> None:
     assert added((B,), Wanted(B.id, ("w", "x"))) == (replace(B, vhosts=("v", "w", "x")),)
 
 
-@pytest.mark.parametrize(("vhost", "receives"), [("w", ["v"]), ("fire", ["v"]), ("gps", ["v", "gps"])])
+@pytest.mark.parametrize(
+    ("vhost", "receives"), [("w", ["v"]), ("fire", ["v"]), ("gps", ["v", "gps"])]
+)
 def test_a_client_receives_on_an_added_vhost_only_if_its_perimeter_is_new_to_it(
     vhost: str, receives: list[str]
 ) -> None:
     (client,) = added((A,), Wanted(A.id, (vhost,)))
-    assert client.vhosts == ("v", vhost) and list(filter(client.receives_on, client.vhosts)) == receives
+    assert (
+        client.vhosts == ("v", vhost)
+        and list(filter(client.receives_on, client.vhosts)) == receives
+    )
 
 
 def test_a_new_client_receives_on_the_first_listed_vhost_of_each_group_of_vhosts() -> None:
@@ -77,7 +86,9 @@ def test_clients_add_refuses_to_turn_a_real_client_into_a_test_client() -> None:
 
 def test_removing_several_clients_fails_entirely_if_one_is_unknown() -> None:
     assert without_clients((A, B, C), [A.id, C.id], ()) == (B,)
-    assert without_clients((A, B), [B.id, C.id], [C.id]) == (A,), "one that was removed before may be removed again"
+    assert without_clients((A, B), [B.id, C.id], [C.id]) == (A,), (
+        "one that was removed before may be removed again"
+    )
     with pytest.raises(NotPossible, match=f"not in the directory: {B.id}, {C.id}$"):
         without_clients((A,), [C.id, A.id, B.id], ())
 

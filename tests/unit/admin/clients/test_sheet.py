@@ -36,7 +36,9 @@ def test_the_sample_message_on_the_connection_sheet_is_accepted_by_the_router(
     assert sample is not None
     by = rules(pack, vhost="v", directory=Directory(CLIENTS, "v"))
     key = client.id if client.naming is Naming.FLAT else f"{client.id}.out.{sample.kind}"
-    decision = decide(delivery(sample.body, key, content_type=f"application/{client.wire_format}"), by, NOW)
+    decision = decide(
+        delivery(sample.body, key, content_type=f"application/{client.wire_format}"), by, NOW
+    )
     assert isinstance(decision, Forward), decision
     assert decision.queue == f"{SAMU.id}.in.{sample.kind}" and decision.client == client
 
@@ -58,16 +60,24 @@ def test_the_connection_sheet_lists_the_address_queue_names_and_limits() -> None
         "86400 s, and at most 1073741824 bytes",
     ):
         assert text in told, text
-    public = sheet(Config(broker=BrokerConfig(public_address="hub.example.org:5671")), "v", SAMU, None)
+    public = sheet(
+        Config(broker=BrokerConfig(public_address="hub.example.org:5671")), "v", SAMU, None
+    )
     assert "hub.example.org:5671" in public and "127.0.0.1" not in public
-    assert "[2001:db8::1]:5672" in sheet(Config(broker=BrokerConfig(host="2001:db8::1")), "v", SAMU, None)
+    assert "[2001:db8::1]:5672" in sheet(
+        Config(broker=BrokerConfig(host="2001:db8::1")), "v", SAMU, None
+    )
     flat = sheet(config, "v", CLIENTS[1], None)
     assert "key fr.health.flat " in flat and "queue fr.health.flat.ack" in flat
     assert "application/xml" in sheet(config, "v", CLIENTS[2], None)
 
 
-def test_the_connection_sheet_mentions_password_login_but_never_shows_the_password(tmp_path: Path) -> None:
+def test_the_connection_sheet_mentions_password_login_but_never_shows_the_password(
+    tmp_path: Path,
+) -> None:
     secret = tmp_path / "clients"
     secret.write_text("geheim")
-    told = sheet(Config(directory=DirectoryConfig(clients_password_file=str(secret))), "v", SAMU, None)
+    told = sheet(
+        Config(directory=DirectoryConfig(clients_password_file=str(secret))), "v", SAMU, None
+    )
     assert "by password" in told and "geheim" not in told and str(secret) not in told

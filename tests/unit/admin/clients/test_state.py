@@ -21,7 +21,11 @@ QUEUES = [
 
 def test_the_client_list_shows_connection_tls_queue_depth_and_certificate_expiry() -> None:
     (state,) = states_of(
-        "v", [A], [OVER_TLS, {**OVER_TLS, "user": "fr.health.aa"}, {**OVER_TLS, "vhost": "w"}], QUEUES, NOW
+        "v",
+        [A],
+        [OVER_TLS, {**OVER_TLS, "user": "fr.health.aa"}, {**OVER_TLS, "vhost": "w"}],
+        QUEUES,
+        NOW,
     )
     assert state == ConnectionState(
         "fr.health.a",
@@ -34,8 +38,15 @@ def test_the_client_list_shows_connection_tls_queue_depth_and_certificate_expiry
         29,
     )
     assert state.row() == (
-        "fr.health.a", "v", "2026-11-18 11:06:40", "10.0.0.7:4711", "lib 1.2", "tlsv1.3", "3", "29 days",
-    )  # fmt: skip
+        "fr.health.a",
+        "v",
+        "2026-11-18 11:06:40",
+        "10.0.0.7:4711",
+        "lib 1.2",
+        "tlsv1.3",
+        "3",
+        "29 days",
+    )
 
 
 def test_the_client_list_shows_a_disconnected_client_and_leaves_an_unknown_depth_blank() -> None:
@@ -47,14 +58,21 @@ def test_the_client_list_shows_a_disconnected_client_and_leaves_an_unknown_depth
 
 def test_the_client_list_shows_who_is_connected_even_without_broker_statistics() -> None:
     """All that the broker lists then, of a connection and of a queue."""
-    connection = {"name": "10.0.0.7:4711 -> 10.0.0.1:5671", "vhost": "v", "user": "fr.health.a", "node": "n"}
+    connection = {
+        "name": "10.0.0.7:4711 -> 10.0.0.1:5671",
+        "vhost": "v",
+        "user": "fr.health.a",
+        "node": "n",
+    }
     a, b = states_of("v", [A, B], [connection], [{"name": queue["name"]} for queue in QUEUES], NOW)
     assert a.row() == ("fr.health.a", "v", "connected", "10.0.0.7:4711", "-", "-", "-", "-")
     assert b.row()[2] == "not connected"
 
 
 def test_a_shared_login_is_shown_for_each_of_its_clients_that_is_not_blocked() -> None:
-    clients = [Client(f"fr.health.{name}", logins=("platform",), blocked=name == "c") for name in "abc"]
+    clients = [
+        Client(f"fr.health.{name}", logins=("platform",), blocked=name == "c") for name in "abc"
+    ]
     found = states_of("v", clients, [OVER_TLS, {**OVER_TLS, "user": "platform"}], QUEUES, NOW)
     assert [state.address for state in found] == ["10.0.0.7:4711 as platform"] * 2 + [""]
 
@@ -78,7 +96,9 @@ def test_the_client_list_has_one_row_per_connection_with_the_oldest_first() -> N
         {"ssl": False, "ssl_protocol": ""},
     ],
 )
-def test_hostile_client_properties_are_shown_as_one_short_printable_row(more: dict[str, Any]) -> None:
+def test_hostile_client_properties_are_shown_as_one_short_printable_row(
+    more: dict[str, Any],
+) -> None:
     (state,) = states_of("v", [A], [OVER_TLS | more], QUEUES, NOW)
     line = "  ".join(state.row())
     assert len(state.row()) == len(HEADING) and len(line) < 200 and line.isprintable()

@@ -4,19 +4,37 @@ from admin.parked.formatting import HEADING, details, history, moment, row
 from admin.parked.message import Parked
 
 PARKED = Parked(
-    "0123456789ab", "v", "fr.health.a", "inbox_full", "fr.health.a_1", "1700000000000 nacked;", "client",
-    1_700_000_000_000, 1_699_999_999_000, 3, 0, "application/json", 3312, "f" * 64,
-)  # fmt: skip
+    "0123456789ab",
+    "v",
+    "fr.health.a",
+    "inbox_full",
+    "fr.health.a_1",
+    "1700000000000 nacked;",
+    "client",
+    1_700_000_000_000,
+    1_699_999_999_000,
+    3,
+    0,
+    "application/json",
+    3312,
+    "f" * 64,
+)
 
 
 def test_the_columns_of_the_parked_list_match_their_headings() -> None:
     cells = dict(zip(HEADING, row(PARKED), strict=True))
-    assert (cells["ID"], cells["BYTES"], cells["PARKED (UTC)"]) == ("0123456789ab", "3312", "2023-11-14 22:13:20Z")
+    assert (cells["ID"], cells["BYTES"], cells["PARKED (UTC)"]) == (
+        "0123456789ab",
+        "3312",
+        "2023-11-14 22:13:20Z",
+    )
 
 
 def test_control_characters_in_a_parked_message_cannot_forge_output_lines() -> None:
     values = (getattr(PARKED, name) for name in PARKED.__struct_fields__[1:])  # the id is ours
-    forged = Parked(PARKED.id, *("a\nb\x1b[2J" if isinstance(value, str) else value for value in values))
+    forged = Parked(
+        PARKED.id, *("a\nb\x1b[2J" if isinstance(value, str) else value for value in values)
+    )
     assert "".join(row(forged)).isprintable()
     assert len(details(forged).splitlines()) == len(details(PARKED).splitlines())
 
@@ -29,7 +47,8 @@ def test_parked_message_details_show_history_expiry_size_and_hash() -> None:
 
 
 @pytest.mark.parametrize(
-    ("ms", "text"), [(0, "?"), (-1, "?"), (10**18, "?"), (1_700_000_000_000, "2023-11-14 22:13:20Z")]
+    ("ms", "text"),
+    [(0, "?"), (-1, "?"), (10**18, "?"), (1_700_000_000_000, "2023-11-14 22:13:20Z")],
 )
 def test_timestamps_of_parked_messages_are_formatted_as_utc_dates(ms: int, text: str) -> None:
     assert moment(ms) == text

@@ -1,4 +1,5 @@
-"""Which limit rules on a broker that does not name a queue's policies. `tests/broker/` has the brokers that do."""
+"""Which limit rules on a broker that does not name a queue's policies. `tests/broker/` has the
+brokers that do."""
 
 import pytest
 
@@ -41,4 +42,6 @@ def test_the_delivery_limit_check_trusts_the_policy_that_the_broker_says_it_appl
 
 
 def test_a_negative_x_delivery_limit_argument_on_the_parking_queue_counts_as_dangerous() -> None:
-    assert "x-delivery-limit=-1" in explain_danger({"arguments": {"x-delivery-limit": -1}}, OURS, ())
+    assert "x-delivery-limit=-1" in explain_danger(
+        {"arguments": {"x-delivery-limit": -1}}, OURS, ()
+    )

@@ -31,7 +31,9 @@ HUB = {
 def held(headers: dict[str, Any], body: bytes = b"{}", **properties: Any) -> Delivery:
     """As the hub parks it: persistent, whatever it was."""
     properties = {"delivery_mode": 2, **properties}
-    header = ContentHeader(properties=Basic.Properties(headers=headers, **properties), body_size=len(body))
+    header = ContentHeader(
+        properties=Basic.Properties(headers=headers, **properties), body_size=len(body)
+    )
     return as_delivery(9, False, header.marshal()[12:], body)
 
 
@@ -59,9 +61,17 @@ def test_a_parked_message_is_described_from_its_hub_headers() -> None:
     parked = describe(held(HUB, b"body", content_type="application/json", expiration="60000"), "v")
     assert parked.id == parked_id(b"body", HUB["x-hub-parked-at"], HUB["x-hub-client"])
     assert (parked.vhost, parked.client, parked.reason) == ("v", "fr.health.a", "inbox_full")
-    assert (parked.reference, parked.history, parked.origin) == ("fr.health.a_1", "1699999999500 nacked;", "client")
+    assert (parked.reference, parked.history, parked.origin) == (
+        "fr.health.a_1",
+        "1699999999500 nacked;",
+        "client",
+    )
     assert (parked.parked_at_ms, parked.expires_at_ms) == (1_700_000_000_000, 1_700_000_060_000)
-    assert (parked.first_seen_ms, parked.attempt, parked.content_type) == (1_699_999_999_000, 3, "application/json")
+    assert (parked.first_seen_ms, parked.attempt, parked.content_type) == (
+        1_699_999_999_000,
+        3,
+        "application/json",
+    )
     assert (parked.body_bytes, parked.body_sha256) == (4, sha256(b"body").hexdigest())
     assert describe(held(HUB), "v").expires_at_ms == 0
     assert describe(held(HUB, expiration="x²"), "v").expires_at_ms == 0
@@ -85,7 +95,11 @@ def test_a_parked_message_with_unreadable_properties_is_listed_but_not_replayed(
 def test_a_replay_goes_to_the_dispatch_queue_of_its_client_with_the_original_publish_details(
     headers: dict[str, str], client: str, published: str | None
 ) -> None:
-    others = {name: value for name, value in HUB.items() if name not in ("x-hub-client", "x-hub-published")}
+    others = {
+        name: value
+        for name, value in HUB.items()
+        if name not in ("x-hub-client", "x-hub-published")
+    }
     output = replayed(held(others | headers))
     queue = f"dispatch.{client}"
     assert (output.exchange, output.queue, output.body) == (names.SHARD_EXCHANGE, queue, b"{}")
@@ -93,7 +107,9 @@ def test_a_replay_goes_to_the_dispatch_queue_of_its_client_with_the_original_pub
     assert (told["x-hub-client"], told.get("x-hub-published")) == (client, published)
 
 
-def test_a_replay_carries_the_possible_duplicate_header_and_only_the_documented_hub_headers() -> None:
+def test_a_replay_carries_the_possible_duplicate_header_and_only_the_documented_hub_headers() -> (
+    None
+):
     headers = properties_of(replayed(held(HUB | {"mine": "x"}))).headers
     assert headers == {
         "mine": "x",
@@ -110,9 +126,16 @@ def test_a_replay_carries_the_possible_duplicate_header_and_only_the_documented_
 def test_a_replay_keeps_client_properties_and_drops_those_that_the_broker_acts_on() -> None:
     forbidden = {"CC": ["x"], "BCC": ["x"], "x-death": [{"a": 1}], "x-first-death-queue": "q",
                  "x-last-death-queue": "q", "x-delivery-count": 4}  # fmt: skip
-    client = {"content_type": "application/json", "correlation_id": "c", "message_id": "m", "delivery_mode": 2}
+    client = {
+        "content_type": "application/json",
+        "correlation_id": "c",
+        "message_id": "m",
+        "delivery_mode": 2,
+    }
     mine = {"traceparent": "p", "x-request-id": "é"}
-    properties = properties_of(replayed(held(HUB | forbidden | mine, user_id="u", expiration="60000", **client)))
+    properties = properties_of(
+        replayed(held(HUB | forbidden | mine, user_id="u", expiration="60000", **client))
+    )
     assert {name: getattr(properties, name) for name in client} == client
     assert properties.user_id is None and properties.expiration is None
     assert properties.headers is not None and not forbidden.keys() & properties.headers.keys()
@@ -131,7 +154,11 @@ def test_a_parked_message_of_an_unknown_client_is_not_replayed() -> None:
 
 def test_a_parked_dead_letter_is_replayed_to_the_dead_letter_queue() -> None:
     """Its sender need not be a client of this vhost."""
-    said = {"x-hub-client": "fr.health.z", "x-hub-vhost": "w", names.HEADER_DEATH: "expired fr.health.a.in.message"}
+    said = {
+        "x-hub-client": "fr.health.z",
+        "x-hub-vhost": "w",
+        names.HEADER_DEATH: "expired fr.health.a.in.message",
+    }
     output = replayed(held(HUB | said))
     assert (output.exchange, output.queue) == (names.SHARD_EXCHANGE, names.DEAD_INBOX)
     assert said.items() <= (properties_of(output).headers or {}).items()

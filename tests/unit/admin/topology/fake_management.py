@@ -1,5 +1,6 @@
-"""A management API in memory: enough of RabbitMQ's answers to read what is there and to lock users out, and faults to
-order."""
+"""A management API in memory: enough of RabbitMQ's answers to read what is there and to lock users
+out, and faults to order.
+"""
 
 from collections.abc import Callable
 from typing import Any
@@ -18,8 +19,12 @@ class FakeManagement(Management):
         self.calls: list[str] = []
         self.on_request: Callable[[str], object] = lambda _: None
         self.vhosts: dict[str, dict[str, Any]] = {}
-        self.users: dict[str, dict[str, Any]] = {"hubex-admin": {"name": "hubex-admin", "tags": ["administrator"]}}
-        self.nodes = [{"name": "a", "running": True, "disk_free": 100 * GIB, "disk_free_limit": GIB}]
+        self.users: dict[str, dict[str, Any]] = {
+            "hubex-admin": {"name": "hubex-admin", "tags": ["administrator"]}
+        }
+        self.nodes = [
+            {"name": "a", "running": True, "disk_free": 100 * GIB, "disk_free_limit": GIB}
+        ]
         self.connections: list[dict[str, str]] = []
 
     def depth(self, vhost: str, queue: str, messages: int | None) -> None:
@@ -42,7 +47,11 @@ class FakeManagement(Management):
             case ("user-limits",):
                 return []
             case ("permissions",):
-                return [right for vhost in self.vhosts.values() for right in vhost["permissions"].values()]
+                return [
+                    right
+                    for vhost in self.vhosts.values()
+                    for right in vhost["permissions"].values()
+                ]
             case ("vhosts", vhost, "permissions"):
                 return list(self._vhost(vhost)["permissions"].values())
             case ("vhosts", vhost, "topic-permissions"):
@@ -55,7 +64,10 @@ class FakeManagement(Management):
                 self._found(self.users, user)
                 table = {"permissions": "permissions", "topic-permissions": "topic"}[kind]
                 return [
-                    right for vhost in self.vhosts.values() for right in vhost[table].values() if right["user"] == user
+                    right
+                    for vhost in self.vhosts.values()
+                    for right in vhost[table].values()
+                    if right["user"] == user
                 ]
             case ("connections",):
                 return list(self.connections)
@@ -63,7 +75,12 @@ class FakeManagement(Management):
                 return self._found(self._vhost(vhost)["queues"], queue)
             case ("bindings", vhost):
                 return [
-                    {"source": of, "destination": to, "destination_type": "queue", "routing_key": key}
+                    {
+                        "source": of,
+                        "destination": to,
+                        "destination_type": "queue",
+                        "routing_key": key,
+                    }
                     for of, to, key in (*self._vhost(vhost)["bindings"], ("", "default", "default"))
                 ]
             case (kind, vhost):
@@ -75,7 +92,15 @@ class FakeManagement(Management):
             return
         match path:
             case ("vhosts", vhost):
-                kinds = ("exchanges", "queues", "policies", "operator-policies", "permissions", "topic", "bindings")
+                kinds = (
+                    "exchanges",
+                    "queues",
+                    "policies",
+                    "operator-policies",
+                    "permissions",
+                    "topic",
+                    "bindings",
+                )
                 self.vhosts.setdefault(vhost, {kind: {} for kind in kinds})
             case ("users", user):
                 self.users[user] = {"name": user, "tags": [], **body}
@@ -83,7 +108,11 @@ class FakeManagement(Management):
                 self._found(self.users, user)
                 self._vhost(vhost)["permissions"][user] = {"user": user, "vhost": vhost, **body}
             case ("topic-permissions", vhost, user):
-                self._vhost(vhost)["topic"][user, body["exchange"]] = {"user": user, "vhost": vhost, **body}
+                self._vhost(vhost)["topic"][user, body["exchange"]] = {
+                    "user": user,
+                    "vhost": vhost,
+                    **body,
+                }
             case _:
                 raise AssertionError(path)
 
@@ -95,7 +124,9 @@ class FakeManagement(Management):
                 self.connections = [each for each in self.connections if each["name"] != name]
             case ("topic-permissions", vhost, user):
                 topic = self._vhost(vhost)["topic"]
-                self._vhost(vhost)["topic"] = {key: value for key, value in topic.items() if key[0] != user}
+                self._vhost(vhost)["topic"] = {
+                    key: value for key, value in topic.items() if key[0] != user
+                }
             case ("permissions", vhost, user):
                 self._found(self._vhost(vhost)["permissions"], user)
                 del self._vhost(vhost)["permissions"][user]

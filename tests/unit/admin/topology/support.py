@@ -25,14 +25,26 @@ def config_in(**topology: Any) -> Config:
 
 def content(*clients: Client, vhosts: Sequence[str] = (VHOST,), **others: Any) -> Content:
     """A directory whose vhosts are all of one perimeter. A client that names none is on all."""
-    listed = tuple(client if client.vhosts else replace(client, vhosts=tuple(vhosts)) for client in clients)
+    listed = tuple(
+        client if client.vhosts else replace(client, vhosts=tuple(vhosts)) for client in clients
+    )
     return Content(listed, vhosts=tuple(Vhost(name, "v3", HEALTH) for name in vhosts), **others)
 
 
-def version(*clients: Client, after: Version | None = None, hours: float = 0, **others: Any) -> Version:
+def version(
+    *clients: Client, after: Version | None = None, hours: float = 0, **others: Any
+) -> Version:
     """The version with these clients that follows `after`, written so many hours after noon."""
-    return next_version(after, content(*clients, **others), by="somebody@here", at=AT + timedelta(hours=hours))
+    return next_version(
+        after, content(*clients, **others), by="somebody@here", at=AT + timedelta(hours=hours)
+    )
 
 
 FIRE = Client("fr.fire.hub", speaks_for=("fr.fire",))
-LINK = PartnerLink(client=FIRE.id, host="mq.fire.example", vhost=VHOST, ca_file="/ca.pem", certificate_file="/link.pem")
+LINK = PartnerLink(
+    client=FIRE.id,
+    host="mq.fire.example",
+    vhost=VHOST,
+    ca_file="/ca.pem",
+    certificate_file="/link.pem",
+)

@@ -16,7 +16,9 @@ def api() -> FakeManagement:
     return fake
 
 
-def test_reading_the_broker_state_ignores_fields_added_by_newer_rabbitmq_versions(api: FakeManagement) -> None:
+def test_reading_the_broker_state_ignores_fields_added_by_newer_rabbitmq_versions(
+    api: FakeManagement,
+) -> None:
     api.vhosts["v"]["queues"]["q"] = {
         "name": "q",
         "vhost": "v",
@@ -33,7 +35,9 @@ def test_reading_the_broker_state_ignores_fields_added_by_newer_rabbitmq_version
     )
 
 
-def test_reading_the_broker_state_skips_default_and_exchange_to_exchange_bindings(api: FakeManagement) -> None:
+def test_reading_the_broker_state_skips_default_and_exchange_to_exchange_bindings(
+    api: FakeManagement,
+) -> None:
     api.vhosts["v"]["bindings"]["e", "q", "k"] = True
     assert read_vhost(api, "v").bindings == {Binding("e", "q", "k")}
 
@@ -62,7 +66,10 @@ def test_user_tags_are_read_in_the_format_of_each_rabbitmq_version(
         ([{"running": True, "disk_free": n, "disk_free_limit": 4} for n in (10, 7, 9)], 3),
         ([{"running": False, "disk_free": 5, "disk_free_limit": 4}], None),
         ([{"running": True}], None),
-        ([{"running": True, "disk_free": "disk_free_monitoring_disabled", "disk_free_limit": 4}], None),
+        (
+            [{"running": True, "disk_free": "disk_free_monitoring_disabled", "disk_free_limit": 4}],
+            None,
+        ),
         ([{"running": True, "disk_free": 9, "disk_free_limit": 4}, {"running": True}], 5),
     ],
 )

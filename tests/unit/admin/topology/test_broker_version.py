@@ -8,7 +8,9 @@ from router.names import LOCAL_CLUSTER_NAME
 
 
 @pytest.mark.parametrize("version", ["3.10.8", "3.13.7", "3.9.0+dfsg"])
-def test_rabbitmq_before_version_4_is_refused_unless_it_is_the_local_test_broker(version: str) -> None:
+def test_rabbitmq_before_version_4_is_refused_unless_it_is_the_local_test_broker(
+    version: str,
+) -> None:
     (fault,) = version_faults(version, "rabbit@localhost")
     assert all(words in str(fault) for words in (version, "BCC", "RabbitMQ 4.3"))
     assert version_faults(version, LOCAL_CLUSTER_NAME) == []

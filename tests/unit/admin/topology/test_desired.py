@@ -33,7 +33,9 @@ def desired() -> DesiredVhost:
 
 
 def policy_of(desired: DesiredVhost, queue: str) -> Policy:
-    (policy,) = (p for p in desired.policies if p.apply_to == "queues" and re.search(p.pattern, queue))
+    (policy,) = (
+        p for p in desired.policies if p.apply_to == "queues" and re.search(p.pattern, queue)
+    )
     return policy
 
 
@@ -50,22 +52,37 @@ def test_every_queue_falls_under_exactly_one_policy(desired: DesiredVhost) -> No
 @pytest.mark.parametrize(("name", "bound"), ((names.DIRECTORY, False), (names.CASES, True)))
 def test_each_hub_stream_has_a_size_limit_argument_and_no_policy(name: str, bound: bool) -> None:
     vhosts = desired_vhosts(config_in(), version(A))
-    ((desired, stream),) = ((vhost, queue) for vhost in vhosts for queue in vhost.queues if queue.name == name)
+    ((desired, stream),) = (
+        (vhost, queue) for vhost in vhosts for queue in vhost.queues if queue.name == name
+    )
     assert stream.arguments["x-queue-type"] == "stream"
-    assert stream.arguments["x-max-length-bytes"] > stream.arguments["x-stream-max-segment-size-bytes"] > 0
+    assert (
+        stream.arguments["x-max-length-bytes"]
+        > stream.arguments["x-stream-max-segment-size-bytes"]
+        > 0
+    )
     assert not any(re.search(policy.pattern, stream.name) for policy in desired.policies)
     assert any(binding.queue == stream.name for binding in desired.bindings) is bound
 
 
 @pytest.mark.parametrize("name", ["hub.x.message", "dispatch.message", "message", "fr.x.other"])
-def test_the_inbox_policy_matches_no_queue_other_than_inboxes(desired: DesiredVhost, name: str) -> None:
-    assert not any(policy.name == "hub-inbox" and re.search(policy.pattern, name) for policy in desired.policies)
+def test_the_inbox_policy_matches_no_queue_other_than_inboxes(
+    desired: DesiredVhost, name: str
+) -> None:
+    assert not any(
+        policy.name == "hub-inbox" and re.search(policy.pattern, name)
+        for policy in desired.policies
+    )
 
 
-def test_every_queue_of_messages_has_reject_publish_a_size_limit_and_a_delivery_limit(desired: DesiredVhost) -> None:
+def test_every_queue_of_messages_has_reject_publish_a_size_limit_and_a_delivery_limit(
+    desired: DesiredVhost,
+) -> None:
     for queue in queues_of(desired):
         definition = policy_of(desired, queue.name).definition
-        assert definition["overflow"] == ("drop-head" if queue.name == names.CASES_COPY else "reject-publish")
+        assert definition["overflow"] == (
+            "drop-head" if queue.name == names.CASES_COPY else "reject-publish"
+        )
         assert int(definition["max-length-bytes"]) > 0
         assert definition["delivery-limit"] == (
             40 if queue.name in names.DEAD_QUEUES else 20 if _loops(queue.name) else 1_000_000
@@ -76,7 +93,9 @@ def _loops(queue: str) -> bool:
     return bool(re.search(r"^dispatch\.|^hub\.retry|^(?!hub\.|dispatch\.)", queue))
 
 
-def test_every_queue_with_a_dead_letter_exchange_uses_the_at_least_once_strategy(desired: DesiredVhost) -> None:
+def test_every_queue_with_a_dead_letter_exchange_uses_the_at_least_once_strategy(
+    desired: DesiredVhost,
+) -> None:
     targets = {}
     for queue in queues_of(desired):
         definition = policy_of(desired, queue.name).definition
@@ -85,7 +104,9 @@ def test_every_queue_with_a_dead_letter_exchange_uses_the_at_least_once_strategy
         assert "dead-letter-routing-key" not in definition
         targets[queue.name] = target
     assert targets[A.dispatch_queue] == targets[names.UNKNOWN_QUEUE] == names.DEAD_SHARD
-    assert {targets[inbox] for client in (A, B, ODD) for inbox in client.inboxes} == {names.DEAD_INBOX}
+    assert {targets[inbox] for client in (A, B, ODD) for inbox in client.inboxes} == {
+        names.DEAD_INBOX
+    }
     assert {targets[delay.name] for delay in names.RETRY_QUEUES} == {names.SHARD_EXCHANGE}
     assert targets[names.PARKED] == names.DEAD_PARKED
     assert {targets[q] for q in names.DEAD_QUEUES} == {names.UNREADABLE}
@@ -99,13 +120,19 @@ def test_every_dead_letter_exchange_has_a_bound_queue(desired: DesiredVhost) -> 
     fanouts = {exchange.name for exchange in desired.exchanges if exchange.type == "fanout"}
     bound = {binding.source for binding in desired.bindings}
     assert fanouts <= bound
-    consumed = [q.name for q in desired.queues if q.name.startswith("dispatch.") or q.name in names.DEAD_QUEUES]
+    consumed = [
+        q.name
+        for q in desired.queues
+        if q.name.startswith("dispatch.") or q.name in names.DEAD_QUEUES
+    ]
     assert len(consumed) == 7
     for queue in consumed:
         assert Binding(names.SHARD_EXCHANGE, queue, queue) in desired.bindings
 
 
-def test_inbox_parking_and_retry_queues_have_a_ttl_and_dispatch_queues_have_none(desired: DesiredVhost) -> None:
+def test_inbox_parking_and_retry_queues_have_a_ttl_and_dispatch_queues_have_none(
+    desired: DesiredVhost,
+) -> None:
     def ttl(queue: str) -> object:
         return policy_of(desired, queue).definition.get("message-ttl")
 
@@ -120,14 +147,20 @@ def test_hub_policies_use_only_keys_known_to_rabbitmq_3_10(desired: DesiredVhost
     assert {policy.apply_to for policy in desired.policies} == {"queues", "exchanges"}
 
 
-def test_the_entry_exchange_has_an_alternate_exchange_for_unknown_routing_keys(desired: DesiredVhost) -> None:
+def test_the_entry_exchange_has_an_alternate_exchange_for_unknown_routing_keys(
+    desired: DesiredVhost,
+) -> None:
     (policy,) = (policy for policy in desired.policies if policy.apply_to == "exchanges")
-    assert [e.name for e in desired.exchanges if re.search(policy.pattern, e.name)] == [names.ENTRANCE]
+    assert [e.name for e in desired.exchanges if re.search(policy.pattern, e.name)] == [
+        names.ENTRANCE
+    ]
     assert policy.definition == {"alternate-exchange": names.UNKNOWN_EXCHANGE}
     assert Binding(names.UNKNOWN_EXCHANGE, names.UNKNOWN_QUEUE, "") in desired.bindings
 
 
-def test_quorum_queues_have_only_queue_type_and_single_active_consumer_as_arguments(desired: DesiredVhost) -> None:
+def test_quorum_queues_have_only_queue_type_and_single_active_consumer_as_arguments(
+    desired: DesiredVhost,
+) -> None:
     single = {queue.name for queue in desired.queues if queue.single_active}
     own = {*names.DEAD_QUEUES, names.OVERDUE, names.CASES_COPY}
     assert single == {client.dispatch_queue for client in (A, B, ODD)} | own
@@ -136,10 +169,15 @@ def test_quorum_queues_have_only_queue_type_and_single_active_consumer_as_argume
         assert queue.arguments["x-queue-type"] == "quorum"
 
 
-def test_the_routing_keys_of_each_client_are_bound_to_its_dispatch_queue(desired: DesiredVhost) -> None:
+def test_the_routing_keys_of_each_client_are_bound_to_its_dispatch_queue(
+    desired: DesiredVhost,
+) -> None:
     entrance = {binding for binding in desired.bindings if binding.source == names.ENTRANCE}
     assert entrance == {
-        *(Binding(names.ENTRANCE, f"dispatch.{A.id}", f"{A.id}.out.{kind}") for kind in names.KINDS),
+        *(
+            Binding(names.ENTRANCE, f"dispatch.{A.id}", f"{A.id}.out.{kind}")
+            for kind in names.KINDS
+        ),
         Binding(names.ENTRANCE, f"dispatch.{B.id}", B.id),
         Binding(names.ENTRANCE, f"dispatch.{ODD.id}", ODD.id),
     }
@@ -148,17 +186,25 @@ def test_the_routing_keys_of_each_client_are_bound_to_its_dispatch_queue(desired
 def test_every_inbox_is_bound_by_its_own_name(desired: DesiredVhost) -> None:
     inboxes = {binding for binding in desired.bindings if binding.source == names.INBOX_EXCHANGE}
     assert inboxes == {
-        Binding(names.INBOX_EXCHANGE, inbox, inbox) for client in (A, B, ODD) for inbox in client.inboxes
+        Binding(names.INBOX_EXCHANGE, inbox, inbox)
+        for client in (A, B, ODD)
+        for inbox in client.inboxes
     }
 
 
-def test_the_topology_of_a_vhost_has_nothing_for_clients_of_other_vhosts(desired: DesiredVhost) -> None:
+def test_the_topology_of_a_vhost_has_nothing_for_clients_of_other_vhosts(
+    desired: DesiredVhost,
+) -> None:
     assert ELSEWHERE.id not in repr(desired)
 
 
-# ---- rights ---------------------------------------------------------------------------------------
+# ---- rights --------------------------------------------------------------------------------------
 
-NEIGHBOURS = [("fr.x.samu57", "fr.x.samu570"), ("fr.x.samu.57", "fr.x.samux57"), ("fr.x", "fr.x.in")]
+NEIGHBOURS = [
+    ("fr.x.samu57", "fr.x.samu570"),
+    ("fr.x.samu.57", "fr.x.samux57"),
+    ("fr.x", "fr.x.in"),
+]
 
 
 @pytest.mark.parametrize("naming", Naming)
@@ -179,7 +225,11 @@ def test_the_permissions_of_a_client_do_not_match_the_names_of_a_similar_client_
 def test_client_permissions_allow_only_writing_to_the_entry_exchange_and_reading_own_inboxes(
     desired: DesiredVhost,
 ) -> None:
-    objects = [e.name for e in desired.exchanges] + [q.name for q in desired.queues] + ["amq.default", "hubsante2"]
+    objects = (
+        [e.name for e in desired.exchanges]
+        + [q.name for q in desired.queues]
+        + ["amq.default", "hubsante2"]
+    )
     for client in (A, B, ODD):
         (rights,) = (rights for rights in desired.rights if rights.user == client.id)
         assert [name for name in objects if re.search(rights.write, name)] == [names.ENTRANCE]
@@ -187,12 +237,23 @@ def test_client_permissions_allow_only_writing_to_the_entry_exchange_and_reading
         assert not any(re.search(rights.configure, name) for name in objects)
 
 
-def test_router_permissions_cover_only_the_internal_queues_and_exchanges(desired: DesiredVhost) -> None:
+def test_router_permissions_cover_only_the_internal_queues_and_exchanges(
+    desired: DesiredVhost,
+) -> None:
     (rights,) = (rights for rights in desired.rights if rights.user == "hubex-router")
     readable = {queue.name for queue in desired.queues if re.search(rights.read, queue.name)}
-    own = {names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE, names.PARKED, names.CASES, names.PROBE}
+    own = {
+        names.UNKNOWN_QUEUE,
+        *names.DEAD_QUEUES,
+        names.OVERDUE,
+        names.PARKED,
+        names.CASES,
+        names.PROBE,
+    }
     assert readable == own | {names.CASES_COPY} | {client.dispatch_queue for client in (A, B, ODD)}
-    writable = {exchange.name for exchange in desired.exchanges if re.search(rights.write, exchange.name)}
+    writable = {
+        exchange.name for exchange in desired.exchanges if re.search(rights.write, exchange.name)
+    }
     assert writable == {exchange.name for exchange in desired.exchanges} - {names.ENTRANCE}
     assert rights.configure == "^$"
 
@@ -200,9 +261,17 @@ def test_router_permissions_cover_only_the_internal_queues_and_exchanges(desired
 def test_the_internal_vhost_has_the_directory_and_event_streams_with_minimal_permissions() -> None:
     own, other = desired_vhosts(config_in(), version(A, B))
     assert own.name == names.HUB_VHOST
-    assert [queue.name for queue in own.queues] == [names.DIRECTORY, names.DIRECTORY_COPY, names.EVENTS, names.SANDBOX]
+    assert [queue.name for queue in own.queues] == [
+        names.DIRECTORY,
+        names.DIRECTORY_COPY,
+        names.EVENTS,
+        names.SANDBOX,
+    ]
     admin, router, watch = own.rights
-    events, directory = names.exactly(names.EVENTS), names.exactly(names.DIRECTORY, names.DIRECTORY_COPY, names.SANDBOX)
+    events, directory = (
+        names.exactly(names.EVENTS),
+        names.exactly(names.DIRECTORY, names.DIRECTORY_COPY, names.SANDBOX),
+    )
     assert (admin.user, router.user, watch.user) == ("hubex-admin", "hubex-router", "hubex-watch")
     assert (router.configure, router.write, router.read) == (
         "^$",
@@ -217,17 +286,28 @@ def test_the_internal_vhost_has_the_directory_and_event_streams_with_minimal_per
     (elsewhere,) = (rights for rights in other.rights if rights.user == watch.user)
     assert (elsewhere.configure, elsewhere.write, elsewhere.read) == ("^$", r"^hub\.overdue$", "^$")
     stream = own.queues[2].arguments
-    assert (stream["x-queue-type"], stream["x-max-length-bytes"], stream["x-max-age"]) == ("stream", 256 << 20, "1D")
+    assert (stream["x-queue-type"], stream["x-max-length-bytes"], stream["x-max-age"]) == (
+        "stream",
+        256 << 20,
+        "1D",
+    )
     copy, sandbox = own.policies
-    assert (sandbox.definition["message-ttl"], sandbox.definition["overflow"]) == (600_000, "drop-head")
+    assert (sandbox.definition["message-ttl"], sandbox.definition["overflow"]) == (
+        600_000,
+        "drop-head",
+    )
     assert (copy.definition["max-length"], copy.definition["overflow"]) == (1, "drop-head")
 
 
 LONGEST_ID = "fr.health." + "x" * (names.NAME_MAX_BYTES - len("fr.health." + ".out.message"))
 
 
-@pytest.mark.parametrize("client_id", ["fr.x.info", "fr.x.ack", "fr.attack", "fr.x.message", "unknown.x", LONGEST_ID])
-def test_a_dispatch_queue_has_its_own_policy_and_no_other_reader_whatever_its_clients_id(client_id: str) -> None:
+@pytest.mark.parametrize(
+    "client_id", ["fr.x.info", "fr.x.ack", "fr.attack", "fr.x.message", "unknown.x", LONGEST_ID]
+)
+def test_a_dispatch_queue_has_its_own_policy_and_no_other_reader_whatever_its_clients_id(
+    client_id: str,
+) -> None:
     client = Client(client_id)
     assert not list(faults_of([client]))
     _, vhost = desired_vhosts(config_in(), version(client))
@@ -235,15 +315,26 @@ def test_a_dispatch_queue_has_its_own_policy_and_no_other_reader_whatever_its_cl
     assert policy.definition["dead-letter-exchange"] == names.DEAD_SHARD
     assert "message-ttl" not in policy.definition
     assert len(client.dispatch_queue.encode()) <= names.NAME_MAX_BYTES
-    readers = {rights.user for rights in vhost.rights if re.search(rights.read, client.dispatch_queue)}
+    readers = {
+        rights.user for rights in vhost.rights if re.search(rights.read, client.dispatch_queue)
+    }
     assert readers == {"hubex-admin", "hubex-router"}
 
 
 def test_a_partner_hub_gets_a_larger_dispatch_queue_that_also_rejects_publishes_when_full() -> None:
     _, vhost = desired_vhosts(config_in(), version(A, FIRE, links=(LINK,)))
-    (usual,), (partners,) = (find_strongest(vhost.policies, client.dispatch_queue) for client in (A, FIRE))
-    assert (usual.definition["max-length-bytes"], usual.definition["overflow"]) == (256 << 20, "reject-publish")
-    assert partners.definition == {**usual.definition, "max-length-bytes": 1024 << 20, "max-length": 1 << 20}
+    (usual,), (partners,) = (
+        find_strongest(vhost.policies, client.dispatch_queue) for client in (A, FIRE)
+    )
+    assert (usual.definition["max-length-bytes"], usual.definition["overflow"]) == (
+        256 << 20,
+        "reject-publish",
+    )
+    assert partners.definition == {
+        **usual.definition,
+        "max-length-bytes": 1024 << 20,
+        "max-length": 1 << 20,
+    }
 
 
 def test_the_router_may_measure_every_inbox_and_read_none(desired: DesiredVhost) -> None:

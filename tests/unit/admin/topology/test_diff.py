@@ -1,4 +1,5 @@
-"""The difference: nothing missing, nothing more, in an order that is safe; and the reasons to refuse."""
+"""The difference: nothing missing, nothing more, in an order that is safe; and the reasons to
+refuse."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -52,7 +53,9 @@ def changed(actual: Actual, **parts: Any) -> Actual:
 def planned(config: Config, now: Version, *clients: Client, hours: float = 0) -> Plan:
     """From a broker where `now` is applied to these clients."""
     vhosts = [vhost.name for vhost in now.content.vhosts]
-    return plan(config, version(*clients, after=now, hours=hours, vhosts=vhosts), now, applied(config, now))
+    return plan(
+        config, version(*clients, after=now, hours=hours, vhosts=vhosts), now, applied(config, now)
+    )
 
 
 def repaired(config: Config, actual: Actual, *clients: Client) -> Plan:
@@ -73,7 +76,9 @@ def test_the_topology_plan_is_empty_when_the_broker_is_up_to_date(config: Config
     assert repaired(config, applied(config, version(A, B)), A, B) == Plan()
 
 
-def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_order(config: Config) -> None:
+def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_order(
+    config: Config,
+) -> None:
     missing = {name: ActualVhost(name, False) for name in (config.hub.vhost, VHOST)}
     actual = Actual(missing, {"hubex-admin": ("administrator",)}, disk_free_bytes=100 * GIB)
     result = plan(config, version(A, B), None, actual)
@@ -83,11 +88,14 @@ def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_
     assert own == ["CreateVhost", "SetRights", *objects, "CreateUser", "CreateUser", "SetRights"]
     assert names.DIRECTORY in str(result.make[6])
     order = list(dict.fromkeys(type(operation).__name__ for operation in result.make[15:]))
-    assert order[:2] == ["CreateVhost", "SetRights"]  # without rights of its own the administrator declares nothing
+    # Without rights of its own the administrator declares nothing.
+    assert order[:2] == ["CreateVhost", "SetRights"]
     assert order[2:] == ["PutPolicy", "CreateExchange", "CreateQueue", "Bind"]
     # Before the version is written nobody publishes whom it does not name.
     assert not any(names.ENTRANCE in text and "policy" not in text for text in texts(result.make))
-    assert not any(isinstance(each, CreateUser | SetRights) and A.id in str(each) for each in result.make)
+    assert not any(
+        isinstance(each, CreateUser | SetRights) and A.id in str(each) for each in result.make
+    )
     reader, *others = result.let_in
     write, read = names.exactly(names.EVENTS, names.SANDBOX), names.exactly(*OWN_VHOST_READ)
     assert reader == SetRights(config.hub.vhost, Rights("hubex-router", "^$", write, read), None)
@@ -99,7 +107,11 @@ def test_the_topology_plan_for_an_empty_broker_creates_everything_in_dependency_
 def test_the_topology_plan_for_a_new_client_touches_only_that_client(config: Config) -> None:
     result = planned(config, version(A), A, C)
     assert [type(each) for each in result.make] == [CreateQueue] * 4 + [Bind] * 4
-    assert [type(each) for each in result.let_in] == [Bind] * 3 + [CreateUser, SetTopicRights, SetRights]
+    assert [type(each) for each in result.let_in] == [Bind] * 3 + [
+        CreateUser,
+        SetTopicRights,
+        SetRights,
+    ]
     assert all(C.id in text for text in texts(result.operations)) and not result.take_away
 
 
@@ -111,10 +123,20 @@ def with_own(config: Config, *queues: ActualQueue, **parts: Any) -> Actual:
     return replace(actual, vhosts={**actual.vhosts, own.name: replace(own, queues=there, **parts)})
 
 
-def test_the_topology_plan_replaces_an_old_events_quorum_queue_with_a_stream(config: Config) -> None:
-    old = ActualQueue(names.EVENTS, arguments=Queue(names.EVENTS, True).arguments, messages=7, consumers=1)
-    policy = Policy("hub-events", names.exactly(names.EVENTS), "queues", 100, {"overflow": "drop-head"})
-    result = repaired(config, with_own(config, old, policies=(policy, directory_copy_policy(), sandbox_policy())), A)
+def test_the_topology_plan_replaces_an_old_events_quorum_queue_with_a_stream(
+    config: Config,
+) -> None:
+    old = ActualQueue(
+        names.EVENTS, arguments=Queue(names.EVENTS, True).arguments, messages=7, consumers=1
+    )
+    policy = Policy(
+        "hub-events", names.exactly(names.EVENTS), "queues", 100, {"overflow": "drop-head"}
+    )
+    result = repaired(
+        config,
+        with_own(config, old, policies=(policy, directory_copy_policy(), sandbox_policy())),
+        A,
+    )
     assert not result.faults
     assert [text.replace(f" [{config.hub.vhost}]", "") for text in texts(result.operations)] == [
         "- queue hub.events (events, no messages): a stream replaces it",
@@ -141,7 +163,9 @@ def test_the_topology_plan_creates_a_user_of_two_vhosts_only_once() -> None:
 
 
 def test_changing_the_inbox_size_limit_updates_exactly_one_policy(config: Config) -> None:
-    (operation,) = repaired(config_in(inbox_max_bytes=GIB // 2), applied(config, version(A)), A).operations
+    (operation,) = repaired(
+        config_in(inbox_max_bytes=GIB // 2), applied(config, version(A)), A
+    ).operations
     assert str(operation) == "~ [v] policy hub-inbox: max-length-bytes 1073741824 -> 536870912"
 
 
@@ -157,10 +181,14 @@ def test_the_topology_plan_repairs_excess_permissions_and_missing_bindings(confi
     )
     narrow, bind = repaired(config, broken, A).operations
     assert bind == Bind(VHOST, lost)
-    assert isinstance(narrow, Narrow) and narrow.rights in vhost.rights, "and it stops reading the hub's queues"
+    assert isinstance(narrow, Narrow) and narrow.rights in vhost.rights, (
+        "and it stops reading the hub's queues"
+    )
 
 
-def test_the_topology_plan_removes_stray_bindings_but_keeps_those_of_foreign_queues(config: Config) -> None:
+def test_the_topology_plan_removes_stray_bindings_but_keeps_those_of_foreign_queues(
+    config: Config,
+) -> None:
     actual = applied(config, version(A))
     stray = Binding(names.ENTRANCE, A.dispatch_queue, "#")
     wrong = Binding(names.INBOX_EXCHANGE, A.inboxes[0], "other")
@@ -175,7 +203,9 @@ def test_the_topology_plan_removes_stray_bindings_but_keeps_those_of_foreign_que
     assert result.left_alone == ("[v] queue tap: not the hub's",)
 
 
-def test_the_topology_plan_deletes_an_obsolete_hub_policy_and_keeps_a_harmless_foreign_one(config: Config) -> None:
+def test_the_topology_plan_deletes_an_obsolete_hub_policy_and_keeps_a_harmless_foreign_one(
+    config: Config,
+) -> None:
     actual = applied(config, version(A))
     old = Policy("hub-old", "^x$", "queues", 1, {})
     foreign = Policy("ours", ".*", "all", 0, {"max-length": 1})
@@ -183,34 +213,56 @@ def test_the_topology_plan_deletes_an_obsolete_hub_policy_and_keeps_a_harmless_f
     assert repaired(config, more, A).operations == (DeletePolicy(VHOST, "hub-old"),)
 
 
-# ---- limits of users ------------------------------------------------------------------------------
+# ---- limits of users -----------------------------------------------------------------------------
 
 
 def test_user_limits_are_set_for_clients_only_and_before_their_permissions() -> None:
     config = config_in()
     result = plan(
-        config, version(A, B, vhosts=TWO), None, replace(applied(config, version(vhosts=TWO)), user_limits={})
+        config,
+        version(A, B, vhosts=TWO),
+        None,
+        replace(applied(config, version(vhosts=TWO)), user_limits={}),
     )
     limited = [each for each in result.operations if isinstance(each, SetUserLimits)]
     assert limited == [SetUserLimits(user, UserLimits(20, 100)) for user in (A.id, B.id)]
     for user in (A.id, B.id):
-        kinds = [type(each) for each in result.operations if user in (getattr(each, "user", ""), _user_of(each))]
-        assert kinds == [CreateUser, SetUserLimits, SetTopicRights, SetRights, SetTopicRights, SetRights]
+        kinds = [
+            type(each)
+            for each in result.operations
+            if user in (getattr(each, "user", ""), _user_of(each))
+        ]
+        assert kinds == [
+            CreateUser,
+            SetUserLimits,
+            SetTopicRights,
+            SetRights,
+            SetTopicRights,
+            SetRights,
+        ]
 
 
 def _user_of(operation: Operation) -> str:
     return operation.rights.user if isinstance(operation, SetRights | SetTopicRights) else ""
 
 
-def test_the_topology_plan_corrects_user_limits_that_differ_from_the_configuration(config: Config) -> None:
+def test_the_topology_plan_corrects_user_limits_that_differ_from_the_configuration(
+    config: Config,
+) -> None:
     actual = replace(applied(config, version(A)), user_limits={A.id: UserLimits(20, 5)})
-    assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 20 connections, 100 channels"]
+    assert texts(repaired(config, actual, A).operations) == [
+        f"~ limits of {A.id}: 20 connections, 100 channels"
+    ]
     config = config_in(client_max_connections=3)
-    assert texts(repaired(config, actual, A).operations) == [f"~ limits of {A.id}: 3 connections, 15 channels"]
+    assert texts(repaired(config, actual, A).operations) == [
+        f"~ limits of {A.id}: 3 connections, 15 channels"
+    ]
 
 
 def test_no_user_limits_are_planned_on_a_broker_that_does_not_support_them(config: Config) -> None:
-    assert not any(isinstance(each, SetUserLimits) for each in planned(config, version(A), A, C).operations)
+    assert not any(
+        isinstance(each, SetUserLimits) for each in planned(config, version(A), A, C).operations
+    )
 
 
 # ---- dispatch queues -----------------------------------------------------------------------------
@@ -225,7 +277,7 @@ def test_a_surplus_dispatch_queue_is_deleted_only_once_it_is_empty(config: Confi
         assert bool(result.left_alone) is not bool(operations)
 
 
-# ---- vhosts ---------------------------------------------------------------------------------------
+# ---- vhosts --------------------------------------------------------------------------------------
 
 
 def test_the_topology_plan_for_a_new_vhost_changes_no_other_vhost(config: Config) -> None:
@@ -240,7 +292,9 @@ def test_the_topology_plan_for_a_new_vhost_changes_no_other_vhost(config: Config
 
 def test_a_vhost_with_clients_cannot_be_removed_from_the_directory(config: Config) -> None:
     now = version(A, B, vhosts=TWO)
-    (refusal,) = refusals(plan(config, version(A, B, after=now, vhosts=["w"]), now, applied(config, now)))
+    (refusal,) = refusals(
+        plan(config, version(A, B, after=now, vhosts=["w"]), now, applied(config, now))
+    )
     assert refusal.startswith(f"vhost v: is missing, but has clients ({A.id}, {B.id})")
 
 
@@ -261,10 +315,12 @@ def test_a_vhost_can_be_removed_from_the_directory_only_when_no_message_waits_in
     ] * is_refused
 
 
-# ---- removal --------------------------------------------------------------------------------------
+# ---- removal -------------------------------------------------------------------------------------
 
 
-def test_a_removed_client_is_locked_out_and_keeps_its_queues_and_its_reports_for_a_day(config: Config) -> None:
+def test_a_removed_client_is_locked_out_and_keeps_its_queues_and_its_reports_for_a_day(
+    config: Config,
+) -> None:
     now = version(A, B)
     without = version(A, after=now)
     result = plan(config, without, now, applied(config, now))
@@ -294,9 +350,14 @@ def repaired_by(config: Config, now: Version, actual: Actual) -> Plan:
 
 
 @pytest.mark.parametrize("busy", ({"messages": 1}, {"messages": None}, {"consumers": 1}))
-def test_an_orphaned_inbox_is_not_deleted_while_it_is_in_use(config: Config, busy: dict[str, Any]) -> None:
+def test_an_orphaned_inbox_is_not_deleted_while_it_is_in_use(
+    config: Config, busy: dict[str, Any]
+) -> None:
     actual = applied(config, version(A))
-    queues = (*actual.vhosts[VHOST].queues, replace(ActualQueue("fr.health.x.in.ack", messages=0), **busy))
+    queues = (
+        *actual.vhosts[VHOST].queues,
+        replace(ActualQueue("fr.health.x.in.ack", messages=0), **busy),
+    )
     result = repaired(config, changed(actual, queues=queues), A)
     assert result.operations == () and "fr.health.x.in.ack" in result.left_alone[0]
 
@@ -332,7 +393,9 @@ def test_a_client_that_leaves_one_vhost_keeps_its_user_and_its_other_vhost() -> 
     assert all(isinstance(each, Unbind) and each.vhost == "v" for each in result.take_away)
 
 
-def test_a_client_that_changes_naming_scheme_keeps_both_sets_of_names_for_a_day(config: Config) -> None:
+def test_a_client_that_changes_naming_scheme_keeps_both_sets_of_names_for_a_day(
+    config: Config,
+) -> None:
     renamed = replace(B, naming=Naming.IN_OUT)
     now = version(A, B)
     after = version(A, renamed, after=now)
@@ -348,50 +411,70 @@ def test_a_client_that_changes_naming_scheme_keeps_both_sets_of_names_for_a_day(
     result = plan(config, later, after, applied(config, after))
     (rights,) = (each.rights for each in result.make if isinstance(each, SetRights))
     assert rights.read == names.exactly(*renamed.inboxes)
-    assert [each.name for each in result.take_away if isinstance(each, DeleteQueue)] == list(B.inboxes)
+    assert [each.name for each in result.take_away if isinstance(each, DeleteQueue)] == list(
+        B.inboxes
+    )
 
 
-# ---- blocked clients ------------------------------------------------------------------------------
+# ---- blocked clients -----------------------------------------------------------------------------
 
 
-def test_blocking_a_client_first_revokes_its_permissions_and_keeps_its_queues(config: Config) -> None:
+def test_blocking_a_client_first_revokes_its_permissions_and_keeps_its_queues(
+    config: Config,
+) -> None:
     blocked = replace(A, blocked=True)
     result = planned(config, version(A), blocked, C)
     assert result.operations[0] == LockOut(A.id, VHOST)
     assert not any(A.id in text for text in texts(result.operations[1:]))
     # With its inboxes and its keys it goes on receiving, and what it has sent is still its own.
-    kept, before = desired_vhost(config, VHOST, version(blocked)), desired_vhost(config, VHOST, version(A))
+    kept, before = (
+        desired_vhost(config, VHOST, version(blocked)),
+        desired_vhost(config, VHOST, version(A)),
+    )
     assert (kept.queues, kept.bindings) == (before.queues, before.bindings)
     assert A.id not in {rights.user for rights in (*kept.rights, *kept.topic_rights)}
 
 
-def test_the_topology_plan_restores_permissions_only_when_the_client_is_unblocked(config: Config) -> None:
+def test_the_topology_plan_restores_permissions_only_when_the_client_is_unblocked(
+    config: Config,
+) -> None:
     blocked = replace(A, blocked=True)
     now = version(blocked)
     for users in ((A.id,), ()):
         out = replace(applied(config, now), user_limits={})
-        out = replace(out, users={name: out.users[name] for name in out.users if name != A.id or name in users})
+        out = replace(
+            out,
+            users={name: out.users[name] for name in out.users if name != A.id or name in users},
+        )
         assert plan(config, now, now, out) == Plan()
         back = plan(config, version(A, after=now), now, out)
         assert {SetRights, SetTopicRights} <= {type(each) for each in back.operations}
 
 
-def test_changing_the_naming_scheme_of_a_blocked_client_grants_no_permissions(config: Config) -> None:
+def test_changing_the_naming_scheme_of_a_blocked_client_grants_no_permissions(
+    config: Config,
+) -> None:
     result = planned(config, version(B), replace(B, naming=Naming.IN_OUT, blocked=True))
-    assert result.lock_out and not any(isinstance(each, SetRights | SetTopicRights) for each in result.operations)
+    assert result.lock_out and not any(
+        isinstance(each, SetRights | SetTopicRights) for each in result.operations
+    )
 
 
-# ---- refusals -------------------------------------------------------------------------------------
+# ---- refusals ------------------------------------------------------------------------------------
 
 
-def test_the_first_directory_is_refused_if_it_omits_a_client_that_the_broker_has(config: Config) -> None:
+def test_the_first_directory_is_refused_if_it_omits_a_client_that_the_broker_has(
+    config: Config,
+) -> None:
     actual = applied(config, version(A, B))
     (refusal,) = refusals(plan(config, version(A), None, actual))
     assert refusal.startswith(f"[v] client {B.id}: is on the broker, and not in the directory here")
     assert not plan(config, version(A, B), None, actual).faults
 
 
-def test_the_first_directory_is_refused_if_it_omits_a_link_that_the_broker_has(config: Config) -> None:
+def test_the_first_directory_is_refused_if_it_omits_a_link_that_the_broker_has(
+    config: Config,
+) -> None:
     linked = version(FIRE, links=(LINK,))
     (refusal,) = refusals(plan(config, version(FIRE), None, applied(config, linked)))
     assert refusal.startswith("[v] a link: is on the broker, and not in the directory here")
@@ -412,19 +495,23 @@ def test_the_topology_plan_refuses_an_existing_queue_with_other_arguments(
 ) -> None:
     actual = applied(config, version(A))
     queues = tuple(
-        replace(queue, **wrong) if queue.name == A.inboxes[0] else queue for queue in actual.vhosts[VHOST].queues
+        replace(queue, **wrong) if queue.name == A.inboxes[0] else queue
+        for queue in actual.vhosts[VHOST].queues
     )
     (refusal,) = refusals(repaired(config, changed(actual, queues=queues), A))
     assert refusal.startswith(f"[v] queue {A.inboxes[0]}: exists with ")
 
 
-@pytest.mark.parametrize("wrong", [{"type": "direct"}, {"internal": True}, {"arguments": {"alternate-exchange": "x"}}])
+@pytest.mark.parametrize(
+    "wrong", [{"type": "direct"}, {"internal": True}, {"arguments": {"alternate-exchange": "x"}}]
+)
 def test_the_topology_plan_refuses_an_existing_exchange_with_other_properties(
     config: Config, wrong: dict[str, Any]
 ) -> None:
     actual = applied(config, version(A))
     exchanges = tuple(
-        replace(each, **wrong) if each.name == names.ENTRANCE else each for each in actual.vhosts[VHOST].exchanges
+        replace(each, **wrong) if each.name == names.ENTRANCE else each
+        for each in actual.vhosts[VHOST].exchanges
     )
     (refusal,) = refusals(repaired(config, changed(actual, exchanges=exchanges), A))
     assert refusal.startswith("[v] exchange hubsante: ")
@@ -448,7 +535,9 @@ def test_the_topology_plan_refuses_a_foreign_policy_that_would_override_a_hub_po
 ) -> None:
     actual = applied(config, version(A))
     foreign = Policy("foreign", pattern, apply_to, priority, {})
-    result = repaired(config, changed(actual, policies=(*actual.vhosts[VHOST].policies, foreign)), A)
+    result = repaired(
+        config, changed(actual, policies=(*actual.vhosts[VHOST].policies, foreign)), A
+    )
     assert bool(result.faults) == caught
     if caught:
         assert "[v] policy foreign: would rule " in refusals(result)[0]
@@ -470,18 +559,26 @@ def test_a_client_named_like_a_hub_user_or_a_tagged_broker_user_is_refused(confi
     ]
 
 
-@pytest.mark.parametrize("tags", ((), ("administrator",), ("administrator", "monitoring"), ("monitoring",)))
-def test_the_monitoring_user_must_have_exactly_the_monitoring_tag(config: Config, tags: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(
+    "tags", ((), ("administrator",), ("administrator", "monitoring"), ("monitoring",))
+)
+def test_the_monitoring_user_must_have_exactly_the_monitoring_tag(
+    config: Config, tags: tuple[str, ...]
+) -> None:
     actual = applied(config, version())
     actual = replace(actual, users={**actual.users, "hubex-monitor": tags})
     assert not repaired(config, actual).faults  # nobody logs in as it
     config = replace(config, monitor=replace(config.monitor, password_file="secret"))
     result = repaired(config, actual)
     assert not any(isinstance(each, CreateUser) for each in result.operations)
-    assert [fault.path for fault in result.faults] == ([] if tags == ("monitoring",) else ["monitor.user"])
+    assert [fault.path for fault in result.faults] == (
+        [] if tags == ("monitoring",) else ["monitor.user"]
+    )
 
 
-def test_the_monitoring_user_is_created_only_when_its_password_is_configured(config: Config) -> None:
+def test_the_monitoring_user_is_created_only_when_its_password_is_configured(
+    config: Config,
+) -> None:
     actual = applied(config, version())
     assert repaired(config, actual).operations == ()
     config = replace(config, monitor=replace(config.monitor, password_file="secret"))

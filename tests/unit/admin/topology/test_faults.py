@@ -35,7 +35,10 @@ def test_queue_limits_above_half_of_the_free_disk_are_refused() -> None:
 
 def test_bytes_already_stored_in_hub_queues_count_as_available_disk() -> None:
     config = config_in()
-    stored = ActualQueue("dispatch.fr.x", message_bytes=90 * MIB), ActualQueue("hub.parked", message_bytes=10 * MIB)
+    stored = (
+        ActualQueue("dispatch.fr.x", message_bytes=90 * MIB),
+        ActualQueue("hub.parked", message_bytes=10 * MIB),
+    )
     inbox = ActualQueue("fr.x.message", message_bytes=1000 * MIB)
     assert refusals(config, 2 * WHOLE - 100 * MIB, *stored) == []
     assert refusals(config, 2 * WHOLE - 100 * MIB, inbox, ActualQueue("hub.probe")) == ["topology"]
@@ -50,15 +53,21 @@ def test_the_disk_budget_must_have_room_for_one_full_inbox() -> None:
 def test_a_budget_is_refused_if_a_dispatch_queue_could_not_hold_the_largest_message() -> None:
     least = int(11.75 * MIB) + 37 * MIB + OWN_VHOST
     assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least), None) == []
-    assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least - 1), 1 << 50) == ["topology"]
+    assert refusals(config_in(inbox_max_bytes=MIB, disk_budget_bytes=least - 1), 1 << 50) == [
+        "topology"
+    ]
 
 
-@pytest.mark.parametrize(("budget", "vhosts"), [(400 * MIB, "v"), (10**9 + 7, "vw"), (10**12, "uvw")])
+@pytest.mark.parametrize(
+    ("budget", "vhosts"), [(400 * MIB, "v"), (10**9 + 7, "vw"), (10**12, "uvw")]
+)
 def test_the_limits_of_the_hubs_own_queues_add_up_to_the_budget(budget: int, vhosts: str) -> None:
     """Eight dispatch queues are reserved in each vhost."""
     clients = [Client(f"fr.health.samu{number}") for number in range(8)]
     total = 0
-    for vhost in desired_vhosts(config_in(disk_budget_bytes=budget), version(*clients, vhosts=vhosts)):
+    for vhost in desired_vhosts(
+        config_in(disk_budget_bytes=budget), version(*clients, vhosts=vhosts)
+    ):
         for queue in (queue for queue in vhost.queues if not names.is_inbox(queue.name)):
             policies = find_strongest(vhost.policies, queue.name)
             total += queue.stream_max_bytes or int(policies[0].definition["max-length-bytes"])

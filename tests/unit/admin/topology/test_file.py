@@ -1,4 +1,5 @@
-"""The clients directory's file beside the directory in force: what is refused, taken, replaced; and who follows."""
+"""The clients directory's file beside the directory in force: what is refused, taken, replaced; and
+who follows."""
 
 import re
 from pathlib import Path
@@ -13,7 +14,12 @@ from router.core.directory.clients import Client
 from router.core.directory.sharing import Policy, SharingRule
 from router.core.directory.version import Version
 from router.core.directory.vhosts import Perimeter
-from router.directory.file import DirectoryFile, DirectoryFileError, read_directory_file, write_directory_file
+from router.directory.file import (
+    DirectoryFile,
+    DirectoryFileError,
+    read_directory_file,
+    write_directory_file,
+)
 from router.settings.config import Config
 from tests.unit.admin.topology.support import FIRE, LINK, VHOST, config_in, content, version
 
@@ -47,7 +53,9 @@ def written(config: Config, number: int, *clients: Client) -> DirectoryFile:
     return file
 
 
-def applied(config: Config, file: DirectoryFile, before: Version | None, others: Others) -> tuple[Client, ...]:
+def applied(
+    config: Config, file: DirectoryFile, before: Version | None, others: Others
+) -> tuple[Client, ...]:
     return edit_of(config, file, others)(before).clients
 
 
@@ -57,13 +65,19 @@ def test_an_up_to_date_directory_file_is_applied_as_it_is(config: Config) -> Non
             assert applied(config, file_of(2, B), before, others) == (B,)
 
 
-def test_an_outdated_directory_file_is_refused_with_who_changed_what_and_when(config: Config) -> None:
+def test_an_outdated_directory_file_is_refused_with_who_changed_what_and_when(
+    config: Config,
+) -> None:
     with pytest.raises(Outdated) as refused:
         applied(config, file_of(1, A, B), SECOND, Others.REFUSE)
     text = str(refused.value)
     assert text.startswith(f"{config.directory.file} is older than the hub's directory: ")
     assert f"{A.id} was changed since by somebody@here at 2026-12-01 13:00:00 UTC" in text
-    assert f"{C.id} was added since by somebody@here" in text and "--take" in text and "--replace" in text
+    assert (
+        f"{C.id} was added since by somebody@here" in text
+        and "--take" in text
+        and "--replace" in text
+    )
     assert B.id not in text, "it would not undo that"
 
 
@@ -72,15 +86,25 @@ def test_an_outdated_directory_file_is_refused_with_who_changed_what_and_when(co
 def test_a_directory_file_of_unknown_version_is_refused_if_it_differs_from_the_hub(
     config: Config, number: int, others: Others
 ) -> None:
-    with pytest.raises(Outdated, match=f"{A.id}, blocked: the file has false, the hub has true .last changed by some"):
+    with pytest.raises(
+        Outdated,
+        match=f"{A.id}, blocked: the file has false, the hub has true .last changed by some",
+    ):
         applied(config, file_of(number, A, B, C), SECOND, others)
-    assert applied(config, file_of(number, *SECOND.content.clients), SECOND, others) == SECOND.content.clients
+    assert (
+        applied(config, file_of(number, *SECOND.content.clients), SECOND, others)
+        == SECOND.content.clients
+    )
 
 
-def test_an_outdated_directory_file_that_removes_a_block_is_refused(config: Config, stream: dict[int, Version]) -> None:
+def test_an_outdated_directory_file_that_removes_a_block_is_refused(
+    config: Config, stream: dict[int, Version]
+) -> None:
     stream[2] = SECOND
     now = version(*SECOND.content.clients, NEW, after=SECOND)
-    with pytest.raises(Outdated, match=f"{A.id} is blocked on the hub and not in the file.*hubex clients unblock"):
+    with pytest.raises(
+        Outdated, match=f"{A.id} is blocked on the hub and not in the file.*hubex clients unblock"
+    ):
         applied(config, file_of(2, A, B, C), now, Others.TAKE)
     assert applied(config, file_of(3, A, B, C), now, Others.TAKE) == (A, B, C)
 
@@ -91,9 +115,16 @@ def test_a_directory_file_with_a_duplicate_client_is_refused_before_merging(conf
         read_file(config, Others.TAKE)
 
 
-def test_an_outdated_directory_file_can_be_merged_with_newer_changes_or_overwrite_them(config: Config) -> None:
+def test_an_outdated_directory_file_can_be_merged_with_newer_changes_or_overwrite_them(
+    config: Config,
+) -> None:
     old = file_of(1, A, replace(B, editor="X"), NEW)
-    assert applied(config, old, SECOND, Others.TAKE) == (SECOND.content.clients[0], replace(B, editor="X"), NEW, C)
+    assert applied(config, old, SECOND, Others.TAKE) == (
+        SECOND.content.clients[0],
+        replace(B, editor="X"),
+        NEW,
+        C,
+    )
     assert applied(config, old, SECOND, Others.REPLACE) == old.content.clients
 
 
@@ -122,7 +153,9 @@ def test_an_outdated_directory_file_does_not_silently_remove_a_vhost_link_or_per
     assert edit_of(config, old, Others.REPLACE)(now) == old.content
 
 
-def test_an_outdated_directory_file_does_not_revert_a_client_move(config: Config, stream: dict[int, Version]) -> None:
+def test_an_outdated_directory_file_does_not_revert_a_client_move(
+    config: Config, stream: dict[int, Version]
+) -> None:
     both = replace(A, vhosts=(VHOST, "w"), receives=(VHOST,))
     stream[1] = version(both, vhosts=both.vhosts)
     now = version(replace(both, receives=("w",)), after=stream[1], vhosts=both.vhosts)
@@ -133,10 +166,15 @@ def test_an_outdated_directory_file_does_not_revert_a_client_move(config: Config
 def test_the_take_option_recreates_a_missing_directory_file_from_the_broker(config: Config) -> None:
     with pytest.raises(DirectoryFileError, match=r"clients\.toml: does not exist; allowed: --take"):
         read_file(config, Others.REFUSE)
-    assert applied(config, read_file(config, Others.TAKE), SECOND, Others.TAKE) == SECOND.content.clients
+    assert (
+        applied(config, read_file(config, Others.TAKE), SECOND, Others.TAKE)
+        == SECOND.content.clients
+    )
 
 
-def test_clients_are_read_from_the_file_only_until_a_first_directory_version_exists(config: Config) -> None:
+def test_clients_are_read_from_the_file_only_until_a_first_directory_version_exists(
+    config: Config,
+) -> None:
     assert first_content(config, None).clients == ()
     written(config, 0, A)
     assert first_content(config, None).clients == (A,)
@@ -145,7 +183,7 @@ def test_clients_are_read_from_the_file_only_until_a_first_directory_version_exi
     assert first_content(config, SECOND).clients == SECOND.content.clients
 
 
-# ---- after a command ------------------------------------------------------------------------------
+# ---- after a command -----------------------------------------------------------------------------
 
 
 def followed(config: Config, done: Applied, *ids: str) -> tuple[DirectoryFile, list[str]]:
@@ -163,35 +201,56 @@ ADDED = done_from(FIRST, version(A, B, C, after=FIRST))
 
 def test_a_command_updates_the_directory_file_and_keeps_its_unapplied_edits(config: Config) -> None:
     written(config, 1, B, replace(A, editor="not applied yet"))
-    assert followed(config, ADDED, C.id) == (file_of(2, B, replace(A, editor="not applied yet"), C), [])
+    assert followed(config, ADDED, C.id) == (
+        file_of(2, B, replace(A, editor="not applied yet"), C),
+        [],
+    )
 
 
-def test_a_command_adds_the_changes_of_other_operators_to_an_outdated_directory_file(config: Config) -> None:
+def test_a_command_adds_the_changes_of_other_operators_to_an_outdated_directory_file(
+    config: Config,
+) -> None:
     written(config, 1, A, B, NEW)
     removed = done_from(ADDED.version, version(A, C, after=ADDED.version))
     assert followed(config, removed, B.id) == (file_of(3, A, NEW, C), [])
 
 
-def test_a_command_keeps_and_reports_an_unapplied_file_edit_of_the_same_client(config: Config) -> None:
+def test_a_command_keeps_and_reports_an_unapplied_file_edit_of_the_same_client(
+    config: Config,
+) -> None:
     written(config, 1, replace(A, blocked=True), B)
-    file, (line,) = followed(config, done_from(FIRST, version(replace(A, editor="X"), B, after=FIRST)), A.id)
+    file, (line,) = followed(
+        config, done_from(FIRST, version(replace(A, editor="X"), B, after=FIRST)), A.id
+    )
     assert file == file_of(2, replace(A, blocked=True, editor="X"), B)
     assert f"has an edit of {A.id} that is not applied yet" in line
 
 
-def test_a_command_leaves_the_directory_file_unchanged_when_an_edit_conflicts(config: Config) -> None:
+def test_a_command_leaves_the_directory_file_unchanged_when_an_edit_conflicts(
+    config: Config,
+) -> None:
     before = written(config, 1, replace(A, editor="mine"), B)
-    file, (line,) = followed(config, done_from(FIRST, version(replace(A, editor="X"), B, after=FIRST)), A.id)
+    file, (line,) = followed(
+        config, done_from(FIRST, version(replace(A, editor="X"), B, after=FIRST)), A.id
+    )
     assert file == before and f'{A.id}, editor: the file has "mine", the hub has "X"' in line
 
 
-def test_a_comment_on_a_sharing_rule_survives_merging_another_rule_into_the_file(config: Config) -> None:
+def test_a_comment_on_a_sharing_rule_survives_merging_another_rule_into_the_file(
+    config: Config,
+) -> None:
     path = config.directory.file
     written(config, 1, A, B)
-    path.write_text(path.read_text() + '\n# by order of the ARS\n[[sharing.rule]]\nname = "mine"\nallow = false\n')
+    path.write_text(
+        path.read_text()
+        + '\n# by order of the ARS\n[[sharing.rule]]\nname = "mine"\nallow = false\n'
+    )
     theirs = version(A, B, after=FIRST, sharing=Policy(rule=(SharingRule("theirs", False),)))
     file, _ = followed(config, done_from(theirs, theirs))
-    assert len(file.content.sharing.rule) == 2 and "# by order of the ARS\n[[sharing.rule]]" in path.read_text()
+    assert (
+        len(file.content.sharing.rule) == 2
+        and "# by order of the ARS\n[[sharing.rule]]" in path.read_text()
+    )
 
 
 def test_the_first_directory_change_writes_its_version_number_into_the_file(config: Config) -> None:
@@ -210,8 +269,12 @@ def test_a_command_writes_the_whole_directory_file_if_it_is_missing(config: Conf
     assert followed(config, ADDED, C.id) == (file_of(2, A, B, C), [])
 
 
-@pytest.mark.parametrize("text", ["[[client", "client = [{ id = 'a' }]\n", "[[client]]\nid = 'a_b'\n"])
-def test_a_command_warns_when_it_cannot_update_the_directory_file(config: Config, text: str) -> None:
+@pytest.mark.parametrize(
+    "text", ["[[client", "client = [{ id = 'a' }]\n", "[[client]]\nid = 'a_b'\n"]
+)
+def test_a_command_warns_when_it_cannot_update_the_directory_file(
+    config: Config, text: str
+) -> None:
     path = config.directory.file
     path.write_text(text)
     said: list[str] = []

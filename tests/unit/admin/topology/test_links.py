@@ -1,4 +1,5 @@
-"""The shovels of a link: made once, with a client's rights on both sides, and gone with the link."""
+"""The shovels of a link: made once, with a client's rights on both sides, and gone with the
+link."""
 
 from urllib.parse import parse_qs, urlsplit
 
@@ -23,7 +24,9 @@ def config() -> Config:
     return config_in()
 
 
-def linked(*clients: Client, links: tuple[PartnerLink, ...] = (LINK,), after: Version | None = None) -> Version:
+def linked(
+    *clients: Client, links: tuple[PartnerLink, ...] = (LINK,), after: Version | None = None
+) -> Version:
     return version(*clients, after=after, vhosts=(VHOST, "w"), links=links)
 
 
@@ -35,14 +38,32 @@ def shovels(config: Config, client: Client = FIRE, **keys: object) -> dict[str, 
 def test_a_hub_link_has_a_shovel_for_each_message_kind_in_each_direction(config: Config) -> None:
     made = shovels(config)
     assert len(made) == 6 and not desired_vhost(config, "w", linked(A, FIRE)).shovels
-    out, back = made["hub-link-to-fr.fire.hub-ack"].value, made["hub-link-from-fr.fire.hub-ack"].value
-    assert (out["src-queue"], out["dest-exchange-key"]) == ("fr.fire.hub.in.ack", "fr.health.hub.out.ack")
-    assert (back["src-queue"], back["dest-exchange-key"]) == ("fr.health.hub.in.ack", "fr.fire.hub.out.ack")
-    assert out["src-uri"] == back["dest-uri"] == f"amqp://fr.fire.hub@/{VHOST}", "no secret, and the client's rights"
+    out, back = (
+        made["hub-link-to-fr.fire.hub-ack"].value,
+        made["hub-link-from-fr.fire.hub-ack"].value,
+    )
+    assert (out["src-queue"], out["dest-exchange-key"]) == (
+        "fr.fire.hub.in.ack",
+        "fr.health.hub.out.ack",
+    )
+    assert (back["src-queue"], back["dest-exchange-key"]) == (
+        "fr.health.hub.in.ack",
+        "fr.fire.hub.out.ack",
+    )
+    assert out["src-uri"] == back["dest-uri"] == f"amqp://fr.fire.hub@/{VHOST}", (
+        "no secret, and the client's rights"
+    )
     there = urlsplit(str(out["dest-uri"]))
-    assert (there.scheme, there.netloc, there.path) == ("amqps", "mq.fire.example:5671", f"/{VHOST}")
+    assert (there.scheme, there.netloc, there.path) == (
+        "amqps",
+        "mq.fire.example:5671",
+        f"/{VHOST}",
+    )
     options = {name: values[0] for name, values in parse_qs(there.query).items()}
-    assert options["cacertfile"] == "/ca.pem" and options["certfile"] == options["keyfile"] == "/link.pem"
+    assert (
+        options["cacertfile"] == "/ca.pem"
+        and options["certfile"] == options["keyfile"] == "/link.pem"
+    )
     assert (options["verify"], options["auth_mechanism"]) == ("verify_peer", "external")
 
 
@@ -52,30 +73,43 @@ def test_shovels_of_a_strict_order_partner_use_a_prefetch_of_one(config: Config)
     assert {shovel.value["src-prefetch-count"] for shovel in strict.values()} == {1}
 
 
-def test_shovels_of_a_flat_naming_partner_publish_with_its_single_routing_key(config: Config) -> None:
+def test_shovels_of_a_flat_naming_partner_publish_with_its_single_routing_key(
+    config: Config,
+) -> None:
     made = shovels(config, replace(FIRE, naming=Naming.FLAT))
     assert made["hub-link-from-fr.fire.hub-info"].value["dest-exchange-key"] == FIRE.id
 
 
 def ends(made: dict[str, Shovel]) -> list[tuple[object, object]]:
-    return [(shovel.value["src-queue"], shovel.value["dest-exchange-key"]) for shovel in made.values()]
+    return [
+        (shovel.value["src-queue"], shovel.value["dest-exchange-key"]) for shovel in made.values()
+    ]
 
 
-def test_a_fetch_link_shovels_the_named_remote_queues_with_the_login_and_key_of_the_client(config: Config) -> None:
+def test_a_fetch_link_shovels_the_named_remote_queues_with_the_login_and_key_of_the_client(
+    config: Config,
+) -> None:
     nexsis = replace(FIRE, naming=Naming.FLAT, key="fr.fire.sga", logins=("sga 1", "other"))
     made = shovels(config, nexsis, way="fetch", far_vhost="a/b", far_queues=("out", "urgent"))
     assert ends(made) == [("out", "fr.fire.sga"), ("urgent", "fr.fire.sga")]
     for value in (shovel.value for shovel in made.values()):
-        assert (value["dest-uri"], urlsplit(str(value["src-uri"])).path) == (f"amqp://sga%201@/{VHOST}", "/a%2Fb")
+        assert (value["dest-uri"], urlsplit(str(value["src-uri"])).path) == (
+            f"amqp://sga%201@/{VHOST}",
+            "/a%2Fb",
+        )
         assert value["src-predeclared"] is True
 
 
-def test_three_remote_queues_of_a_link_map_to_the_message_ack_and_info_routing_keys(config: Config) -> None:
+def test_three_remote_queues_of_a_link_map_to_the_message_ack_and_info_routing_keys(
+    config: Config,
+) -> None:
     made = shovels(config, replace(FIRE, key="k"), way="fetch", far_queues=("z", "y", "x"))
     assert ends(made) == [("z", "k.out.message"), ("y", "k.out.ack"), ("x", "k.out.info")]
 
 
-def test_a_send_link_uses_the_remote_key_and_has_no_info_shovel_when_reports_are_disabled(config: Config) -> None:
+def test_a_send_link_uses_the_remote_key_and_has_no_info_shovel_when_reports_are_disabled(
+    config: Config,
+) -> None:
     made = shovels(config, replace(FIRE, reports=False), way="send", far_key="health")
     assert ends(made) == [("fr.fire.hub.in.message", "health"), ("fr.fire.hub.in.ack", "health")]
 
@@ -84,7 +118,9 @@ def test_the_topology_plan_creates_link_shovels_only_when_they_are_missing(confi
     now = linked(A, FIRE)
     without = applied(config, linked(A, FIRE, links=()))
     todo = plan(config, now, now, without)
-    assert [type(each) for each in todo.operations] == [PutShovel] * 6 and todo.let_in == todo.operations
+    assert [type(each) for each in todo.operations] == [
+        PutShovel
+    ] * 6 and todo.let_in == todo.operations
     assert not plan(config, now, now, applied(config, now)).operations
     alone = linked(A, links=())
     first = plan(config, now, alone, applied(config, alone))
@@ -93,14 +129,23 @@ def test_the_topology_plan_creates_link_shovels_only_when_they_are_missing(confi
 
 
 @pytest.mark.parametrize("why", ("link", "blocked"))
-def test_removing_a_link_or_blocking_its_partner_deletes_its_shovels(config: Config, why: str) -> None:
+def test_removing_a_link_or_blocking_its_partner_deletes_its_shovels(
+    config: Config, why: str
+) -> None:
     now = linked(A, FIRE)
-    then = linked(A, replace(FIRE, blocked=why == "blocked"), links=() if why == "link" else (LINK,), after=now)
+    then = linked(
+        A,
+        replace(FIRE, blocked=why == "blocked"),
+        links=() if why == "link" else (LINK,),
+        after=now,
+    )
     foreign = Shovel("somebody-elses", {})
     there = applied(config, now)
     vhost = replace(there.vhosts[VHOST], shovels=(*there.vhosts[VHOST].shovels, foreign))
     todo = plan(config, then, now, replace(there, vhosts={**there.vhosts, VHOST: vhost}))
-    assert sorted(each.name for each in todo.take_away if isinstance(each, DeleteShovel)) == sorted(shovels(config))
+    assert sorted(each.name for each in todo.take_away if isinstance(each, DeleteShovel)) == sorted(
+        shovels(config)
+    )
 
 
 def test_inboxes_of_partner_hubs_have_no_delivery_limit(config: Config) -> None:
@@ -109,4 +154,6 @@ def test_inboxes_of_partner_hubs_have_no_delivery_limit(config: Config) -> None:
     assert policy.definition["delivery-limit"] == NO_DELIVERY_LIMIT and policy.priority > PRIORITY
     inbox = next(each for each in others if each.name == "hub-inbox")
     assert {**policy.definition, "delivery-limit": 20} == inbox.definition
-    assert not any(each.name == "hub-partner" for each in desired_vhost(config, VHOST, linked(A)).policies)
+    assert not any(
+        each.name == "hub-partner" for each in desired_vhost(config, VHOST, linked(A)).policies
+    )

@@ -17,15 +17,24 @@ def _api() -> FakeManagement:
         for user in (A, NEIGHBOUR):
             api.put("users", user, body={"password_hash": "", "tags": ""})
             api.put("permissions", vhost, user, body=RIGHTS)
-            api.put("topic-permissions", vhost, user, body={"exchange": "hubsante", "write": "^k$", "read": "^$"})
+            api.put(
+                "topic-permissions",
+                vhost,
+                user,
+                body={"exchange": "hubsante", "write": "^k$", "read": "^$"},
+            )
     api.connections = [
-        {"name": f"{user} {number}", "user": user, "vhost": "v"} for user in (A, NEIGHBOUR) for number in (1, 2)
+        {"name": f"{user} {number}", "user": user, "vhost": "v"}
+        for user in (A, NEIGHBOUR)
+        for number in (1, 2)
     ]
     api.calls.clear()
     return api
 
 
-def test_locking_out_a_user_removes_only_its_own_permissions_and_connections_in_all_vhosts() -> None:
+def test_locking_out_a_user_removes_only_its_own_permissions_and_connections_in_all_vhosts() -> (
+    None
+):
     api = _api()
     assert len(lock_out(api, A, sleep=lambda _: None)) == 2
     assert [api.rights(vhost, A) for vhost in ("v", "w")] == [None, None]

@@ -1,4 +1,5 @@
-"""Logins other than the id, and logins that act for several clients: their rights, and the plans that change them."""
+"""Logins other than the id, and logins that act for several clients: their rights, and the plans
+that change them."""
 
 import re
 
@@ -9,8 +10,22 @@ from admin.topology.client_flags import closing
 from admin.topology.desired import desired_vhost
 from admin.topology.diff import Plan, plan
 from admin.topology.lockout import narrow
-from admin.topology.operations import CreateUser, DeleteUser, LockOut, Narrow, SetRights, SetTopicRights, SetUserLimits
-from admin.topology.rights import login_rights, login_topic_rights, named_in, permitted, without_client
+from admin.topology.operations import (
+    CreateUser,
+    DeleteUser,
+    LockOut,
+    Narrow,
+    SetRights,
+    SetTopicRights,
+    SetUserLimits,
+)
+from admin.topology.rights import (
+    login_rights,
+    login_topic_rights,
+    named_in,
+    permitted,
+    without_client,
+)
 from router import names
 from router.broker.management import ManagementError
 from router.broker.objects import UserLimits
@@ -34,15 +49,24 @@ def planned(now: Version, *clients: Client) -> Plan:
 
 def only(client: Client, lost: Client, vhost: str = VHOST) -> Narrow:
     return Narrow(
-        vhost, login_rights(LOGIN, [client]), login_topic_rights(LOGIN, [client]), tuple(sorted(lost.inboxes))
+        vhost,
+        login_rights(LOGIN, [client]),
+        login_topic_rights(LOGIN, [client]),
+        tuple(sorted(lost.inboxes)),
     )
 
 
 def test_a_shared_login_gets_permissions_for_all_its_clients_and_their_ids_get_none() -> None:
     desired = desired_vhost(CONFIG, VHOST, version(A, B, C))
-    rights, keys = {each.user: each for each in desired.rights}, {each.user: each for each in desired.topic_rights}
+    rights, keys = (
+        {each.user: each for each in desired.rights},
+        {each.user: each for each in desired.topic_rights},
+    )
     assert keys.keys() == {LOGIN, C.id} == rights.keys() - {*CONFIG.own_users}
-    assert permitted(rights[LOGIN].read, (queue.name for queue in desired.queues)) == {*A.inboxes, *B.inboxes}
+    assert permitted(rights[LOGIN].read, (queue.name for queue in desired.queues)) == {
+        *A.inboxes,
+        *B.inboxes,
+    }
     tried = (*A.publish_keys, *C.publish_keys, B.id, B.key)
     assert permitted(keys[LOGIN].write, tried) == {*A.publish_keys, B.key}
 
@@ -54,23 +78,34 @@ def test_removing_a_client_from_login_permissions_also_removes_its_former_routin
 ) -> None:
     gone, stays = replace(gone, id=gone.id + odd), replace(stays, id=odd + stays.id)
     namings = [gone, replace(gone, key="fr.health.former"), stays]
-    rights, topic = without_client(login_rights(LOGIN, namings), login_topic_rights(LOGIN, namings), gone.id)
+    rights, topic = without_client(
+        login_rights(LOGIN, namings), login_topic_rights(LOGIN, namings), gone.id
+    )
     assert named_in(rights.read) == stays.inboxes
     keys = [key for client in namings for key in client.publish_keys]
     assert tuple(filter(re.compile(topic.write).search, keys)) == stays.publish_keys
 
 
-@pytest.mark.parametrize("pattern", ["", "^$", ".*", r"^fr\.health\..*$", r"fr\.health\.a\.message"])
+@pytest.mark.parametrize(
+    "pattern", ["", "^$", ".*", r"^fr\.health\..*$", r"fr\.health\.a\.message"]
+)
 def test_no_queue_names_are_extracted_from_a_foreign_permission_pattern(pattern: str) -> None:
     assert named_in(pattern) == ()
 
 
 @pytest.mark.parametrize(
     "left",
-    [(A,), (A, replace(B, blocked=True)), (A, replace(B, logins=())), (A, replace(B, logins=("other",)))],
+    [
+        (A,),
+        (A, replace(B, blocked=True)),
+        (A, replace(B, logins=())),
+        (A, replace(B, logins=("other",))),
+    ],
     ids=["removed", "blocked", "its id again", "another login"],
 )
-def test_a_shared_login_that_loses_one_client_has_its_permissions_reduced_first(left: tuple[Client, ...]) -> None:
+def test_a_shared_login_that_loses_one_client_has_its_permissions_reduced_first(
+    left: tuple[Client, ...],
+) -> None:
     result = planned(version(A, B), *left)
     assert result.lock_out == (only(A, lost=B),)
     assert not any(LOGIN in str(each) for each in result.operations[1:])
@@ -89,10 +124,18 @@ def test_closing_the_inboxes_of_one_client_keeps_the_other_clients_of_its_login(
 
 def test_a_login_gets_permissions_for_a_new_client_only_after_the_routers_know_it() -> None:
     new = replace(C, logins=(LOGIN,))
-    for clients, loss in (((A, B, new), ()), ((A, new), (only(A, lost=B),)), ((new,), (LockOut(LOGIN, VHOST),))):
+    for clients, loss in (
+        ((A, B, new), ()),
+        ((A, new), (only(A, lost=B),)),
+        ((new,), (LockOut(LOGIN, VHOST),)),
+    ):
         result = planned(version(A, B), *clients)
-        assert result.lock_out == loss and not any(LOGIN in str(each) for each in (*result.make, *result.take_away))
-        given = [each.rights for each in result.let_in if isinstance(each, SetRights | SetTopicRights)]
+        assert result.lock_out == loss and not any(
+            LOGIN in str(each) for each in (*result.make, *result.take_away)
+        )
+        given = [
+            each.rights for each in result.let_in if isinstance(each, SetRights | SetTopicRights)
+        ]
         assert given == [login_topic_rights(LOGIN, clients), login_rights(LOGIN, clients)]
 
 
@@ -109,10 +152,16 @@ def test_expiring_the_former_queue_names_of_a_client_closes_no_connection() -> N
 
 
 @pytest.mark.parametrize("blocked", [False, True])
-def test_removing_the_last_client_of_a_login_deletes_that_login_and_no_other_user(blocked: bool) -> None:
+def test_removing_the_last_client_of_a_login_deletes_that_login_and_no_other_user(
+    blocked: bool,
+) -> None:
     first, second = replace(A, blocked=blocked), replace(B, blocked=blocked)
     now = version(first, second)
-    for left, deleted in (((second,), []), ((), [LOGIN]), ((replace(second, logins=("new",)),), [LOGIN])):
+    for left, deleted in (
+        ((second,), []),
+        ((), [LOGIN]),
+        ((replace(second, logins=("new",)),), [LOGIN]),
+    ):
         result = plan(CONFIG, version(*left, after=now), now, applied(CONFIG, now, A.id))
         assert [each.user for each in result.operations if isinstance(each, DeleteUser)] == deleted
 
@@ -126,7 +175,10 @@ def test_giving_a_client_explicit_logins_deletes_the_user_named_after_its_id() -
 def test_the_connection_limits_of_a_shared_login_are_the_sum_for_its_clients() -> None:
     now = version(A, B, C)
     result = plan(CONFIG, now, now, replace(applied(CONFIG, now), user_limits={}))
-    assert result.operations == (SetUserLimits(LOGIN, UserLimits(40, 200)), SetUserLimits(C.id, UserLimits(20, 100)))
+    assert result.operations == (
+        SetUserLimits(LOGIN, UserLimits(40, 200)),
+        SetUserLimits(C.id, UserLimits(20, 100)),
+    )
 
 
 @pytest.mark.parametrize("login", ["hubex-router", "hubex-admin", "somebody"])
@@ -134,7 +186,9 @@ def test_a_login_named_like_a_hub_user_or_a_tagged_broker_user_is_refused(login:
     now = version()
     actual = applied(CONFIG, now)
     actual = replace(actual, users={**actual.users, "somebody": ("administrator",)})
-    (fault,) = plan(CONFIG, version(replace(C, logins=("fine", login)), after=now), now, actual).faults
+    (fault,) = plan(
+        CONFIG, version(replace(C, logins=("fine", login)), after=now), now, actual
+    ).faults
     assert fault.path == f"client {C.id}, login {login}"
 
 
@@ -166,9 +220,15 @@ def test_connections_that_a_failed_command_left_open_are_closed_by_the_next_plan
     (left,) = api.get("vhosts", VHOST, "topic-permissions")
     now = version(A, replace(B, blocked=True))
     actual = applied(CONFIG, now)
-    vhost = replace(actual.vhosts[VHOST], topic_rights=frozenset({replace(wanted.topic, read=left["read"])}))
-    assert plan(CONFIG, now, now, replace(actual, vhosts={**actual.vhosts, VHOST: vhost})).operations == (wanted,)
+    vhost = replace(
+        actual.vhosts[VHOST], topic_rights=frozenset({replace(wanted.topic, read=left["read"])})
+    )
+    assert plan(
+        CONFIG, now, now, replace(actual, vhosts={**actual.vhosts, VHOST: vhost})
+    ).operations == (wanted,)
 
     api.on_request = lambda _: None
-    assert narrow(api, VHOST, wanted.rights, wanted.topic, wanted.lost, sleep=lambda _: None) == {VHOST}
+    assert narrow(api, VHOST, wanted.rights, wanted.topic, wanted.lost, sleep=lambda _: None) == {
+        VHOST
+    }
     assert api.get("vhosts", VHOST, "topic-permissions")[0]["read"] == names.exactly()

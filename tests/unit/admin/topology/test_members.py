@@ -14,7 +14,8 @@ from router.settings.config import Config, load_config
 
 
 class Api(Management):
-    """One node lacks members, and makes them when asked if it `is_able`. Another is in maintenance."""
+    """One node lacks members, and makes them when asked if it `is_able`. Another is in
+    maintenance."""
 
     def __init__(self, *, is_able: bool) -> None:
         self.is_able, self.asked = is_able, list[tuple[str, ...]]()
@@ -23,11 +24,25 @@ class Api(Management):
         def node(name: str, count: int, **more: bool) -> dict[str, Any]:
             lacks = {"v": {"count": count, "first": "hub.cases"}} if count else {}
             facts = json.dumps(
-                {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken": {}, "lacks": lacks}
+                {
+                    "accepts_amqp10": False,
+                    "peers": [],
+                    "has_cluster_tls": True,
+                    "broken": {},
+                    "lacks": lacks,
+                }
             )
-            return {"name": name, "running": True, "applications": [{"name": GUARD, "description": facts}], **more}
+            return {
+                "name": name,
+                "running": True,
+                "applications": [{"name": GUARD, "description": facts}],
+                **more,
+            }
 
-        return [node("a", 0 if self.asked and self.is_able else 2), node("b", 9, being_drained=True)]
+        return [
+            node("a", 0 if self.asked and self.is_able else 2),
+            node("b", 9, being_drained=True),
+        ]
 
     def put(self, *path: str, body: object) -> None:
         self.asked.append(path)
@@ -38,7 +53,9 @@ def config(tmp_path: Path) -> Config:
     return load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "clients.toml")})
 
 
-def test_repairing_missing_queue_replicas_is_requested_once_and_audited(config: Config, tmp_path: Path) -> None:
+def test_repairing_missing_queue_replicas_is_requested_once_and_audited(
+    config: Config, tmp_path: Path
+) -> None:
     api, said = Api(is_able=True), list[str]()
     assert repair_members(config, api, said.append) and not repair_members(config, api, said.append)
     assert said == ["+ [v] members on a: 2, such as that of hub.cases"]

@@ -1,4 +1,5 @@
-"""What `topology plan` shows: short for a new broker, whole where a change is small, and its sum."""
+"""What `topology plan` shows: short for a new broker, whole where a change is small, and its
+sum."""
 
 from admin.topology.operations import Bind, CreateQueue, DeleteQueue, LockOut, Operation, SetRights
 from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients, total
@@ -17,7 +18,11 @@ def test_a_short_topology_plan_lists_every_operation() -> None:
 def test_a_long_topology_plan_groups_additions_and_lists_each_removal() -> None:
     operations: list[Operation] = [
         LockOut("gone", "v"),
-        *(Bind(vhost, Binding("e", "q", str(number))) for number in range(9) for vhost in ("v", "w")),
+        *(
+            Bind(vhost, Binding("e", "q", str(number)))
+            for number in range(9)
+            for vhost in ("v", "w")
+        ),
         SetRights("v", RIGHTS),
         *[SetRights("v", RIGHTS, RIGHTS)] * 2,
         *(DeleteQueue("v", str(number)) for number in range(3)),

@@ -1,4 +1,5 @@
-"""The upgrade from the shared dispatch queues of release 2.0, on a model of a broker, interrupted at every step."""
+"""The upgrade from the shared dispatch queues of release 2.0, on a model of a broker, interrupted
+at every step."""
 
 from collections.abc import Iterator
 from datetime import timedelta
@@ -50,7 +51,12 @@ def after(vhost: ActualVhost, operation: operations.Operation) -> ActualVhost:
             others = [exchange for exchange in vhost.exchanges if exchange != made_exchange]
             return replace(vhost, exchanges=(*others, made_exchange))
         case operations.PutPolicy(policy=policy):
-            return replace(vhost, policies=tuple(policy if old.name == policy.name else old for old in vhost.policies))
+            return replace(
+                vhost,
+                policies=tuple(
+                    policy if old.name == policy.name else old for old in vhost.policies
+                ),
+            )
         case operations.Bind(binding=binding):
             assert binding.queue in {queue.name for queue in vhost.queues}, operation
             assert binding.source in {exchange.name for exchange in vhost.exchanges}, operation
@@ -62,7 +68,9 @@ def after(vhost: ActualVhost, operation: operations.Operation) -> ActualVhost:
             bindings = frozenset(binding for binding in vhost.bindings if binding.source != name)
             return replace(vhost, exchanges=exchanges, bindings=bindings)
         case operations.DeleteSharedQueue(name=name):
-            assert [queue.messages for queue in vhost.queues if queue.name == name] == [0], operation
+            assert [queue.messages for queue in vhost.queues if queue.name == name] == [0], (
+                operation
+            )
             queues = tuple(queue for queue in vhost.queues if queue.name != name)
             bindings = frozenset(binding for binding in vhost.bindings if binding.queue != name)
             return replace(vhost, queues=queues, bindings=bindings)
@@ -74,7 +82,9 @@ class Hub:
 
     def __init__(self, messages: int | None = 0) -> None:
         self.now = AT
-        self.version = replace(version(*CLIENTS), has_client_queues=False, shared_queues={VHOST: SHARED_QUEUES})
+        self.version = replace(
+            version(*CLIENTS), has_client_queues=False, shared_queues={VHOST: SHARED_QUEUES}
+        )
         self._applied = applied(CONFIG, self.version)
         self.vhost = vhost_of_2_0(self._applied.vhosts[VHOST], messages)
 
@@ -86,14 +96,21 @@ class Hub:
         shared_queues = undrained_queues(self.version, self.actual, self.now)
         wanted = self.version
         if not wanted.has_client_queues or wanted.shared_queues != shared_queues:
-            wanted = replace(wanted, at=self.now, has_client_queues=True, shared_queues=shared_queues)
+            wanted = replace(
+                wanted, at=self.now, has_client_queues=True, shared_queues=shared_queues
+            )
         return wanted, plan(CONFIG, wanted, self.version, self.actual)
 
     def steps(self) -> Iterator[None]:
         """Carry out one plan in the order of `hubex topology apply`, and yield after each step."""
         wanted, todo = self.planned()
         assert not todo.faults and not todo.lock_out
-        steps: list[operations.Operation | Version] = [*todo.make, wanted, *todo.let_in, *todo.take_away]
+        steps: list[operations.Operation | Version] = [
+            *todo.make,
+            wanted,
+            *todo.let_in,
+            *todo.take_away,
+        ]
         for step in steps:
             if isinstance(step, Version):
                 self.version = step
@@ -109,7 +126,9 @@ class Hub:
         return steps
 
     def bound_to(self, exchange: str, key: str) -> list[str]:
-        return [each.queue for each in self.vhost.bindings if (each.source, each.key) == (exchange, key)]
+        return [
+            each.queue for each in self.vhost.bindings if (each.source, each.key) == (exchange, key)
+        ]
 
     def queues_of(self, key: str) -> list[str]:
         """Return the dispatch queues that a publish on `hubsante` reaches."""
@@ -122,17 +141,25 @@ class Hub:
         for client, shared_queue in SHARED_QUEUE_OF.items():
             for key in client.publish_keys:
                 (queue,) = self.queues_of(key)
-                # Routers stop reading the shared queues once the version says that nothing enters them.
-                assert queue == client.dispatch_queue or (queue == shared_queue and not self.version.has_client_queues)
+                # Routers stop reading the shared queues once the version says that nothing enters
+                # them.
+                assert queue == client.dispatch_queue or (
+                    queue == shared_queue and not self.version.has_client_queues
+                )
         if entrance_policy(names.UPGRADE_EXCHANGE) in self.vhost.policies:
             assert names.UPGRADE_EXCHANGE in {exchange.name for exchange in self.vhost.exchanges}
         for queue in SHARED_QUEUES:
-            assert self.bound_to(names.SHARD_EXCHANGE, queue), "a retry of release 2.0 could not return"
+            assert self.bound_to(names.SHARD_EXCHANGE, queue), (
+                "a retry of release 2.0 could not return"
+            )
 
     def is_upgraded(self) -> bool:
-        """Return whether the vhost is as in a new hub, apart from the way back for retries of release 2.0."""
+        """Return whether the vhost is as in a new hub, apart from the way back for retries of
+        release 2.0."""
         new = self._applied.vhosts[VHOST]
-        retries = {Binding(names.SHARD_EXCHANGE, names.UNKNOWN_QUEUE, queue) for queue in SHARED_QUEUES}
+        retries = {
+            Binding(names.SHARD_EXCHANGE, names.UNKNOWN_QUEUE, queue) for queue in SHARED_QUEUES
+        }
         return (
             self.planned() == (self.version, Plan())
             and not self.version.shared_queues
@@ -170,13 +197,17 @@ def test_a_key_that_has_moved_to_its_own_queue_never_returns_to_a_shared_one() -
 
 
 @pytest.mark.parametrize("messages", (1, None), ids=("not empty", "not counted"))
-def test_shared_queues_stay_in_the_directory_and_on_the_broker_until_they_are_empty(messages: int | None) -> None:
+def test_shared_queues_stay_in_the_directory_and_on_the_broker_until_they_are_empty(
+    messages: int | None,
+) -> None:
     hub = Hub(messages)
     for _ in range(3):
         hub.apply()
     assert hub.version.shared_queues == {VHOST: SHARED_QUEUES}
     assert hub.planned()[1] == Plan()
-    hub.vhost = replace(hub.vhost, queues=tuple(replace(queue, messages=0) for queue in hub.vhost.queues))
+    hub.vhost = replace(
+        hub.vhost, queues=tuple(replace(queue, messages=0) for queue in hub.vhost.queues)
+    )
     hub.apply()
     assert hub.is_upgraded()
 

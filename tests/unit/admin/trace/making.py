@@ -30,7 +30,9 @@ def write(path: Path, events: Iterable[Event], worker: int = 0) -> None:
     assert log.close(30.0) and log.lost_lines == 0
 
 
-def common(identifier: str, sender: str = SDIS, recipient: str = SAMU, **more: Any) -> dict[str, Any]:
+def common(
+    identifier: str, sender: str = SDIS, recipient: str = SAMU, **more: Any
+) -> dict[str, Any]:
     facts = {"worker": 0, "vhost": "v", "kind": "Report", "use_case": "createCase"}
     parties = {"sender": sender, "recipient": recipient, "client": sender}
     return facts | {"distribution_id": identifier} | parties | more
@@ -41,14 +43,35 @@ def passed(identifier: str, seconds: float = 0.0, **more: Any) -> list[MessageEv
     facts = common(identifier, **more)
     inbox = f"{facts['recipient']}.in.{'ack' if facts['kind'] == 'Ack' else 'message'}"
     return [
-        message_event("received", at=at(seconds), queue="dispatch.a", body_sha256="0" * 64, body_bytes=3300, **facts),
-        message_event("forwarded", at=at(seconds), queue=inbox, body_bytes=3300, duration_ns=2_500_000, **facts),
+        message_event(
+            "received",
+            at=at(seconds),
+            queue="dispatch.a",
+            body_sha256="0" * 64,
+            body_bytes=3300,
+            **facts,
+        ),
+        message_event(
+            "forwarded",
+            at=at(seconds),
+            queue=inbox,
+            body_bytes=3300,
+            duration_ns=2_500_000,
+            **facts,
+        ),
     ]
 
 
 def acknowledged(identifier: str, seconds: float = 1.0) -> list[MessageEvent]:
     """Its recipient's acknowledgement, on its way back."""
-    return passed(f"ack-of-{identifier}", seconds, sender=SAMU, recipient=SDIS, kind="Ack", references=identifier)
+    return passed(
+        f"ack-of-{identifier}",
+        seconds,
+        sender=SAMU,
+        recipient=SDIS,
+        kind="Ack",
+        references=identifier,
+    )
 
 
 class Remembered:

@@ -20,7 +20,10 @@ def ids(logs: LocalLogs, *wanted: str) -> list[tuple[str, str]]:
 
 def test_log_search_finds_events_by_distribution_message_or_case_id_only(tmp_path: Path) -> None:
     log = tmp_path / "hub.log"
-    write(log, [*passed("a_1", message_id="m_1", case_id="c_1"), *passed("a_11"), *acknowledged("a_1")])
+    write(
+        log,
+        [*passed("a_1", message_id="m_1", case_id="c_1"), *passed("a_11"), *acknowledged("a_1")],
+    )
     logs = LocalLogs(log)
     life = [("a_1", "received"), ("a_1", "forwarded")]
     assert ids(logs, "m_1") == ids(logs, "c_1") == life
@@ -46,7 +49,9 @@ def test_log_search_reads_rotated_and_compressed_files_oldest_first(tmp_path: Pa
 
 @pytest.mark.parametrize("rotated", ["hub.log.1", "hub.log-20260102", "hub.log-20260102-1"])
 @pytest.mark.parametrize("share", [0.0, 0.5, 1.0])
-def test_log_search_reads_a_file_that_is_being_compressed_only_once(tmp_path: Path, rotated: str, share: float) -> None:
+def test_log_search_reads_a_file_that_is_being_compressed_only_once(
+    tmp_path: Path, rotated: str, share: float
+) -> None:
     log = tmp_path / "hub.log"
     write(log, passed("a_1"))
     packed = gzip.compress(log.read_bytes())
@@ -87,12 +92,18 @@ def test_log_search_finds_events_in_a_file_that_logrotate_replaces_meanwhile(
 
 
 @pytest.mark.parametrize("damage", ["cut", "changed", "no gzip"])
-def test_log_search_warns_about_a_damaged_file_and_reads_the_others(tmp_path: Path, damage: str) -> None:
+def test_log_search_warns_about_a_damaged_file_and_reads_the_others(
+    tmp_path: Path, damage: str
+) -> None:
     log = tmp_path / "hub.log"
     write(log, passed("a_1"))
     packed = gzip.compress(log.read_bytes())
     half = len(packed) // 2
-    broken = {"cut": packed[:half], "changed": packed[:half] + b"\xff" * half, "no gzip": b"x" * half}[damage]
+    broken = {
+        "cut": packed[:half],
+        "changed": packed[:half] + b"\xff" * half,
+        "no gzip": b"x" * half,
+    }[damage]
     (tmp_path / "hub.log.2.gz").write_bytes(broken)
     told: list[str] = []
     assert len(ids(LocalLogs(log, told.append), "a_1")) >= 2
@@ -119,11 +130,23 @@ def test_log_search_fails_when_the_log_file_is_missing(tmp_path: Path) -> None:
         LocalLogs(tmp_path / "hub.log").find({"a_1"})
 
 
-def test_log_search_finds_a_message_among_tens_of_thousands_of_lines(tmp_path: Path, scale: Scale) -> None:
+def test_log_search_finds_a_message_among_tens_of_thousands_of_lines(
+    tmp_path: Path, scale: Scale
+) -> None:
     log, lines = tmp_path / "hub.log", scale(40_000, 1_000_000)
     write(log, passed("fr.fire.nexsis.sdis-50_first", case_id="the-case"))
-    write(log, (event for n in range(lines // 2) for event in passed(f"fr.fire.nexsis.sdis-50_{n:036d}", case_id="x")))
+    write(
+        log,
+        (
+            event
+            for n in range(lines // 2)
+            for event in passed(f"fr.fire.nexsis.sdis-50_{n:036d}", case_id="x")
+        ),
+    )
     write(log, acknowledged("fr.fire.nexsis.sdis-50_first"))
     for wanted in ("fr.fire.nexsis.sdis-50_first", "the-case"):
         messages = describe_messages(find_related_events(LocalLogs(log).find, wanted))
-        assert [len(message.stages) for message in messages] == [2, 2] and "acknowledged" in messages[0].state
+        assert [len(message.stages) for message in messages] == [
+            2,
+            2,
+        ] and "acknowledged" in messages[0].state

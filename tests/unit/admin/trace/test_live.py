@@ -10,7 +10,11 @@ def test_trace_follow_does_not_repeat_events_already_shown() -> None:
 
 def test_trace_follow_shows_replies_but_not_unrelated_messages() -> None:
     following = Following("c_1", passed("a_1", case_id="c_1"))
-    news = [*passed("b_1", 2.0), *acknowledged("a_1", 3.0), *passed("x", 4.0, references="ack-of-a_1")]
+    news = [
+        *passed("b_1", 2.0),
+        *acknowledged("a_1", 3.0),
+        *passed("x", 4.0, references="ack-of-a_1"),
+    ]
     assert list(filter(following.accept, news)) == news[2:]
 
 

@@ -22,7 +22,10 @@ def test_trace_completes_partial_watch_events_from_the_local_log(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     received = passed("a_1")[0]
-    write(tmp_path / "log", [received, message_event("refused", at=BEGAN, unreported="inbox_full", **common("a_1"))])
+    write(
+        tmp_path / "log",
+        [received, message_event("refused", at=BEGAN, unreported="inbox_full", **common("a_1"))],
+    )
     use_watch(monkeypatch, received)
     settings = replace(Config(), log=replace(Config().log, target=str(tmp_path / "log")))
     (message,) = describe_messages(search.find_events(settings, "a_1", pytest.fail))

@@ -20,7 +20,16 @@ from router.core.protocol.message_ids import redact as as_told
 from router.core.protocol.overdue import Reason
 from router.core.routing.delivery import UndeliverableReason
 from router.observe.events import MessageEvent, message_event
-from tests.unit.admin.trace.making import BEGAN, SAMU, SDIS, Remembered, acknowledged, at, common, passed
+from tests.unit.admin.trace.making import (
+    BEGAN,
+    SAMU,
+    SDIS,
+    Remembered,
+    acknowledged,
+    at,
+    common,
+    passed,
+)
 from watch.api import ClientStatus
 
 INBOX = f"{SAMU}.in.message"
@@ -38,11 +47,26 @@ def only(*events: MessageEvent) -> TracedMessage:
 def test_trace_does_not_call_an_unacknowledged_message_delivered() -> None:
     message = only(*passed("a_1", case_id="c_1"))
     assert message.state == "put into its inbox; no acknowledgement"
-    assert (message.sender, message.recipient, message.use_case, message.case_id) == (SDIS, SAMU, "createCase", "c_1")
+    assert (message.sender, message.recipient, message.use_case, message.case_id) == (
+        SDIS,
+        SAMU,
+        "createCase",
+        "c_1",
+    )
     taken, confirmed = message.stages
-    assert (taken.what, taken.queue, taken.replica) == ("received and checked", "dispatch.a", "hub-1/worker-0")
-    assert (confirmed.what, confirmed.queue, confirmed.duration_ms) == ("forwarded and confirmed", INBOX, 2.5)
-    assert (confirmed.at - BEGAN).total_seconds() == 0.0025, "the delivery's time and how long it took"
+    assert (taken.what, taken.queue, taken.replica) == (
+        "received and checked",
+        "dispatch.a",
+        "hub-1/worker-0",
+    )
+    assert (confirmed.what, confirmed.queue, confirmed.duration_ms) == (
+        "forwarded and confirmed",
+        INBOX,
+        2.5,
+    )
+    assert (confirmed.at - BEGAN).total_seconds() == 0.0025, (
+        "the delivery's time and how long it took"
+    )
 
 
 def test_trace_tells_the_same_of_one_event_as_of_the_two_events_of_release_2_0() -> None:
@@ -55,14 +79,22 @@ def test_trace_tells_the_same_of_one_event_as_of_the_two_events_of_release_2_0()
 def test_trace_shows_the_fields_that_a_conversion_lost_and_filled() -> None:
     taken, forwarded = passed("a_1")
     forwarded = msgspec.structs.replace(
-        forwarded, converted="v3 15-15 > v3 15-18", lost="patient, medicalNote", filled="location.country"
+        forwarded,
+        converted="v3 15-15 > v3 15-18",
+        lost="patient, medicalNote",
+        filled="location.country",
     )
     detail = only(taken, forwarded).stages[1].detail
-    assert detail == "converted to v3 15-15 > v3 15-18, lost: patient, medicalNote, filled: location.country"
+    assert (
+        detail
+        == "converted to v3 15-15 > v3 15-18, lost: patient, medicalNote, filled: location.country"
+    )
 
 
 def test_a_part_of_a_message_that_a_partner_hub_converted_is_traced_as_acknowledged() -> None:
-    assert story("a_1:hub-2", *passed("a_1:hub-2"), *acknowledged("a_1"))[0].outcome == "acknowledged"
+    assert (
+        story("a_1:hub-2", *passed("a_1:hub-2"), *acknowledged("a_1"))[0].outcome == "acknowledged"
+    )
 
 
 def test_trace_shows_the_acknowledgement_or_error_that_the_recipient_sent() -> None:
@@ -102,7 +134,9 @@ def test_trace_ignores_refused_acknowledgements_and_those_of_third_parties() -> 
     taken, _ = acknowledged("a_1")
     facts = common("ack-of-a_1", SAMU, SDIS, kind="Ack", references="a_1")
     refused = message_event("refused", at=at(1), status_code=300, reason="INVALID_MESSAGE", **facts)
-    elsewhere = passed("x_2", 1.0, sender=SAMU, recipient="fr.health.samu770", kind="Ack", references="a_1")
+    elsewhere = passed(
+        "x_2", 1.0, sender=SAMU, recipient="fr.health.samu770", kind="Ack", references="a_1"
+    )
     for answer in (stranger, [taken, refused], elsewhere):
         assert story("a_1", *passed("a_1"), *answer)[0].state.startswith("put into")
 
@@ -111,17 +145,28 @@ def test_trace_accepts_acknowledgements_exchanged_through_a_partner_hub() -> Non
     """It answers in the name of one, and is answered what another one asked."""
     hub, behind = "fr.fire.nexsis", "fr.fire.sdis33"
     asked = passed("a_1", sender=SAMU, recipient=hub, client=SAMU)
-    answer = passed("b_1", 1.0, sender=behind, recipient=SAMU, kind="Ack", references="a_1", client=hub)
+    answer = passed(
+        "b_1", 1.0, sender=behind, recipient=SAMU, kind="Ack", references="a_1", client=hub
+    )
     assert story("a_1", *asked, *answer)[0].state == "delivered and acknowledged (b_1)"
     asked = passed("a_1", sender=behind, recipient=SAMU, client=hub)
-    answer = passed("b_1", 1.0, sender=SAMU, recipient=hub, kind="Ack", references="a_1", client=SAMU)
+    answer = passed(
+        "b_1", 1.0, sender=SAMU, recipient=hub, kind="Ack", references="a_1", client=SAMU
+    )
     assert story("a_1", *asked, *answer)[0].state == "delivered and acknowledged (b_1)"
 
 
 def test_trace_finds_a_message_and_its_acknowledgement_by_any_of_their_ids() -> None:
-    lines = [*passed("a_1", case_id="c_1", message_id="m_1"), *passed("a_2", 2.0), *acknowledged("a_1")]
+    lines = [
+        *passed("a_1", case_id="c_1", message_id="m_1"),
+        *passed("a_2", 2.0),
+        *acknowledged("a_1"),
+    ]
     for wanted in ("a_1", "m_1", "c_1", "ack-of-a_1"):
-        assert [message.distribution_id for message in story(wanted, *lines)] == ["a_1", "ack-of-a_1"], wanted
+        assert [message.distribution_id for message in story(wanted, *lines)] == [
+            "a_1",
+            "ack-of-a_1",
+        ], wanted
     logs = Remembered(*lines)
     find_related_events(logs.find, "a_1")
     assert logs.searches == 1, "a day's log is not read twice for what one look has found"
@@ -132,28 +177,51 @@ def test_trace_finds_a_message_with_a_free_text_id_by_its_hash() -> None:
     lines = [*passed(as_told(sentence)), *passed("a_2", 2.0), *acknowledged(as_told(sentence))]
     assert [message.kind for message in story(sentence, *lines)] == ["Report", "Ack"]
     following = Following(sentence, [])
-    assert [line.kind for line in Remembered(*lines).find({"a_2", as_told(sentence)}) if following.accept(line)] == [
-        "Report", "Report", "Ack", "Ack",
-    ]  # fmt: skip
+    assert [
+        line.kind
+        for line in Remembered(*lines).find({"a_2", as_told(sentence)})
+        if following.accept(line)
+    ] == [
+        "Report",
+        "Report",
+        "Ack",
+        "Ack",
+    ]
 
 
 def test_trace_shows_a_dead_lettered_message_as_not_delivered() -> None:
     back = message_event("received", at=at(60), queue="hub.dead.inbox", **common("a_1"))
     told_500 = message_event(
-        "refused", at=at(60), status_code=500, reason="expired", dead_in=INBOX, queue=f"{SDIS}.in.info", **common("a_1")
+        "refused",
+        at=at(60),
+        status_code=500,
+        reason="expired",
+        dead_in=INBOX,
+        queue=f"{SDIS}.in.info",
+        **common("a_1"),
     )
     message = only(*passed("a_1"), back, told_500)
     assert message.state == f"not delivered: expired in {INBOX}, its sender was told (500)"
-    assert [stage.what for stage in message.stages[2:]] == ["came back from its inbox", "refused, report confirmed"]
+    assert [stage.what for stage in message.stages[2:]] == [
+        "came back from its inbox",
+        "refused, report confirmed",
+    ]
     assert message.stages[-1].detail == f"500 expired in {INBOX}"
 
 
 def test_trace_shows_the_retry_parking_and_replay_stages_of_a_message() -> None:
     facts = common("a_1")
-    up = [message_event("retried", at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
-          message_event("received", at=at(1), queue="dispatch.unknown", **facts | {"attempt": 1})]  # fmt: skip
+    up = [
+        message_event("retried", at=at(0), queue="hub.retry.1s", reason="publish_nacked", **facts),
+        message_event("received", at=at(1), queue="dispatch.unknown", **facts | {"attempt": 1}),
+    ]
     park = message_event(
-        "parked", at=at(1), queue="hub.parked", reason="publish_nacked", status_code=500, **facts | {"attempt": 1}
+        "parked",
+        at=at(1),
+        queue="hub.parked",
+        reason="publish_nacked",
+        status_code=500,
+        **facts | {"attempt": 1},
     )
     again = message_event("received", at=at(90), queue="dispatch.a", replayed=True, **facts)
     first, done = passed("a_1")
@@ -164,26 +232,39 @@ def test_trace_shows_the_retry_parking_and_replay_stages_of_a_message() -> None:
     message = only(first, *up, park, again, done)
     assert message.state.startswith("put into")
     assert [stage.what for stage in message.stages] == [
-        "received and checked", "to be tried again", "came back for another try", "parked", "replayed and checked",
+        "received and checked",
+        "to be tried again",
+        "came back for another try",
+        "parked",
+        "replayed and checked",
         "forwarded and confirmed",
-    ]  # fmt: skip
+    ]
 
 
 @pytest.mark.parametrize(
     ("last", "state"),
     [
         (
-            message_event("refused", at=at(1), status_code=300, reason="INVALID_MESSAGE", **common("a_1")),
+            message_event(
+                "refused", at=at(1), status_code=300, reason="INVALID_MESSAGE", **common("a_1")
+            ),
             "refused 300 INVALID_MESSAGE",
         ),
-        (message_event("discarded", at=at(1), reason="dead_report", **common("a_1")), "discarded (dead_report)"),
         (
-            message_event("expired", at=at(1), reason="parked_expired", distribution_id="a_1", client=SDIS),
+            message_event("discarded", at=at(1), reason="dead_report", **common("a_1")),
+            "discarded (dead_report)",
+        ),
+        (
+            message_event(
+                "expired", at=at(1), reason="parked_expired", distribution_id="a_1", client=SDIS
+            ),
             "expired while it was parked",
         ),
     ],
 )
-def test_trace_derives_the_final_state_of_a_message_from_its_last_event(last: MessageEvent, state: str) -> None:
+def test_trace_derives_the_final_state_of_a_message_from_its_last_event(
+    last: MessageEvent, state: str
+) -> None:
     message = only(passed("a_1")[0], last)
     assert message.state == state and message.sender == SDIS
 
@@ -205,7 +286,11 @@ def test_trace_shows_the_cause_of_a_refusal_in_english() -> None:
 def test_trace_shows_the_error_report_of_a_partly_delivered_message() -> None:
     told = {"status_code": 600, "cause": "Sans lui. / Without it.", "queue": INBOX}
     (message,) = describe_messages([message_event("forwarded", at=at(9), **common("a_1") | told)])
-    assert (message.cause, message.unreported, message.stages[0].detail) == (told["cause"], "", "600")
+    assert (message.cause, message.unreported, message.stages[0].detail) == (
+        told["cause"],
+        "",
+        "600",
+    )
 
 
 def recorded(action: str, seconds: float, identifier: str = "a_1", **fields: Any) -> MessageEvent:
@@ -221,7 +306,11 @@ def recorded(action: str, seconds: float, identifier: str = "a_1", **fields: Any
 @pytest.mark.parametrize(
     ("event", "state", "what"),
     [
-        (recorded("refused", 9, status_code=300, reason="INVALID_MESSAGE"), "refused 300 INVALID_MESSAGE", "(300)"),
+        (
+            recorded("refused", 9, status_code=300, reason="INVALID_MESSAGE"),
+            "refused 300 INVALID_MESSAGE",
+            "(300)",
+        ),
         (
             recorded("refused", 9, reason="expired", dead_in=INBOX),
             f"not delivered: expired in {INBOX}, its sender was not told",
@@ -229,7 +318,11 @@ def recorded(action: str, seconds: float, identifier: str = "a_1", **fields: Any
         ),
         (recorded("parked", 9, reason="poison", queue="hub.parked"), "parked (poison)", "(500)"),
         (recorded("expired", 9), "expired while it was parked", "(500)"),
-        (recorded("unreported", 9), "put into its inbox; no acknowledgement", "that it is overdue (500)"),
+        (
+            recorded("unreported", 9),
+            "put into its inbox; no acknowledgement",
+            "that it is overdue (500)",
+        ),
         (
             recorded("forwarded", 9, status_code=600, queue=INBOX),
             "put into its inbox; no acknowledgement",
@@ -245,20 +338,33 @@ def test_trace_shows_the_code_and_cause_of_an_undelivered_report_and_why_it_was_
     assert (message.state, message.cause, message.unreported) == (state, "Non. / No.", sentence)
     assert message.stages[-1].detail.endswith("report only recorded (inbox_full)")
     for text in (message_text(message), list_text(message)):
-        assert sentence in " ".join(text.split()) and "was told" not in text and "report confirmed" not in text
+        assert (
+            sentence in " ".join(text.split())
+            and "was told" not in text
+            and "report confirmed" not in text
+        )
 
 
 def test_trace_shows_an_undelivered_client_error_report_on_both_messages() -> None:
     way = {"sender": SAMU, "client": SAMU, "recipient": SDIS, "kind": "Error", "references": "a_1"}
-    report = recorded("discarded", 1, "e_1", reason="reads_no_reports", status_code=300, cause="", **way)
+    report = recorded(
+        "discarded", 1, "e_1", reason="reads_no_reports", status_code=300, cause="", **way
+    )
     case, own = story("a_1", *passed("a_1"), report)
     assert case.state == "answered with an error (e_1)"
-    assert case.unreported == own.unreported == f"{SDIS} was not told (300): its info inbox was full"
-    assert own.state == "only recorded, put into no inbox" and "reads_no_reports" not in message_text(own)
+    assert (
+        case.unreported == own.unreported == f"{SDIS} was not told (300): its info inbox was full"
+    )
+    assert (
+        own.state == "only recorded, put into no inbox"
+        and "reads_no_reports" not in message_text(own)
+    )
 
 
 def test_trace_shows_an_overdue_notice_as_a_stage_without_changing_the_state() -> None:
-    notice = message_event("noticed", at=at(60), reason="not_reading", status_code=500, **common("a_1"))
+    notice = message_event(
+        "noticed", at=at(60), reason="not_reading", status_code=500, **common("a_1")
+    )
     message = only(*passed("a_1"), notice)
     assert (message.state, message.stages[-1].what) == (
         "put into its inbox; no acknowledgement",
@@ -268,36 +374,71 @@ def test_trace_shows_an_overdue_notice_as_a_stage_without_changing_the_state() -
 
 
 def test_trace_shows_whether_the_sender_of_a_lost_message_was_notified() -> None:
-    told = only(*passed("a_1"), message_event("lost", at=at(9), reason="lost", status_code=500, **common("a_1")))
+    told = only(
+        *passed("a_1"),
+        message_event("lost", at=at(9), reason="lost", status_code=500, **common("a_1")),
+    )
     untold = only(*passed("a_1"), recorded("lost", 9))
-    assert told.state.endswith("has lost data: its sender was told to send it again (500)") and told.outcome == "lost"
-    assert untold.state.endswith("was not told") and untold.stages[-1].what == "broker lost data, sender not told"
+    assert (
+        told.state.endswith("has lost data: its sender was told to send it again (500)")
+        and told.outcome == "lost"
+    )
+    assert (
+        untold.state.endswith("was not told")
+        and untold.stages[-1].what == "broker lost data, sender not told"
+    )
     assert "deliver" not in message_text(told) + message_text(untold)
 
 
 def test_trace_shows_a_refused_copy_of_an_acknowledged_message() -> None:
-    refused = message_event("refused", at=at(9), status_code=300, cause="Non. / No.", **common("a_1"))
+    refused = message_event(
+        "refused", at=at(9), status_code=300, cause="Non. / No.", **common("a_1")
+    )
     message = story("a_1", *passed("a_1"), *acknowledged("a_1"), refused)[0]
-    assert message.state == "delivered and acknowledged (ack-of-a_1), but another copy was refused" and message.cause
+    assert (
+        message.state == "delivered and acknowledged (ack-of-a_1), but another copy was refused"
+        and message.cause
+    )
 
 
 def test_trace_output_fits_80_columns_without_breaking_ids() -> None:
     identifier, case = f"{SDIS}_6ac45e32-803f-48c4-a7b6-e0f0d0ad3d69", f"{SDIS}.EX2026-000417"
-    events = [*passed(identifier, case_id=case, lost=", ".join(["patient"] * 20)), *acknowledged(identifier)]
+    events = [
+        *passed(identifier, case_id=case, lost=", ".join(["patient"] * 20)),
+        *acknowledged(identifier),
+    ]
     text = message_text(story(identifier, *events)[0])
-    assert max(map(len, text.splitlines())) <= 80 and f"ack-of-{identifier}" in text and f"case {case}" in text
+    assert (
+        max(map(len, text.splitlines())) <= 80
+        and f"ack-of-{identifier}" in text
+        and f"case {case}" in text
+    )
 
 
-@pytest.mark.parametrize("reason", [reason for reason in Reason if reason not in (Reason.LOST, Reason.ACK_REFUSED)])
+@pytest.mark.parametrize(
+    "reason", [reason for reason in Reason if reason not in (Reason.LOST, Reason.ACK_REFUSED)]
+)
 def test_the_status_text_of_an_overdue_client_fits_80_columns(reason: Reason) -> None:
     verdict = ClientStatus(
-        SAMU, reason, ("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"), 90, None, 12345, 12345, "15", True
+        SAMU,
+        reason,
+        ("15-15_v3", "15-nexsis_v1.9", "15-smur_v1.7"),
+        90,
+        None,
+        12345,
+        12345,
+        "15",
+        True,
     )
-    assert max(map(len, verdict_text(verdict).splitlines())) <= 80 and "(test client)" in verdict_text(verdict)
+    assert max(
+        map(len, verdict_text(verdict).splitlines())
+    ) <= 80 and "(test client)" in verdict_text(verdict)
 
 
 def test_the_status_text_of_an_overdue_client_gives_reason_vhost_backlog_and_phone_number() -> None:
-    assert verdict_text(ClientStatus(SAMU, Reason.NOT_READING, ("v",), 90, 3, 2, 1, "02 33 00 00 15")).splitlines() == [
+    assert verdict_text(
+        ClientStatus(SAMU, Reason.NOT_READING, ("v",), 90, 3, 2, 1, "02 33 00 00 15")
+    ).splitlines() == [
         f"{SAMU}: is connected and does not read",
         "  vhost v  at least since 1970-01-01 00:01:30Z",
         "  1 message overdue, 2 cases not acknowledged, 3 messages in its inbox",
@@ -312,7 +453,9 @@ def test_trace_drops_the_undelivered_report_warning_once_the_message_is_resent()
 
 def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknowledgement() -> None:
     notice = recorded("unreported", 60)
-    assert story("a_1", *passed("a_1"), notice, *acknowledged("a_1", 70))[0].outcome == "acknowledged"
+    assert (
+        story("a_1", *passed("a_1"), notice, *acknowledged("a_1", 70))[0].outcome == "acknowledged"
+    )
     assert only(notice).state == "overdue, and nothing else is known"
 
 

@@ -8,7 +8,12 @@ INBOXES = ("b.in.message", "a.in.message")
 
 
 def reading(
-    number: int, publish: int, *, kind: RecordKind = RecordKind.RECEIVED, client: int = 0, marked: int = 0
+    number: int,
+    publish: int,
+    *,
+    kind: RecordKind = RecordKind.RECEIVED,
+    client: int = 0,
+    marked: int = 0,
 ) -> Record:
     return Record(kind, marked, client, 1, 1, 2, 3, 99, publish, 17, number, 1_500_000_000)
 
@@ -25,13 +30,24 @@ def test_chaos_evidence_lists_every_delivery_of_unmarked_duplicates_only() -> No
         reading(4, 17, client=NOWHERE),
         reading(4, 17, client=NOWHERE),
     ]
-    rows = [dict(zip(COPIES_HEADING, row, strict=True)) for row in unmarked_copies(found, SENDERS, INBOXES)]
+    rows = [
+        dict(zip(COPIES_HEADING, row, strict=True))
+        for row in unmarked_copies(found, SENDERS, INBOXES)
+    ]
     assert [(row["message"], row["what"], row["publish"]) for row in rows] == [
         ("fr.health.a_1", "received", "11"),
         ("fr.health.a_1", "reread", "11"),
         ("fr.health.a_1", "received", "15"),
     ]
     assert rows[0] == {
-        "message": "fr.health.a_1", "at_s": "1.500000", "what": "received", "inbox": "a.in.message", "marked": "0",
-        "redelivered": "1", "delivery_count": "2", "connection": "3", "publish": "11", "first_seen_ms": "17",
-    }  # fmt: skip
+        "message": "fr.health.a_1",
+        "at_s": "1.500000",
+        "what": "received",
+        "inbox": "a.in.message",
+        "marked": "0",
+        "redelivered": "1",
+        "delivery_count": "2",
+        "connection": "3",
+        "publish": "11",
+        "first_seen_ms": "17",
+    }

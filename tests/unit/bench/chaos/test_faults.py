@@ -14,18 +14,31 @@ def test_the_chaos_fault_schedule_is_determined_by_its_seed() -> None:
 
 def test_the_chaos_schedule_injects_each_kind_of_fault_once_per_round() -> None:
     found = list(islice(schedule(7, KINDS), 3 * len(KINDS)))
-    rounds = [[fault.kind for fault in found[start : start + len(KINDS)]] for start in range(0, len(found), len(KINDS))]
+    rounds = [
+        [fault.kind for fault in found[start : start + len(KINDS)]]
+        for start in range(0, len(found), len(KINDS))
+    ]
     assert all(sorted(kinds, key=KINDS.index) == list(KINDS) for kinds in rounds)
     assert rounds[0] != rounds[1], "the order is shuffled each time"
 
 
 def test_every_chaos_target_that_can_be_killed_can_also_be_frozen() -> None:
-    killed, frozen = ({kind.victim for kind in KINDS if kind.act is act} for act in (Act.KILL, Act.FREEZE))
-    assert killed == frozen == set(Victim) - {Victim.NODES, Victim.NODE_LINK, Victim.LINK, Victim.EVERYTHING}
+    killed, frozen = (
+        {kind.victim for kind in KINDS if kind.act is act} for act in (Act.KILL, Act.FREEZE)
+    )
+    assert (
+        killed
+        == frozen
+        == set(Victim) - {Victim.NODES, Victim.NODE_LINK, Victim.LINK, Victim.EVERYTHING}
+    )
 
 
 def test_chaos_node_freezes_and_partitions_last_longer_than_the_allowed_delivery_gap() -> None:
-    assert {kind.name: kind.gap_limit_seconds for kind in kinds_of(victims_among(3)) if kind.outlasts_limit} == {
+    assert {
+        kind.name: kind.gap_limit_seconds
+        for kind in kinds_of(victims_among(3))
+        if kind.outlasts_limit
+    } == {
         "SIGSTOP broker leader": 30,
         "SIGSTOP broker follower": 30,
         "partition one node from the others": 30,

@@ -1,4 +1,5 @@
-"""The way that can be cut: what goes in comes out, whole and in order; frozen it is silent, and then goes on."""
+"""The way that can be cut: what goes in comes out, whole and in order; frozen it is silent, and
+then goes on."""
 
 import os
 import signal
@@ -72,7 +73,9 @@ def exactly(connection: socket.socket, count: int) -> bytes:
     return data
 
 
-def test_the_chaos_tcp_proxy_passes_megabytes_intact_in_both_directions(relay: ChildProcess) -> None:
+def test_the_chaos_tcp_proxy_passes_megabytes_intact_in_both_directions(
+    relay: ChildProcess,
+) -> None:
     data = os.urandom(8 * MIB)
     with connect(relay) as connection:
         sending = threading.Thread(target=connection.sendall, args=(data,))
@@ -90,13 +93,17 @@ def test_the_chaos_tcp_proxy_closes_one_side_when_the_other_closes(relay: ChildP
         assert connection.recv(1) == b""
 
 
-def test_the_chaos_tcp_proxy_closes_the_connection_when_its_upstream_is_down(relay: ChildProcess, echo: Echo) -> None:
+def test_the_chaos_tcp_proxy_closes_the_connection_when_its_upstream_is_down(
+    relay: ChildProcess, echo: Echo
+) -> None:
     echo.stop()
     with connect(relay) as connection:
         assert connection.recv(1) == b""
 
 
-def test_a_frozen_chaos_tcp_proxy_holds_data_and_delivers_it_when_resumed(relay: ChildProcess) -> None:
+def test_a_frozen_chaos_tcp_proxy_holds_data_and_delivers_it_when_resumed(
+    relay: ChildProcess,
+) -> None:
     with connect(relay) as connection:
         connection.sendall(b"before")
         assert exactly(connection, 6) == b"before"

@@ -16,9 +16,16 @@ NODES = next(kind for kind in KINDS if kind.victim is Victim.NODES)
 
 def strike(kind: FaultKind = WORKER, **other: Any) -> Strike:
     usual = Strike(
-        at_seconds=1.0, kind=kind, who="somebody", unsettled=50, unconfirmed=50, owed=50, gap_seconds=0.5,
-        client_gap_seconds=0.75, recovery_seconds=1.25,
-    )  # fmt: skip
+        at_seconds=1.0,
+        kind=kind,
+        who="somebody",
+        unsettled=50,
+        unconfirmed=50,
+        owed=50,
+        gap_seconds=0.5,
+        client_gap_seconds=0.75,
+        recovery_seconds=1.25,
+    )
     return replace(usual, **other)
 
 
@@ -37,10 +44,20 @@ EACH = tuple(strike(kind) for kind in KINDS)
 def chaos(*strikes: Strike, **other: Any) -> Chaos:
     """All that is asked for, and then `strikes`."""
     usual = Chaos(
-        command="chaos", started="", seed=7, nodes=3, clients=20, workers=2, offered_rate=450.0,
-        seconds=60.0, machine=describe_machine({}), load_before=0.0, kinds=KINDS, strikes=(*EACH, *strikes),
+        command="chaos",
+        started="",
+        seed=7,
+        nodes=3,
+        clients=20,
+        workers=2,
+        offered_rate=450.0,
+        seconds=60.0,
+        machine=describe_machine({}),
+        load_before=0.0,
+        kinds=KINDS,
+        strikes=(*EACH, *strikes),
         verdict=verdict(),
-    )  # fmt: skip
+    )
     return replace(usual, **other)
 
 
@@ -48,7 +65,9 @@ def test_a_clean_chaos_run_reports_every_confirmed_message_as_accounted_for() ->
     found = chaos()
     assert found.faults == found.unshown == found.late == ()
     lines = list(summary(found))
-    assert lines[0].startswith("seed 7, 3 nodes") and lines[0].endswith("450 messages/s offered for 60 s")
+    assert lines[0].startswith("seed 7, 3 nodes") and lines[0].endswith(
+        "450 messages/s offered for 60 s"
+    )
     assert lines[-1] == "kept: every confirmed message is accounted for" and len(lines) == 3
 
 
@@ -60,7 +79,9 @@ def test_a_lost_message_fails_the_chaos_run() -> None:
 
 def test_a_client_stalled_for_a_whole_partition_fails_the_chaos_run() -> None:
     assert chaos(strike(NODES, client_gap_seconds=29.0)).faults == ()
-    assert chaos(strike(NODES, client_gap_seconds=NODES.seconds)).faults == (f"{NODES.name}: the hub did not go on",)
+    assert chaos(strike(NODES, client_gap_seconds=NODES.seconds)).faults == (
+        f"{NODES.name}: the hub did not go on",
+    )
 
 
 def test_a_fault_without_recovery_fails_the_chaos_run() -> None:
@@ -69,10 +90,14 @@ def test_a_fault_without_recovery_fails_the_chaos_run() -> None:
 
 
 @pytest.mark.parametrize("idle", ["unsettled", "unconfirmed", "owed"])
-def test_a_chaos_fault_on_an_idle_hub_counts_as_untested_until_repeated_under_load(idle: str) -> None:
+def test_a_chaos_fault_on_an_idle_hub_counts_as_untested_until_repeated_under_load(
+    idle: str,
+) -> None:
     weak = strike(**{idle: 49})
     found = chaos(strikes=(weak, *EACH[1:]))
-    assert found.faults == () and found.unshown == ("kill -9 worker: never with 50 messages in the hub's hands",)
+    assert found.faults == () and found.unshown == (
+        "kill -9 worker: never with 50 messages in the hub's hands",
+    )
     assert chaos(strikes=(weak, *EACH)).unshown == ()
     assert any("(too few)" in cell for cell in timeline_row(weak))
 
@@ -103,7 +128,8 @@ def test_a_single_node_chaos_run_is_complete_without_the_cluster_faults() -> Non
 
 
 def test_the_chaos_report_flags_the_longest_client_outage_above_its_limit() -> None:
-    """With one worker dead, the other's clients get their messages: what is promised is promised to each."""
+    """With one worker dead, the other's clients get their messages: what is promised is promised to
+    each."""
     found = chaos(strike(client_gap_seconds=2.5))
     assert found.faults == () and found.late == ("kill -9 worker: 2.5 s of at most 2 s",)
     assert "LATE: kill -9 worker: 2.5 s of at most 2 s" in list(summary(found))

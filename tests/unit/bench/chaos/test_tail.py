@@ -1,4 +1,5 @@
-"""What is owed at a moment, and how long nothing came, from journals that are still being written."""
+"""What is owed at a moment, and how long nothing came, from journals that are still being
+written."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,7 +25,12 @@ class Written:
         self._sent.flush()
 
     def read(
-        self, number: int, at: float, client: int = 0, kind: RecordKind = RecordKind.RECEIVED, place: int = 0
+        self,
+        number: int,
+        at: float,
+        client: int = 0,
+        kind: RecordKind = RecordKind.RECEIVED,
+        place: int = 0,
     ) -> None:
         self._read.add(kind, client, number, place, nanoseconds=BEGIN + int(at * 1e6))
         self._read.flush()
@@ -45,7 +51,9 @@ def at(milliseconds: float) -> int:
     return BEGIN + int(milliseconds * 1e6)
 
 
-def test_the_chaos_monitor_counts_confirmed_but_undelivered_messages_at_a_given_time(written: Written) -> None:
+def test_the_chaos_monitor_counts_confirmed_but_undelivered_messages_at_a_given_time(
+    written: Written,
+) -> None:
     for number in range(5):
         written.sent(RecordKind.PUBLISHED, number, 0)
         written.sent(RecordKind.CONFIRMED, number, number)
@@ -72,7 +80,9 @@ def test_the_chaos_monitor_reads_each_new_journal_record_once(written: Written) 
     assert tail.owed == 1 and not tail.owes_nothing_before(at(3))
 
 
-def test_the_chaos_monitor_handles_duplicates_and_deliveries_before_their_confirm(written: Written) -> None:
+def test_the_chaos_monitor_handles_duplicates_and_deliveries_before_their_confirm(
+    written: Written,
+) -> None:
     written.read(1, 1)
     written.read(1, 2)
     written.sent(RecordKind.CONFIRMED, 1, 3)
@@ -91,11 +101,19 @@ def test_the_chaos_monitor_does_not_wait_for_a_nacked_publish(written: Written) 
     assert tail.owed == 0
 
 
-def test_the_chaos_monitor_measures_the_overall_and_the_worst_per_inbox_delivery_gap(written: Written) -> None:
-    """Inbox 1 awaits three messages from 50 ms on, gets a copy of an old one, and then its backlog slowly."""
+def test_the_chaos_monitor_measures_the_overall_and_the_worst_per_inbox_delivery_gap(
+    written: Written,
+) -> None:
+    """Inbox 1 awaits three messages from 50 ms on, gets a copy of an old one, and then its backlog
+    slowly."""
     for number, due in ((1, 0), (2, 50), (3, 50), (4, 50)):
         written.sent(RecordKind.PUBLISHED, number, due, client=1)
-    arrivals = [(when, 0, when) for when in range(0, 1000, 100)] + [(10, 1, 1), (400, 1, 1), (750, 1, 2), (880, 1, 3)]
+    arrivals = [(when, 0, when) for when in range(0, 1000, 100)] + [
+        (10, 1, 1),
+        (400, 1, 1),
+        (750, 1, 2),
+        (880, 1, 3),
+    ]
     for when, place, number in sorted(arrivals):
         written.read(number, when, client=place, place=place)
     tail = Tail(written.paths)
@@ -105,10 +123,14 @@ def test_the_chaos_monitor_measures_the_overall_and_the_worst_per_inbox_delivery
     assert everybody == pytest.approx(0.1)
     assert one == pytest.approx(0.7), "from 50, before the fault, to 750"
     everybody, one = tail.gaps(at(100), at(3000))
-    assert everybody == pytest.approx(2.1) and one == pytest.approx(2.12), "to the end, when nothing comes any more"
+    assert everybody == pytest.approx(2.1) and one == pytest.approx(2.12), (
+        "to the end, when nothing comes any more"
+    )
 
 
-def test_the_delivery_gap_ignores_idle_inboxes_and_counts_a_resend_from_its_first_attempt(written: Written) -> None:
+def test_the_delivery_gap_ignores_idle_inboxes_and_counts_a_resend_from_its_first_attempt(
+    written: Written,
+) -> None:
     written.sent(RecordKind.PUBLISHED, 1, 0)
     written.read(1, 10)
     written.sent(RecordKind.PUBLISHED, 2, 9000)

@@ -6,7 +6,11 @@ from typing import Any
 from bench.chaos.victims import Victims
 
 NODES = [SimpleNamespace(name="first"), SimpleNamespace(name="second")]
-LEADERS = {"dispatch.fr.health.a": "first", "fr.health.a.in.ack": "second", "fr.health.a.in.info": "second"}
+LEADERS = {
+    "dispatch.fr.health.a": "first",
+    "fr.health.a.in.ack": "second",
+    "fr.health.a.in.info": "second",
+}
 
 
 def test_chaos_ranks_nodes_by_the_number_of_hub_queues_they_lead() -> None:
@@ -14,4 +18,7 @@ def test_chaos_ranks_nodes_by_the_number_of_hub_queues_they_lead() -> None:
     cluster: Any = SimpleNamespace(nodes=NODES, leaders=lambda vhost: LEADERS)
     router: Any = None
     power: Any = None
-    assert [node.name for node in Victims(cluster, hub, router, power)._ranked()] == ["second", "first"]
+    assert [node.name for node in Victims(cluster, hub, router, power)._ranked()] == [
+        "second",
+        "first",
+    ]

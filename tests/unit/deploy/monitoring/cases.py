@@ -1,12 +1,16 @@
-"""One story for each alert: series in promtool's notation, a sample a minute, and three moments of it: before the
-alert, while it fires (once: series that stand beside must not), and after it has resolved."""
+"""One story for each alert: series in promtool's notation, a sample a minute, and three moments of
+it: before the alert, while it fires (once: series that stand beside must not), and after it has
+resolved.
+"""
 
 from typing import Final, NamedTuple
 
 
 class Case(NamedTuple):
-    """`series`: series -> values. The moments are minutes since the story's start; None where there is no such one.
-    promtool evaluates groups in any order, so a moment keeps an evaluation's distance from the change before it."""
+    """`series`: series -> values. The moments are minutes since the story's start; None where there
+    is no such one. promtool evaluates groups in any order, so a moment keeps an evaluation's
+    distance from the change before it.
+    """
 
     alert: str
     series: dict[str, str]
@@ -35,17 +39,25 @@ DAY_MINUTES: Final = 1440
 
 
 def once(alert: str, counter: str, by: int = 1) -> Case:
-    """A counter that is at 0, grows a single time after ten minutes, and is forgotten half an hour later."""
+    """A counter that is at 0, grows a single time after ten minutes, and is forgotten half an hour
+    later."""
     return Case(alert, {counter: f"0x10 {by}x40"}, 9, 12, 40)
 
 
 def level(alert: str, gauge: str, good: float, bad: float, minutes: int = 20) -> Case:
     """A gauge that is bad from the tenth minute on, for as long as `minutes`."""
-    return Case(alert, {gauge: f"{good}x9 {bad}x{minutes - 1} {good}x60"}, 9, 10 + minutes - 1, 10 + minutes + 9)
+    return Case(
+        alert,
+        {gauge: f"{good}x9 {bad}x{minutes - 1} {good}x60"},
+        9,
+        10 + minutes - 1,
+        10 + minutes + 9,
+    )
 
 
 def latency(alert: str, histogram: str) -> Case:
-    """A hundred a minute under 10 ms; from the tenth minute on, for twenty, all of them take seconds."""
+    """A hundred a minute under 10 ms; from the tenth minute on, for twenty, all of them take
+    seconds."""
     return Case(
         alert,
         {
@@ -84,21 +96,44 @@ MESSAGES: Final = (
     *(
         Case(
             "HubParkedGrows",
-            {f"{READY}{{{PARKED}}}": depth, f'{SENT}{{{VHOST},sender="a",editor="x",outcome="parked"}}': count},
-            39, 60, 125,
+            {
+                f"{READY}{{{PARKED}}}": depth,
+                f'{SENT}{{{VHOST},sender="a",editor="x",outcome="parked"}}': count,
+            },
+            39,
+            60,
+            125,
         )
-        for depth, count in (("2x40 2+2x30 62x60", "2x40 2+2x30 62x60"), ("0x40 60x90", "_x41 60x90"))
+        for depth, count in (
+            ("2x40 2+2x30 62x60", "2x40 2+2x30 62x60"),
+            ("0x40 60x90", "_x41 60x90"),
+        )
     ),
     once("HubPoison", f'hubex_messages_parked_total{{{VHOST},reason="poison"}}'),
     once("HubUnknownKey", f'hubex_messages_parked_total{{{VHOST},reason="unknown_key"}}'),
-    Case("HubRetryLadder", {f'hubex_messages_retried_total{{{VHOST},rung="hub.retry.1s"}}': "0x10 1+1x10 11x30"},
-         10, 20, 35),
+    Case(
+        "HubRetryLadder",
+        {f'hubex_messages_retried_total{{{VHOST},rung="hub.retry.1s"}}': "0x10 1+1x10 11x30"},
+        10,
+        20,
+        35,
+    ),
     once("HubDeadLetters", f"hubex_dead_letters_total{{{VHOST},{INBOX_ONLY}}}"),
     once("HubReportsUndeliverable", f'hubex_unreported_total{{{VHOST},sender="fr.health.fire"}}'),
     # A series that begins with its first event.
-    Case("HubReportsUndeliverable", {f'hubex_unreported_total{{{VHOST},sender="a"}}': "_x10 1x40"}, 9, 10, 25),
-    # The warning, and the page in its place. HubClientFloods needs four samples a minute: see test_floods.py.
-    *(level("HubClientOverQuota", f'{QUOTA}{{{VHOST},sender="a",{INBOX_ONLY}}}', 0.49, used) for used in (0.5, 1)),
+    Case(
+        "HubReportsUndeliverable",
+        {f'hubex_unreported_total{{{VHOST},sender="a"}}': "_x10 1x40"},
+        9,
+        10,
+        25,
+    ),
+    # The warning, and the page in its place. HubClientFloods needs four samples a minute: see
+    # test_floods.py.
+    *(
+        level("HubClientOverQuota", f'{QUOTA}{{{VHOST},sender="a",{INBOX_ONLY}}}', 0.49, used)
+        for used in (0.5, 1)
+    ),
     Case(
         "HubRefusals",
         {
@@ -107,7 +142,9 @@ MESSAGES: Final = (
             # Long before, a recipient that does not read: no fault of what is sent.
             f'hubex_messages_refused_total{{{VHOST},code="500"}}': "0+5x80",
         },
-        19, 39, 60,
+        19,
+        39,
+        60,
     ),
     # Beside it one that is refused now and then, and one to whose recipient nobody listens.
     Case(
@@ -121,12 +158,16 @@ MESSAGES: Final = (
             f'{SENT}{{{VHOST},sender="c",editor="x",outcome="refused"}}': "0x80",
             f'{SENT}{{{VHOST},sender="c",editor="x",outcome="dead_letter"}}': "0+5x80",
         },
-        19, 42, 62,
+        19,
+        42,
+        62,
     ),
     latency("HubDeliverySlow", "hubex_delivery_seconds"),
     # The story begins at midnight of a Thursday (the epoch): nothing at night is nothing to tell.
-    Case("HubNoTraffic", {f"hubex_messages_received_total{{{VHOST}}}": "5x510 6+1x60"}, 420, 500, 530),
-)  # fmt: skip
+    Case(
+        "HubNoTraffic", {f"hubex_messages_received_total{{{VHOST}}}": "5x510 6+1x60"}, 420, 500, 530
+    ),
+)
 
 QUEUES: Final = (
     level("HubShardWithoutConsumer", f"{CONSUMERS}{{{SHARD}}}", 1, 0),
@@ -145,22 +186,31 @@ BROKER: Final = (
             f"rabbitmq_disk_space_available_bytes{{{NODE}}}": f"{90 * GIB}x9 {3 * GIB}x14 {90 * GIB}x30",
             f"rabbitmq_disk_space_available_limit_bytes{{{NODE}}}": f"{2 * GIB}x60",
         },
-        9, 22, 26,
+        9,
+        22,
+        26,
     ),
     Case(
         "BrokerDiskFills",
         {
-            f"rabbitmq_disk_space_available_bytes{{{NODE}}}":
-                f"{90 * GIB}x30 {90 * GIB}-{GIB // 10}x150 {90 * GIB}x400",
+            f"rabbitmq_disk_space_available_bytes{{{NODE}}}": (
+                f"{90 * GIB}x30 {90 * GIB}-{GIB // 10}x150 {90 * GIB}x400"
+            ),
             f"rabbitmq_disk_space_available_limit_bytes{{{NODE}}}": f"{2 * GIB}x600",
         },
-        29, 180, 560,
+        29,
+        180,
+        560,
     ),
     Case(
         "BrokerFileDescriptors",
-        {f"rabbitmq_process_open_fds{{{NODE}}}": "100x9 900x14 100x30",
-         f"rabbitmq_process_max_fds{{{NODE}}}": "1024x60"},
-        9, 22, 26,
+        {
+            f"rabbitmq_process_open_fds{{{NODE}}}": "100x9 900x14 100x30",
+            f"rabbitmq_process_max_fds{{{NODE}}}": "1024x60",
+        },
+        9,
+        22,
+        26,
     ),
     level("BrokerDeadLettersStuck", f"hubex_stuck_dead_letters{{{VHOST}}}", 0, 4),
     # For as long as they are stuck, not for as long as they are new.
@@ -168,10 +218,15 @@ BROKER: Final = (
     Case(
         "HubClientHeldMemory",
         {f'hubex_guard_closed_seconds{{{HUB},node="rabbit@a",client="a"}}': "_x10 600x4 stale"},
-        9, 12, 20,
+        9,
+        12,
+        20,
     ),
-    once("BrokerMessagesDropped", f'rabbitmq_global_messages_unroutable_dropped_total{{{NODE},protocol="amqp091"}}'),
-)  # fmt: skip
+    once(
+        "BrokerMessagesDropped",
+        f'rabbitmq_global_messages_unroutable_dropped_total{{{NODE},protocol="amqp091"}}',
+    ),
+)
 
 DAY_SECONDS: Final = 86_400
 OWN: Final = f'hubex_certificate_expires_seconds{{{HUB},use="client",name="hubex-router"}}'
@@ -180,8 +235,9 @@ NODES: Final = f'hubex_certificate_expires_seconds{{{HUB},use="server",name="mq1
 
 
 def ending(alert: str, days: int, series: str = OWN) -> Case:
-    """The story begins in 1970: a certificate or list that comes within so many days of its end at the tenth minute,
-    and is renewed half an hour later. Beside it one of a year."""
+    """The story begins in 1970: a certificate or list that comes within so many days of its end at
+    the tenth minute, and is renewed half an hour later. Beside it one of a year.
+    """
     soon, renewed = days * DAY_SECONDS + 600, 365 * DAY_SECONDS
     return Case(alert, {series: f"{soon}x39 {renewed}x30", NODES: f"{renewed}x70"}, 9, 30, 50)
 
@@ -192,20 +248,33 @@ CERTIFICATES: Final = (
     ending("HubCertificateDay", 1),
     ending("HubRevocationListDays", 3, LIST),
     ending("HubRevocationListDay", 1, LIST),
-    level("HubRevocationFetchFails", f'hubex_revocation_fetch_failed{{{HUB},node="a"}}', 0, 1, minutes=120),
+    level(
+        "HubRevocationFetchFails",
+        f'hubex_revocation_fetch_failed{{{HUB},node="a"}}',
+        0,
+        1,
+        minutes=120,
+    ),
     # Taken over by the next: one that has a week left is no month's any more.
     Case("HubCertificateMonth", {OWN: f"{7 * DAY_SECONDS + 1800}x90"}, 2, 20, 40),
     # One that has ended long ago.
-    Case("HubCertificateDay", {OWN: f"{365 * DAY_SECONDS}x9 1x20 {365 * DAY_SECONDS}x30"}, 9, 20, 40),
+    Case(
+        "HubCertificateDay", {OWN: f"{365 * DAY_SECONDS}x9 1x20 {365 * DAY_SECONDS}x30"}, 9, 20, 40
+    ),
 )
 
 MONITORING: Final = (
     Case("Watchdog", {}, None, 5, None),
     level("ScrapeDown", 'up{job="rabbitmq-queues",instance="node-1:15692"}', 1, 0),
     level("ScrapeDown", f"up{{{WATCH}}}", 1, 0),
-    Case("NotificationsFail", {'alertmanager_notifications_failed_total{integration="email"}': "0x10 1+1x10 11x40"},
-         10, 20, 45),
-)  # fmt: skip
+    Case(
+        "NotificationsFail",
+        {'alertmanager_notifications_failed_total{integration="email"}': "0x10 1+1x10 11x40"},
+        10,
+        20,
+        45,
+    ),
+)
 
 BEHIND: Final = f"hubex_watch_behind_seconds{{{WATCH}}}"
 
@@ -218,8 +287,11 @@ def verdict(reason: str, client: str = "fr.health.essai", **labels: str) -> str:
 
 
 WATCHING: Final = (
-    Case("HubClientWaiting", {verdict("not_connected"): "0x9 2x19 stale", BEHIND: "0x60"}, 9, 12, 34),
-    # Beside it an inbox that is read, one of a test client, and one for messages, which has its verdict.
+    Case(
+        "HubClientWaiting", {verdict("not_connected"): "0x9 2x19 stale", BEHIND: "0x60"}, 9, 12, 34
+    ),
+    # Beside it an inbox that is read, one of a test client, and one for messages, which has its
+    # verdict.
     *(
         Case(
             "HubClientNotListening",
@@ -230,7 +302,9 @@ WATCHING: Final = (
                 f'hubex_muted{{{HUB},sender="fr.health.trial",name="fr.health.trial.info"}}': "1x60",
                 f"{MESSAGES_IN}{{{INBOX}}}": "2x60",
             },
-            22, 28, 32,
+            22,
+            28,
+            32,
         )
         for kind in ("ack", "info")
     ),
@@ -248,7 +322,9 @@ WATCHING: Final = (
                 f"{CONSUMERS}{{{INBOX.replace('essai', 'trial')}}}": f"1x{DAY_MINUTES - 1} 0x600",
                 verdict("not_connected", "fr.health.trial", test="true"): f"_x{DAY_MINUTES} 0x600",
             },
-            DAY_MINUTES - 60, DAY_MINUTES + 120, DAY_MINUTES + 240,
+            DAY_MINUTES - 60,
+            DAY_MINUTES + 120,
+            DAY_MINUTES + 240,
         )
         for naming in (".in.", ".")
     ),
@@ -257,16 +333,23 @@ WATCHING: Final = (
         Case(
             "HubClientsUnwatched",
             {f"up{{{HUB}}}": "1x60", BEHIND: values, BEHIND.replace("hub-1", "hub-2"): "900x60"},
-            9, 13, 31,
+            9,
+            13,
+            31,
         )
         for values in ("0x9 stale _x19 0x30", "0x9 900x19 0x30")
     ),
     once("HubWatchForgets", f"hubex_watch_forgotten_total{{{WATCH}}}", 40),
     once("HubWatchForgets", f"hubex_events_dropped_total{{{HUB}}}", 40),
-)  # fmt: skip
+)
 
 CASES: Final = {
-    "router": ROUTER, "messages": MESSAGES, "queues": QUEUES, "broker": BROKER, "certificates": CERTIFICATES,
-    "monitoring": MONITORING, "watch": WATCHING,
-}  # fmt: skip
+    "router": ROUTER,
+    "messages": MESSAGES,
+    "queues": QUEUES,
+    "broker": BROKER,
+    "certificates": CERTIFICATES,
+    "monitoring": MONITORING,
+    "watch": WATCHING,
+}
 """Stem of the file in deploy/prometheus/alerts -> the stories of its alerts."""

@@ -24,7 +24,9 @@ def load(file: Path) -> Any:
 
 def rules() -> list[dict[str, Any]]:
     """Every rule, recording ones first."""
-    return [rule for file in RULE_FILES for group in load(file)["groups"] for rule in group["rules"]]
+    return [
+        rule for file in RULE_FILES for group in load(file)["groups"] for rule in group["rules"]
+    ]
 
 
 def alerts() -> list[dict[str, Any]]:
@@ -39,7 +41,8 @@ def queries(dashboard: Path) -> list[str]:
 
 
 def tool(*command: str | Path) -> str:
-    """What promtool or amtool says; an AssertionError with it when it does not like what it sees."""
+    """What promtool or amtool says; an AssertionError with it when it does not like what it
+    sees."""
     done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout

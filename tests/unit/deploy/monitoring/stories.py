@@ -18,6 +18,10 @@ def run(folder: Path, series: Series, **checks: list[dict[str, Any]]) -> None:
     interval = load(PROMETHEUS / "prometheus.yml")["global"]["evaluation_interval"]
     given = [{"series": name, "values": values} for name, values in (WELL | series).items()]
     story = {"interval": interval, "input_series": given} | checks
-    whole = {"rule_files": list(map(str, RULE_FILES)), "evaluation_interval": interval, "tests": [story]}
+    whole = {
+        "rule_files": list(map(str, RULE_FILES)),
+        "evaluation_interval": interval,
+        "tests": [story],
+    }
     (folder / "story.yml").write_text(json.dumps(whole))
     tool("promtool", "test", "rules", folder / "story.yml")

@@ -1,4 +1,5 @@
-"""Every alert has its labels, its sentence and its runbook; Alertmanager sends each to whom it should."""
+"""Every alert has its labels, its sentence and its runbook; Alertmanager sends each to whom it
+should."""
 
 import re
 from typing import Any
@@ -7,7 +8,15 @@ import pytest
 
 from cli.app import groups
 from router.status.health import PartKind
-from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, DEPLOY, PROMETHEUS, alerts, load, needs_monitoring, tool
+from tests.unit.deploy.monitoring.deployed import (
+    ALERTMANAGER,
+    DEPLOY,
+    PROMETHEUS,
+    alerts,
+    load,
+    needs_monitoring,
+    tool,
+)
 
 RUNBOOKS = (DEPLOY.parent / "docs" / "alerts.md").read_text(encoding="utf-8")
 ENTRIES = dict(re.findall(r"^## (\w+)\n\n(.*?)(?=^##|\Z)", RUNBOOKS, re.MULTILINE | re.DOTALL))
@@ -40,7 +49,9 @@ ASKED = {
     "p99": "HubDeliverySlow",
     "publish confirms slow": "HubConfirmsSlow",
     "disk": "BrokerDiskLow BrokerDiskFills",
-    "certificate expiring (30/7/1 days)": "HubCertificateMonth HubCertificateWeek HubCertificateDay",
+    "certificate expiring (30/7/1 days)": (
+        "HubCertificateMonth HubCertificateWeek HubCertificateDay"
+    ),
     "clock skew": "HubUnhealthy",
     "no traffic at all in office hours": "HubNoTraffic",
     "scrape down": "ScrapeDown",
@@ -83,7 +94,9 @@ def test_every_command_of_the_hub_in_the_runbooks_exists() -> None:
 
 
 def test_prometheus_defines_the_external_label_used_in_runbook_links() -> None:
-    assert load(PROMETHEUS / "prometheus.yml")["global"]["external_labels"]["runbooks"].startswith("https://")
+    assert load(PROMETHEUS / "prometheus.yml")["global"]["external_labels"]["runbooks"].startswith(
+        "https://"
+    )
 
 
 @needs_monitoring
@@ -93,7 +106,9 @@ def test_amtool_accepts_the_alertmanager_configuration() -> None:
 
 @needs_monitoring
 @pytest.mark.parametrize("severity, team", ROUTES)
-def test_alertmanager_routes_each_severity_and_team_to_the_right_receiver(severity: str, team: str) -> None:
+def test_alertmanager_routes_each_severity_and_team_to_the_right_receiver(
+    severity: str, team: str
+) -> None:
     name = "Watchdog" if severity == "none" else "Any"
     labels = (f"alertname={name}", f"severity={severity}", f"team={team}")
     said = tool("amtool", "config", "routes", "test", "--config.file", ALERTMANAGER, *labels)
@@ -107,9 +122,13 @@ def test_inhibit_rules_name_existing_alerts_and_never_inhibit_their_own_source()
 
 
 def _named(matchers: list[Any]) -> set[str]:
-    """The alerts that a rule's first matcher, on alertname, takes; each of its words takes at least one."""
+    """The alerts that a rule's first matcher, on alertname, takes; each of its words takes at least
+    one."""
     name, value = re.split(r"\s*=~?\s*", matchers[0])
     assert name == "alertname"
-    by_word = {word: {alert for alert in ALERTS if re.fullmatch(word, alert)} for word in value.strip('"').split("|")}
+    by_word = {
+        word: {alert for alert in ALERTS if re.fullmatch(word, alert)}
+        for word in value.strip('"').split("|")
+    }
     assert all(by_word.values()), by_word
     return set().union(*by_word.values())

@@ -1,4 +1,5 @@
-"""Grafana's dashboards: whole, without two panels in one place, and in a language that Prometheus understands."""
+"""Grafana's dashboards: whole, without two panels in one place, and in a language that Prometheus
+understands."""
 
 import itertools
 import json
@@ -45,7 +46,9 @@ def test_every_dashboard_panel_queries_the_selected_prometheus_data_source(file:
     for panel in panels(file):
         if panel["type"] != "row":
             assert panel["datasource"] == chosen and panel["targets"]
-            assert all(target["expr"] and target["datasource"] == chosen for target in panel["targets"])
+            assert all(
+                target["expr"] and target["datasource"] == chosen for target in panel["targets"]
+            )
 
 
 @needs_monitoring

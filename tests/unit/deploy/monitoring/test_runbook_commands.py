@@ -1,4 +1,5 @@
-"""The runbooks' commands are those of deploy/commands.sh, and their searches find lines as the hub writes them."""
+"""The runbooks' commands are those of deploy/commands.sh, and their searches find lines as the hub
+writes them."""
 
 import re
 import subprocess
@@ -25,7 +26,9 @@ LINES: dict[str, events.Event] = {
     "HubDeadLetters": events.message_event(
         "refused", **COMMON, status_code=Code.DEAD_LETTER_QUEUED, reason="expired", dead_in=QUEUE
     ),
-    "HubReportsUndeliverable": events.message_event("parked", **COMMON, unreported="no_inbox", unreported_to=SENDER),
+    "HubReportsUndeliverable": events.message_event(
+        "parked", **COMMON, unreported="no_inbox", unreported_to=SENDER
+    ),
     "HubClientOverQuota": events.message_event("refused", **COMMON, over_quota=True),
     "HubRefusals": events.message_event(
         "refused", **COMMON, status_code=Code.INVALID_MESSAGE, reason=Code.INVALID_MESSAGE.name
@@ -35,7 +38,11 @@ LINES: dict[str, events.Event] = {
     ),
 }
 """Alert -> a line that its first look must find."""
-ALL_LOOKS = dict(re.findall(r"^###? ([\w ]+)\n(?:(?!^##).)*?^- \*\*Look:\*\* `([^`]+)`", RUNBOOKS, re.M | re.DOTALL))
+ALL_LOOKS = dict(
+    re.findall(
+        r"^###? ([\w ]+)\n(?:(?!^##).)*?^- \*\*Look:\*\* `([^`]+)`", RUNBOOKS, re.M | re.DOTALL
+    )
+)
 SEARCH = "logs router | grep"
 LOOKS = {
     alert: next(command for command in look.split("; ") if SEARCH in command)
@@ -49,14 +56,20 @@ PLATFORMS = {"systemd": "systemctl", "compose": "docker", "kubernetes": "kubectl
 def test_every_runbook_diagnostic_command_exists_on_each_platform(platform: str) -> None:
     """Under systemd, hubex and RabbitMQ's tools are installed programs."""
     begun = {command.split()[0] for look in ALL_LOOKS.values() for command in look.split("; ")}
-    installed = {name for name in begun if platform == "systemd" and name.startswith(("hubex", "rabbitmq"))}
+    installed = {
+        name for name in begun if platform == "systemd" and name.startswith(("hubex", "rabbitmq"))
+    }
     script = f". {DEPLOY}/commands.sh {platform} && declare -F {' '.join(begun - installed)}"
-    assert subprocess.run(["bash", "-c", script], capture_output=True, timeout=20).returncode == 0, begun
+    assert (
+        subprocess.run(["bash", "-c", script], capture_output=True, timeout=20).returncode == 0
+    ), begun
 
 
 def test_no_runbook_entry_uses_a_platform_specific_command() -> None:
     entries = RUNBOOKS.partition("## HubDown")[2]
-    assert not re.findall("|".join((*PLATFORMS.values(), "journalctl", "curl", "/var/log")), entries)
+    assert not re.findall(
+        "|".join((*PLATFORMS.values(), "journalctl", "curl", "/var/log")), entries
+    )
 
 
 def written(log: Path, *lines: events.Event) -> None:
@@ -71,7 +84,9 @@ def test_every_runbook_log_search_has_a_sample_log_line() -> None:
 
 
 @pytest.mark.parametrize("alert", LINES)
-def test_each_runbook_log_search_matches_its_sample_line_and_no_other(alert: str, tmp_path: Path) -> None:
+def test_each_runbook_log_search_matches_its_sample_line_and_no_other(
+    alert: str, tmp_path: Path
+) -> None:
     look = LOOKS[alert].replace("SENDER", SENDER).replace("QUEUE", QUEUE)
     command = ["bash", "-o", "pipefail", "-c", f"logs() {{ cat hub.log; }}; {look}"]
     written(tmp_path / "hub.log", events.message_event("forwarded", **COMMON), LINES[alert])
@@ -79,4 +94,7 @@ def test_each_runbook_log_search_matches_its_sample_line_and_no_other(alert: str
     assert found.returncode == 0 and found.stdout.strip() and not found.stderr, found
     (tmp_path / "hub.log").unlink()
     written(tmp_path / "hub.log", events.message_event("forwarded", **COMMON))
-    assert subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20).stdout == ""
+    assert (
+        subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=20).stdout
+        == ""
+    )

@@ -1,4 +1,5 @@
-"""Check what no test runs: Kibana, Filebeat and the lifecycle. tests/deployed ships lines to a real Elasticsearch."""
+"""Check what no test runs: Kibana, Filebeat and the lifecycle. tests/deployed ships lines to a real
+Elasticsearch."""
 
 import json
 from typing import Any
@@ -12,7 +13,11 @@ ELK = DEPLOY / "elk"
 
 def every_field() -> set[str]:
     """What a line can have."""
-    kinds = [kind for kind in vars(events).values() if isinstance(kind, type) and issubclass(kind, events.Event)]
+    kinds = [
+        kind
+        for kind in vars(events).values()
+        if isinstance(kind, type) and issubclass(kind, events.Event)
+    ]
     names = {field_name(name) for kind in kinds for name in kind.__struct_fields__}
     return names | set(json.loads(b"{" + constants(0)[1:]))
 
@@ -37,7 +42,9 @@ def test_the_elasticsearch_index_template_maps_exactly_the_fields_of_the_log() -
 
 
 def test_kibana_saved_objects_reference_only_existing_objects_and_fields() -> None:
-    objects = [json.loads(line) for line in (ELK / "kibana" / "hubex.ndjson").read_text().splitlines()]
+    objects = [
+        json.loads(line) for line in (ELK / "kibana" / "hubex.ndjson").read_text().splitlines()
+    ]
     known = {(each["type"], each["id"]) for each in objects}
     assert {kind for kind, _ in known} == {"index-pattern", "search", "visualization", "dashboard"}
     for each in objects:

@@ -1,4 +1,5 @@
-"""What a cause silences, by a real Alertmanager: its own consequences, never what another machine has to say."""
+"""What a cause silences, by a real Alertmanager: its own consequences, never what another machine
+has to say."""
 
 from pathlib import Path
 
@@ -10,7 +11,9 @@ from tests.unit.deploy.monitoring.deployed import needs_monitoring
 
 pytestmark = needs_monitoring
 A, B = {"instance": "hub-1:9419"}, {"instance": "hub-2:9419"}
-NODE, MEMBERS, REPLICA, QUEUES = ({"kind": kind} for kind in ("broker node", "members", "replica", "queues"))
+NODE, MEMBERS, REPLICA, QUEUES = (
+    {"kind": kind} for kind in ("broker node", "members", "replica", "queues")
+)
 
 Alerts = dict[str, dict[str, str]]
 STORIES: dict[str, tuple[Alerts, Alerts, Alerts]] = {
@@ -21,17 +24,34 @@ STORIES: dict[str, tuple[Alerts, Alerts, Alerts]] = {
     ),
     "no worker anywhere": (
         {"HubDown": {}},
-        {"HubRouterDown": A, "HubUnhealthy": QUEUES, "HubShardWithoutConsumer": {}, "HubClientsUnwatched": {}},
+        {
+            "HubRouterDown": A,
+            "HubUnhealthy": QUEUES,
+            "HubShardWithoutConsumer": {},
+            "HubClientsUnwatched": {},
+        },
         {"HubClientWaiting": {}},
     ),
-    "no watch runs": ({"HubUnhealthy": {"kind": "watch"}}, {"HubClientsUnwatched": {}}, {"HubClientWaiting": {}}),
-    "no worker anywhere, and health knows why": ({"HubDown": {}}, {"HubRouterDown": A}, {"HubUnhealthy": NODE}),
+    "no watch runs": (
+        {"HubUnhealthy": {"kind": "watch"}},
+        {"HubClientsUnwatched": {}},
+        {"HubClientWaiting": {}},
+    ),
+    "no worker anywhere, and health knows why": (
+        {"HubDown": {}},
+        {"HubRouterDown": A},
+        {"HubUnhealthy": NODE},
+    ),
     "a broker node is down": (
         {"HubUnhealthy": NODE},
         {"ScrapeDown": {"job": "rabbitmq"}, "HubPublishesSilent": {}},
         {"HubWorkerRestarts": B, "HubShardWithoutConsumer": {}, "HubSuspectInboxes": {}},
     ),
-    "the broker is down": ({"BrokerDown": {}}, {"HubDown": {}, "HubUnhealthy": MEMBERS}, {"NotificationsFail": {}}),
+    "the broker is down": (
+        {"BrokerDown": {}},
+        {"HubDown": {}, "HubUnhealthy": MEMBERS},
+        {"NotificationsFail": {}},
+    ),
 }
 """Cause, what it silences, what it does not: alert -> its labels."""
 
@@ -39,7 +59,9 @@ STORIES: dict[str, tuple[Alerts, Alerts, Alerts]] = {
 @pytest.mark.parametrize("story", STORIES)
 def test_a_root_cause_alert_inhibits_only_its_consequences(story: str, tmp_path: Path) -> None:
     cause, consequences, others = STORIES[story]
-    alerts = [{"alertname": name} | labels for name, labels in (cause | consequences | others).items()]
+    alerts = [
+        {"alertname": name} | labels for name, labels in (cause | consequences | others).items()
+    ]
     with silencing(tmp_path) as silenced:
         wait_until("the consequences are silent", lambda: silenced(alerts) >= consequences.keys())
         assert silenced(alerts) == consequences.keys()

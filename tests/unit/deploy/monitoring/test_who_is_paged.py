@@ -1,4 +1,5 @@
-"""Which client wakes somebody, when and in which words: promtool runs all shipped rules at the shipped interval."""
+"""Which client wakes somebody, when and in which words: promtool runs all shipped rules at the
+shipped interval."""
 
 from pathlib import Path
 from typing import Any, Final
@@ -6,7 +7,18 @@ from typing import Any, Final
 import pytest
 
 from router.core.protocol.overdue import Reason
-from tests.unit.deploy.monitoring.cases import BEHIND, CONSUMERS, HUB, PARKED, QUOTA, READY, SENT, SHARD, VHOST, verdict
+from tests.unit.deploy.monitoring.cases import (
+    BEHIND,
+    CONSUMERS,
+    HUB,
+    PARKED,
+    QUOTA,
+    READY,
+    SENT,
+    SHARD,
+    VHOST,
+    verdict,
+)
 from tests.unit.deploy.monitoring.deployed import ALERTMANAGER, needs_monitoring, tool
 from tests.unit.deploy.monitoring.stories import Series, run
 
@@ -26,22 +38,36 @@ WORDS: Final = {
 def pages(seconds: int, summary: str) -> dict[str, Any]:
     """Return the check that exactly one client is paged for at this time, in these words."""
     labels = {"client": CLIENT, "severity": "critical", "team": "partners"}
-    alert = {"exp_labels": labels, "exp_annotations": {"summary": summary, "runbook_url": "#hubclientwaiting"}}
+    alert = {
+        "exp_labels": labels,
+        "exp_annotations": {"summary": summary, "runbook_url": "#hubclientwaiting"},
+    }
     return {"eval_time": f"{seconds}s", "alertname": "HubClientWaiting", "exp_alerts": [alert]}
 
 
 def ever_paged(*alerts: str) -> dict[str, Any]:
     """Return the check that these critical alerts fired within 45 minutes, and no other."""
     found = [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in alerts]
-    return {"expr": f"max by (alertname) (max_over_time({PAGING}[1h]))", "eval_time": "45m", "exp_samples": found}
+    return {
+        "expr": f"max by (alertname) (max_over_time({PAGING}[1h]))",
+        "eval_time": "45m",
+        "exp_samples": found,
+    }
 
 
 def test_each_reason_for_a_waiting_client_has_an_expected_alert_text() -> None:
-    assert WORDS.keys() == set(Reason) - {Reason.SERVED, Reason.BLOCKED, Reason.LOST, Reason.ACK_REFUSED}
+    assert WORDS.keys() == set(Reason) - {
+        Reason.SERVED,
+        Reason.BLOCKED,
+        Reason.LOST,
+        Reason.ACK_REFUSED,
+    }
 
 
 @pytest.mark.parametrize("reason", WORDS)
-def test_a_client_with_three_waiting_cases_triggers_the_pager_after_90_seconds(reason: Reason, tmp_path: Path) -> None:
+def test_a_client_with_three_waiting_cases_triggers_the_pager_after_90_seconds(
+    reason: Reason, tmp_path: Path
+) -> None:
     text = f"{CLIENT} {WORDS[reason]}: 3 messages wait{END}"
     run(
         tmp_path,
@@ -50,10 +76,14 @@ def test_a_client_with_three_waiting_cases_triggers_the_pager_after_90_seconds(r
         promql_expr_test=[ever_paged("HubClientWaiting")],
     )
     labels = ("alertname=HubClientWaiting", "severity=critical", "team=partners")
-    assert "pager" in tool("amtool", "config", "routes", "test", "--config.file", ALERTMANAGER, *labels)
+    assert "pager" in tool(
+        "amtool", "config", "routes", "test", "--config.file", ALERTMANAGER, *labels
+    )
 
 
-def test_the_waiting_client_alert_names_each_reason_and_a_missing_phone_number(tmp_path: Path) -> None:
+def test_the_waiting_client_alert_names_each_reason_and_a_missing_phone_number(
+    tmp_path: Path,
+) -> None:
     series = {
         verdict("not_connected", phone="", vhost="15-15, 15-smur"): "1x200",
         verdict("not_reading", phone=""): "2x200",
@@ -70,18 +100,39 @@ def test_the_waiting_client_alert_names_each_reason_and_a_missing_phone_number(t
 ABSENT: Final = verdict("not_connected")
 UNSTEADY: Final[dict[str, Series]] = {
     "two watches": {ABSENT: "3x200", verdict("not_connected", instance="hub-2:9439"): "3x200"},
-    "the reason changes": {ABSENT: "stale stale 3 3 " * 50, verdict("not_reading"): "3 3 stale stale " * 50},
-    "another watch takes over": {ABSENT: "3x2 stale", verdict("not_connected", instance="hub-2:9439"): "_x3 3x200"},
-    "the watch is away again and again": {ABSENT: "3 stale _x4 3 3 " * 25, BEHIND: "0 stale _x4 0 0 " * 25},
-    "the API fails again and again": {ABSENT: "3 stale _x4 3 3 " * 25, verdict("unknown"): "_ 0x4 stale _ " * 25},
-    "a restarted watch answers before it judges": {ABSENT: "3 3 stale _ _ _ 3x200", BEHIND: "0 0 stale _ 0x200"},
-    "a new watch needs a minute to judge": {ABSENT: "3x19 stale _x9 3x200", BEHIND: "0x19 stale _x4 0x200"},
+    "the reason changes": {
+        ABSENT: "stale stale 3 3 " * 50,
+        verdict("not_reading"): "3 3 stale stale " * 50,
+    },
+    "another watch takes over": {
+        ABSENT: "3x2 stale",
+        verdict("not_connected", instance="hub-2:9439"): "_x3 3x200",
+    },
+    "the watch is away again and again": {
+        ABSENT: "3 stale _x4 3 3 " * 25,
+        BEHIND: "0 stale _x4 0 0 " * 25,
+    },
+    "the API fails again and again": {
+        ABSENT: "3 stale _x4 3 3 " * 25,
+        verdict("unknown"): "_ 0x4 stale _ " * 25,
+    },
+    "a restarted watch answers before it judges": {
+        ABSENT: "3 3 stale _ _ _ 3x200",
+        BEHIND: "0 0 stale _ 0x200",
+    },
+    "a new watch needs a minute to judge": {
+        ABSENT: "3x19 stale _x9 3x200",
+        BEHIND: "0x19 stale _x4 0x200",
+    },
 }
 
 
 @pytest.mark.parametrize("story", UNSTEADY)
-def test_the_waiting_client_alert_fires_continuously_despite_unsteady_metrics(story: str, tmp_path: Path) -> None:
-    always = [{"labels": f'{{client="{CLIENT}"}}', "value": 115}]  # each evaluation from 90 s to 30 minutes
+def test_the_waiting_client_alert_fires_continuously_despite_unsteady_metrics(
+    story: str, tmp_path: Path
+) -> None:
+    # Each evaluation from 90 s to 30 minutes.
+    always = [{"labels": f'{{client="{CLIENT}"}}', "value": 115}]
     count = f'sum by (client) (count_over_time({PAGING[:-1]},alertname="HubClientWaiting"}}[1h]))'
     run(
         tmp_path,
@@ -107,13 +158,31 @@ def test_harmless_client_states_do_not_trigger_the_pager(story: str, tmp_path: P
 BY_ITS_SENDER: Final = f'{VHOST},sender="{CLIENT}"'
 ITS_DOING: Final[list[tuple[str, Series]]] = [
     ("HubReportsUndeliverable", {f"hubex_unreported_total{{{BY_ITS_SENDER}}}": "0+1x200"}),
-    ("HubClientOverQuota", {f'{QUOTA}{{{BY_ITS_SENDER},queue="fr.health.other.in.message"}}': "1x200"}),
+    (
+        "HubClientOverQuota",
+        {f'{QUOTA}{{{BY_ITS_SENDER},queue="fr.health.other.in.message"}}': "1x200"},
+    ),
     ("HubClientOverQuota", {f'{QUOTA}{{{BY_ITS_SENDER},queue="hub.parked"}}': "1x200"}),
-    ("HubClientOverQuota", {f'{QUOTA}{{{VHOST},sender="fr.health.other",queue="{CLIENT}.in.message"}}': "1x200"}),
+    (
+        "HubClientOverQuota",
+        {f'{QUOTA}{{{VHOST},sender="fr.health.other",queue="{CLIENT}.in.message"}}': "1x200"},
+    ),
     ("HubShardWithoutConsumer", {f"{CONSUMERS}{{{SHARD}}}": "0x200"}),
-    ("HubParkedGrows", {f'{SENT}{{{BY_ITS_SENDER},outcome="parked"}}': "1+1x200", f"{READY}{{{PARKED}}}": "1+1x200"}),
-    ("HubCertificateDay", {f'hubex_certificate_expires_seconds{{{HUB},use="client",name="its-login"}}': "9000x200"}),
-    ("HubUnhealthy", {f'hubex_health{{{HUB},kind="pinned log",name="{CLIENT}.in.message"}}': "1x200"}),
+    (
+        "HubParkedGrows",
+        {
+            f'{SENT}{{{BY_ITS_SENDER},outcome="parked"}}': "1+1x200",
+            f"{READY}{{{PARKED}}}": "1+1x200",
+        },
+    ),
+    (
+        "HubCertificateDay",
+        {f'hubex_certificate_expires_seconds{{{HUB},use="client",name="its-login"}}': "9000x200"},
+    ),
+    (
+        "HubUnhealthy",
+        {f'hubex_health{{{HUB},kind="pinned log",name="{CLIENT}.in.message"}}': "1x200"},
+    ),
     ("HubUnhealthy", {f'hubex_health{{{HUB},kind="link",name="{CLIENT} (15-18)"}}': "1x200"}),
 ]
 
@@ -128,4 +197,6 @@ def test_alerts_caused_by_a_client_trigger_the_pager_unless_that_client_is_muted
         for name in ("its-login", f"{CLIENT}.in.message")
     }
     muted[f'hubex_muted{{{HUB},sender="another",name="another"}}'] = "1x200"
-    run(tmp_path, series | muted, promql_expr_test=[ever_paged() if is_muted else ever_paged(alert)])
+    run(
+        tmp_path, series | muted, promql_expr_test=[ever_paged() if is_muted else ever_paged(alert)]
+    )

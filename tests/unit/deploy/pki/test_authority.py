@@ -1,4 +1,5 @@
-"""The authority's folder: what it makes, for whom it is readable, what revoking and exchanging authorities change."""
+"""The authority's folder: what it makes, for whom it is readable, what revoking and exchanging
+authorities change."""
 
 import shutil
 import ssl
@@ -36,7 +37,8 @@ def _revoked(authority: Authority) -> set[int]:
 
 
 def _shake_hands(authority: Authority, server: Path, client: Path) -> str:
-    """A TLS handshake in memory, both sides asking for certificates; the client's CN as the server sees it."""
+    """A TLS handshake in memory, both sides asking for certificates; the client's CN as the server
+    sees it."""
     contexts = []
     for side, purpose in ((ssl.Purpose.CLIENT_AUTH, server), (ssl.Purpose.SERVER_AUTH, client)):
         context = ssl.create_default_context(side, cafile=str(authority.bundle))
@@ -60,7 +62,9 @@ def _shake_hands(authority: Authority, server: Path, client: Path) -> str:
     return str(dict(item[0] for item in peer["subject"])["commonName"])
 
 
-def test_issued_client_and_server_certificates_complete_a_mutual_tls_handshake(authority: Authority) -> None:
+def test_issued_client_and_server_certificates_complete_a_mutual_tls_handshake(
+    authority: Authority,
+) -> None:
     server = authority.issue("broker", ("localhost", "127.0.0.1"))
     assert _shake_hands(authority, server, authority.issue(A)) == A
     # Not the other way round: a client's certificate makes no server.
@@ -94,7 +98,9 @@ def test_a_client_gets_one_certificate_until_it_is_renewed_or_revoked(authority:
     assert [each.revoked is None for each in authority.issued()] == [False, False, True]
 
 
-def test_revoking_a_certificate_does_not_affect_clients_with_similar_names(authority: Authority) -> None:
+def test_revoking_a_certificate_does_not_affect_clients_with_similar_names(
+    authority: Authority,
+) -> None:
     for name in (A, B, f"{A}0"):
         authority.issue(name)
     authority.revoke(A)
@@ -125,18 +131,25 @@ def test_the_crl_file_has_the_hash_name_that_openssl_expects(authority: Authorit
     assert [file.name for file in authority.crl_folder.iterdir()] == ["ec36e1fc.r0"]
     (file,) = authority.crl_folder.iterdir()
     said = subprocess.run(
-        ["openssl", "crl", "-hash", "-noout", "-in", file], capture_output=True, text=True, check=True
+        ["openssl", "crl", "-hash", "-noout", "-in", file],
+        capture_output=True,
+        text=True,
+        check=True,
     )
     assert file.stem == said.stdout.strip()
 
 
-def test_certificate_names_with_slashes_get_distinct_files_inside_the_clients_folder(authority: Authority) -> None:
+def test_certificate_names_with_slashes_get_distinct_files_inside_the_clients_folder(
+    authority: Authority,
+) -> None:
     files = {authority.issue(name) for name in ("a/../../b", "a%2F..%2F..%2Fb")}
     assert len(files) == 2 and {file.parent for file in files} == {authority.folder / "clients"}
 
 
 @pytest.mark.parametrize("name", ("", ".", "../x", "a\0b"))
-def test_the_ca_refuses_a_certificate_name_that_cannot_be_a_file_name(authority: Authority, name: str) -> None:
+def test_the_ca_refuses_a_certificate_name_that_cannot_be_a_file_name(
+    authority: Authority, name: str
+) -> None:
     with pytest.raises(PkiError, match="is not a valid certificate name"):
         authority.issue(name)
     assert authority.issued() == ()
@@ -153,13 +166,20 @@ def test_the_ca_refuses_names_and_hosts_that_x509_cannot_encode(
 def test_a_certificate_never_outlives_its_authority() -> None:
     now = datetime.now(UTC)
     signer = making.new_signer("short", now, timedelta(days=1))
-    made = making.new_certificate(signer, making.new_key(), Use.CLIENT, A, (), now, timedelta(days=365))
+    made = making.new_certificate(
+        signer, making.new_key(), Use.CLIENT, A, (), now, timedelta(days=365)
+    )
     assert made.not_valid_after_utc == signer.certificate.not_valid_after_utc
 
 
 def test_the_ca_must_be_initialised_first_and_a_second_init_changes_nothing(tmp_path: Path) -> None:
     authority = Authority(tmp_path / "pki")
-    for act in (lambda: authority.issue(A), lambda: authority.renew(A), lambda: authority.revoke(A), authority.issued):
+    for act in (
+        lambda: authority.issue(A),
+        lambda: authority.renew(A),
+        lambda: authority.revoke(A),
+        authority.issued,
+    ):
         with pytest.raises(PkiError, match="hubex pki init"):
             act()  # type: ignore[operator]
     authority.init()
@@ -188,7 +208,9 @@ def test_a_restored_authority_learns_later_revocations_and_keeps_them_in_its_nex
     assert [each.revoked is not None for each in restored.issued()] == [True]
 
 
-def test_a_backup_from_before_an_exchange_of_authorities_is_refused(authority: Authority, tmp_path: Path) -> None:
+def test_a_backup_from_before_an_exchange_of_authorities_is_refused(
+    authority: Authority, tmp_path: Path
+) -> None:
     restored = Authority(shutil.copytree(authority.folder, tmp_path / "restored"))
     authority.renew_authority()
     with pytest.raises(PkiError, match="restore a newer backup"):
@@ -202,5 +224,7 @@ def test_a_restored_authority_signs_new_lists_if_those_of_the_nodes_are_newer(
     time.sleep(1.1)  # a list's date has whole seconds
     authority.renew_lists()
     assert restored.learn_revocations(_lists(authority)) == 0
-    own, of_node = (x509.load_pem_x509_crl(_lists(each)[0]).last_update_utc for each in (restored, authority))
+    own, of_node = (
+        x509.load_pem_x509_crl(_lists(each)[0]).last_update_utc for each in (restored, authority)
+    )
     assert own >= of_node

@@ -18,7 +18,11 @@ OTHER = new_signer("root", NOW - 10 * DAY, 3650 * DAY)
 
 
 def certificate(
-    signer: Signer = ROOT, use: Use = Use.CLIENT, name: str = A, lifetime: timedelta = 30 * DAY, *hosts: str
+    signer: Signer = ROOT,
+    use: Use = Use.CLIENT,
+    name: str = A,
+    lifetime: timedelta = 30 * DAY,
+    *hosts: str,
 ) -> x509.Certificate:
     return new_certificate(signer, new_key(), use, name, hosts, NOW, lifetime)
 
@@ -60,7 +64,9 @@ def test_the_certificate_check_reports_expired_and_not_yet_valid_certificates() 
 
 
 def test_the_certificate_check_rejects_an_untrusted_ca_with_the_same_name() -> None:
-    assert found(certificate(OTHER)).faults == (f"no trusted root signed CN={A}: CN=root is not there",)
+    assert found(certificate(OTHER)).faults == (
+        f"no trusted root signed CN={A}: CN=root is not there",
+    )
     # Nor does it help to bring it along.
     assert found(certificate(OTHER), OTHER.certificate).faults != ()
 
@@ -76,7 +82,9 @@ def test_the_certificate_check_requires_one_common_name_that_is_a_known_login() 
     stranger = found(certificate(name="fr.health.stranger"))
     assert stranger.faults == ("CN 'fr.health.stranger' is no login of the directory",)
     assert check([certificate(name="x")], [ROOT.certificate], None, NOW).faults == ()
-    both = found(unusual(x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.CLIENT_AUTH]), names=(A, "second")))
+    both = found(
+        unusual(x509.ExtendedKeyUsage([x509.ExtendedKeyUsageOID.CLIENT_AUTH]), names=(A, "second"))
+    )
     assert both.faults == ("has 2 common names: the broker's user is the one common name",)
 
 

@@ -1,4 +1,5 @@
-"""Lists are fetched from where certificates say, and a bad one never takes the place of the present one."""
+"""Lists are fetched from where certificates say, and a bad one never takes the place of the present
+one."""
 
 import shutil
 import subprocess
@@ -29,7 +30,8 @@ PRESENT = made_list(ISSUING, -24, 144, x509.CRLNumber(5))
 
 
 class Site:
-    """A broker's folder with the list of an intermediate authority, and a client's certificate that leads to it."""
+    """A broker's folder with the list of an intermediate authority, and a client's certificate that
+    leads to it."""
 
     def __init__(self, folder: Path, url: str, answers: dict[str, Answer]) -> None:
         self.folder, self.url, self.answers, self.lists = folder, url, answers, folder / "crl"
@@ -41,12 +43,17 @@ class Site:
 
     def name_sources(self, *urls: str) -> None:
         client = signed(ISSUING, "CN=client", *urls).certificate
-        (self.folder / "sources" / "client.pem").write_bytes(making.pem(client, ISSUING.certificate))
+        (self.folder / "sources" / "client.pem").write_bytes(
+            making.pem(client, ISSUING.certificate)
+        )
 
     def fetch(self) -> dict[str, bytes]:
         """Return the lists afterwards, without their URLs, and the failures."""
         given = [str(self.folder / "sources")]
-        update_folder(self.lists, partial(fetch_lists, given, self.folder / "ca.pem", proxy="", say=lambda _: None))
+        update_folder(
+            self.lists,
+            partial(fetch_lists, given, self.folder / "ca.pem", proxy="", say=lambda _: None),
+        )
         files = (file for file in self.lists.iterdir() if not file.name.startswith(SOURCE))
         return {file.name: file.read_bytes().partition(b"Source: ")[0] for file in files}
 
@@ -72,7 +79,9 @@ def redirect(to: str) -> Answer:
 
 
 @pytest.mark.parametrize("encode", [bytes, pem], ids=["DER", "PEM"])
-def test_a_newer_fetched_crl_replaces_the_current_one(site: Site, encode: Callable[[bytes], bytes]) -> None:
+def test_a_newer_fetched_crl_replaces_the_current_one(
+    site: Site, encode: Callable[[bytes], bytes]
+) -> None:
     assert FAILED in site.fetch()
     new = made_list(ISSUING, -1, 167, x509.CRLNumber(6))
     site.answers["/list"] = encode(new)
@@ -82,8 +91,11 @@ def test_a_newer_fetched_crl_replaces_the_current_one(site: Site, encode: Callab
 BAD: dict[str, Answer] = {
     "no revocation list": b"<html>maintenance</html>",
     "it is no revocation": PRESENT[:-9],
-    "is no revocation list": PRESENT.replace(b"\x0c\x07issuing", b"\x03\x07\0ssuing"),  # a name of bits
-    "no known authority signed it": made_list(Signer(ISSUING.certificate, making.new_key()), -1, 167),
+    # A name of bits.
+    "is no revocation list": PRESENT.replace(b"\x0c\x07issuing", b"\x03\x07\0ssuing"),
+    "no known authority signed it": made_list(
+        Signer(ISSUING.certificate, making.new_key()), -1, 167
+    ),
     "another authority": made_list(OTHER, -1, 167),
     "it ended on": made_list(ISSUING, -2, -1),
     "not valid before": made_list(ISSUING, 24, 48),
@@ -97,7 +109,9 @@ BAD: dict[str, Answer] = {
 
 
 @pytest.mark.parametrize("why", BAD)
-def test_a_bad_crl_download_keeps_the_current_crl_and_records_the_reason(site: Site, why: str) -> None:
+def test_a_bad_crl_download_keeps_the_current_crl_and_records_the_reason(
+    site: Site, why: str
+) -> None:
     site.answers["/list"] = BAD[why]
     files = site.fetch()
     assert why in files.pop(FAILED).decode() and files == {FILE: pem(PRESENT)}
@@ -112,7 +126,9 @@ def test_the_recorded_crl_fetch_error_is_short_and_has_no_control_characters(sit
     assert "[2J" in why and why.isprintable() and len(why) < 400
 
 
-def test_a_crl_download_from_a_slow_server_times_out(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_crl_download_from_a_slow_server_times_out(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
     given_up = threading.Event()
 
     def drip(request: BaseHTTPRequestHandler) -> None:
@@ -130,14 +146,22 @@ def test_a_crl_download_from_a_slow_server_times_out(site: Site, monkeypatch: py
 def test_crl_source_certificates_are_read_as_der_or_pkcs7(site: Site, form: str) -> None:
     client = signed(ISSUING, "CN=client", f"{site.url}/list")
     for name, each in (("client.pem", client.certificate), ("ACI.cer", ISSUING.certificate)):
-        bundle = pkcs7.serialize_certificates([each], Encoding.PEM if form.endswith("PEM") else Encoding.DER)
-        (site.folder / "sources" / name).write_bytes(each.public_bytes(Encoding.DER) if form == "DER" else bundle)
+        bundle = pkcs7.serialize_certificates(
+            [each], Encoding.PEM if form.endswith("PEM") else Encoding.DER
+        )
+        (site.folder / "sources" / name).write_bytes(
+            each.public_bytes(Encoding.DER) if form == "DER" else bundle
+        )
     site.answers["/list"] = new = made_list(ISSUING, -1, 167)
     assert site.fetch() == {FILE: pem(new)}
 
 
-@pytest.mark.parametrize("mishap", ["echo x >notes", "ln -s nowhere link", ": >client.pem", "rm *", "rm -r $PWD"])
-def test_a_broken_source_certificate_is_reported_and_the_crl_is_still_renewed(site: Site, mishap: str) -> None:
+@pytest.mark.parametrize(
+    "mishap", ["echo x >notes", "ln -s nowhere link", ": >client.pem", "rm *", "rm -r $PWD"]
+)
+def test_a_broken_source_certificate_is_reported_and_the_crl_is_still_renewed(
+    site: Site, mishap: str
+) -> None:
     site.answers["/list"] = PRESENT
     assert FAILED not in site.fetch()
     subprocess.run(["sh", "-c", mishap], cwd=site.folder / "sources", check=True)
@@ -147,12 +171,16 @@ def test_a_broken_source_certificate_is_reported_and_the_crl_is_still_renewed(si
 
 
 def test_fetching_crls_does_not_copy_a_private_key_from_a_source_file(site: Site) -> None:
-    (site.folder / "sources" / "with-key").write_bytes(making.pem(ISSUING.certificate) + making.key_pem(ISSUING.key))
+    (site.folder / "sources" / "with-key").write_bytes(
+        making.pem(ISSUING.certificate) + making.key_pem(ISSUING.key)
+    )
     site.fetch()
     assert not any(b"PRIVATE" in file.read_bytes() for file in site.lists.iterdir())
 
 
-def test_the_crl_folder_is_renumbered_without_gaps_and_keeps_the_crl_of_a_private_ca(site: Site) -> None:
+def test_the_crl_folder_is_renumbered_without_gaps_and_keeps_the_crl_of_a_private_ca(
+    site: Site,
+) -> None:
     private = f"{making.issuer_hash(OTHER.certificate.subject)}.r"
     (site.lists / FILE).rename(site.lists / FILE.replace(".r0", ".r2"))
     (site.lists / FILE).write_bytes(made_list(Signer(ISSUING.certificate, making.new_key()), -1, 9))
@@ -163,7 +191,9 @@ def test_the_crl_folder_is_renumbered_without_gaps_and_keeps_the_crl_of_a_privat
 
 
 def test_crl_fetching_tries_the_next_distribution_point_and_follows_redirects(site: Site) -> None:
-    site.name_sources("ldap://directory.example/cn=issuing", f"{site.url}/gone", f"{site.url}/moved")
+    site.name_sources(
+        "ldap://directory.example/cn=issuing", f"{site.url}/gone", f"{site.url}/moved"
+    )
     site.answers |= {"/moved": redirect("/list"), "/list": (new := made_list(ISSUING, -1, 167))}
     assert site.fetch() == {FILE: pem(new)}
 
@@ -176,7 +206,10 @@ def test_a_damaged_crl_file_is_replaced_and_a_second_ca_key_gets_its_own_file(si
     site.answers |= {"/list": PRESENT, "/second": (second := made_list(rekeyed, -48, 9))}
     assert (found := site.fetch()) == site.fetch()
     # Which list comes first depends on the sources' paths. The broker reads both.
-    assert (set(found), set(found.values())) == ({FILE, FILE.replace(".r0", ".r1")}, {pem(PRESENT), pem(second)})
+    assert (set(found), set(found.values())) == (
+        {FILE, FILE.replace(".r0", ".r1")},
+        {pem(PRESENT), pem(second)},
+    )
 
 
 def test_crl_fetching_reports_when_no_certificate_has_a_distribution_point(site: Site) -> None:
@@ -185,9 +218,13 @@ def test_crl_fetching_reports_when_no_certificate_has_a_distribution_point(site:
 
 
 @pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl here")
-@pytest.mark.parametrize("subject", ["CN=AC  IGC-SANTÉ Élémentaire,OU=0002 1875,C=FR", f"O={'x' * 200},DC=Example"])
+@pytest.mark.parametrize(
+    "subject", ["CN=AC  IGC-SANTÉ Élémentaire,OU=0002 1875,C=FR", f"O={'x' * 200},DC=Example"]
+)
 def test_the_issuer_hash_in_crl_file_names_matches_that_of_openssl(subject: str) -> None:
     certificate = signed(ROOT, subject).certificate
     command = ["openssl", "x509", "-noout", "-subject_hash"]
-    said = subprocess.run(command, input=making.pem(certificate), capture_output=True, timeout=20, check=True)
+    said = subprocess.run(
+        command, input=making.pem(certificate), capture_output=True, timeout=20, check=True
+    )
     assert making.issuer_hash(certificate.subject) == said.stdout.decode().strip()

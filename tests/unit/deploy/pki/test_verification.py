@@ -1,4 +1,5 @@
-"""`check` says of a client's chain what the broker's own TLS says of it: Erlang's, asked by real handshakes."""
+"""`check` says of a client's chain what the broker's own TLS says of it: Erlang's, asked by real
+handshakes."""
 
 import socket
 import ssl
@@ -51,7 +52,9 @@ def made(
         .add_extension(x509.BasicConstraints(ca=ca, path_length=None), critical=True)
     )
     for extension in extensions:
-        builder = builder.add_extension(extension, critical=not isinstance(extension, x509.ExtendedKeyUsage))
+        builder = builder.add_extension(
+            extension, critical=not isinstance(extension, x509.ExtendedKeyUsage)
+        )
     return Signer(builder.sign(signer.key if signer else key, hashes.SHA256()), key)
 
 
@@ -66,7 +69,9 @@ for number in range(11):
     DEEP.append(made(f"deep {number}", DEEP[-1]))
 
 
-def leaf(signer: Signer | None, *extensions: x509.ExtensionType, ends: datetime = NOW + DAY) -> Signer:
+def leaf(
+    signer: Signer | None, *extensions: x509.ExtensionType, ends: datetime = NOW + DAY
+) -> Signer:
     return made("a", signer, *(extensions or (CLIENT_AUTH,)), ca=False, ends=ends)
 
 
@@ -93,7 +98,11 @@ CHAINS: dict[str, tuple[bool, list[Signer], list[Signer]]] = {
     "for any use": (False, [leaf(ROOT, ANY_USE)], [ROOT]),
     "by an authority for servers": (False, [leaf(FOR_SERVERS), FOR_SERVERS], [ROOT]),
     "by an authority for other names": (False, [leaf(FOR_OTHERS), FOR_OTHERS], [ROOT]),
-    "RSA": (True, [made("a", ROOT, CLIENT_AUTH, ca=False, key=rsa.generate_private_key(65537, 2048))], [ROOT]),
+    "RSA": (
+        True,
+        [made("a", ROOT, CLIENT_AUTH, ca=False, key=rsa.generate_private_key(65537, 2048))],
+        [ROOT],
+    ),
     "an extension that nobody knows": (False, [leaf(ROOT, CLIENT_AUTH, UNHEARD_OF)], [ROOT]),
 }
 
@@ -122,12 +131,17 @@ def taken(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[str, bool]]
     need(RABBITMQ)
     folder = tmp_path_factory.mktemp("tls")
     key = new_key()
-    server = new_certificate(new_signer("x", NOW, DAY), key, Use.SERVER, "x", ("127.0.0.1",), NOW, DAY)
+    server = new_certificate(
+        new_signer("x", NOW, DAY), key, Use.SERVER, "x", ("127.0.0.1",), NOW, DAY
+    )
     (folder / "server.pem").write_bytes(pem(server) + key_pem(key))
     for number, (_, shown, trusted) in enumerate(CHAINS.values()):
         (folder / f"{number}.ca").write_bytes(pem(*(each.certificate for each in trusted)))
-        (folder / f"{number}.pem").write_bytes(pem(*(each.certificate for each in shown)) + key_pem(shown[0].key))
-    code = LISTEN.replace("COUNT", str(len(CHAINS))).replace("FOLDER", str(folder))  # a chroot starts in its root
+        (folder / f"{number}.pem").write_bytes(
+            pem(*(each.certificate for each in shown)) + key_pem(shown[0].key)
+        )
+    # A chroot starts in its root.
+    code = LISTEN.replace("COUNT", str(len(CHAINS))).replace("FOLDER", str(folder))
     command = [*find_broker().command("erl"), "-noshell", "-eval", code]
     with subprocess.Popen(command, cwd=folder, stdout=subprocess.PIPE, text=True) as erlang:
         try:
@@ -154,9 +168,13 @@ def _shake_hands(port: int, file: Path) -> None:
 
 
 @pytest.mark.parametrize("name", CHAINS)
-def test_the_certificate_check_agrees_with_erlang_tls_on_client_chains(name: str, taken: dict[str, bool]) -> None:
+def test_the_certificate_check_agrees_with_erlang_tls_on_client_chains(
+    name: str, taken: dict[str, bool]
+) -> None:
     is_good, shown, trusted = CHAINS[name]
-    found = check([each.certificate for each in shown], [each.certificate for each in trusted], None, NOW)
+    found = check(
+        [each.certificate for each in shown], [each.certificate for each in trusted], None, NOW
+    )
     assert (taken[name], found.faults == ()) == (is_good, is_good), found.faults
 
 
@@ -164,9 +182,12 @@ def test_the_certificate_check_agrees_with_erlang_tls_on_client_chains(name: str
     "key", [new_key(), rsa.generate_private_key(65537, 2048), ed25519.Ed25519PrivateKey.generate()]
 )
 @pytest.mark.parametrize(
-    ("signer", "word"), [(ROOT, ""), (FOR_OTHERS, "permitted subtree"), (OLD_MIDDLE, "CN=old is expired")]
+    ("signer", "word"),
+    [(ROOT, ""), (FOR_OTHERS, "permitted subtree"), (OLD_MIDDLE, "CN=old is expired")],
 )
-def test_the_certificate_check_applies_tls_client_rules_to_server_chains(signer: Signer, word: str, key: Any) -> None:
+def test_the_certificate_check_applies_tls_client_rules_to_server_chains(
+    signer: Signer, word: str, key: Any
+) -> None:
     hosts = x509.SubjectAlternativeName([x509.DNSName("localhost")])
     own = made("broker", signer, SERVER_AUTH, hosts, ca=False, key=key).certificate
     faults = check([own, signer.certificate], [ROOT.certificate], None, NOW).faults

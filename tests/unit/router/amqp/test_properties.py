@@ -1,4 +1,5 @@
-"""Properties: sliced and put together again as pamqp reads them; only a client's short texts travel on."""
+"""Properties: sliced and put together again as pamqp reads them; only a client's short texts travel
+on."""
 
 import struct
 from datetime import UTC, datetime
@@ -10,7 +11,15 @@ from hypothesis import strategies as st
 from pamqp.commands import Basic
 from pamqp.header import ContentHeader
 
-from router.amqp.headers import CACHED, CACHED_BYTES, MAX_HEADER_BYTES, MAX_TEXT_BYTES, Table, entry, sorted_once
+from router.amqp.headers import (
+    CACHED,
+    CACHED_BYTES,
+    MAX_HEADER_BYTES,
+    MAX_TEXT_BYTES,
+    Table,
+    entry,
+    sorted_once,
+)
 from router.amqp.properties import (
     Properties,
     _read_once,
@@ -58,7 +67,9 @@ def decoded(raw: bytes) -> dict[str, object]:
 
 def forwarded(raw: bytes, hub_headers: bytes = b"", expiration_ms: int | None = None) -> bytes:
     """Publish these properties again, as for a retry."""
-    first, last = encode_halves(parse(raw), parse(raw).all_client_headers() + hub_headers, expiration_ms)
+    first, last = encode_halves(
+        parse(raw), parse(raw).all_client_headers() + hub_headers, expiration_ms
+    )
     return first + pack_number(NUMBER) + last
 
 
@@ -74,7 +85,9 @@ def header(name: bytes, value: bytes) -> bytes:
 
 # ---- strategies ----------------------------------------------------------------------------------
 
-moments = st.datetimes(datetime(1971, 1, 1), datetime(2100, 1, 1)).map(lambda at: at.replace(microsecond=0, tzinfo=UTC))
+moments = st.datetimes(datetime(1971, 1, 1), datetime(2100, 1, 1)).map(
+    lambda at: at.replace(microsecond=0, tzinfo=UTC)
+)
 scalars = st.one_of(
     st.booleans(),
     st.integers(-(2**63), 2**63 - 1),
@@ -87,7 +100,9 @@ scalars = st.one_of(
 )
 values = st.recursive(
     scalars,
-    lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=8), inner, max_size=3),
+    lambda inner: (
+        st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=8), inner, max_size=3)
+    ),
     max_leaves=8,
 )
 STRIPPED = (
@@ -109,7 +124,17 @@ STRIPPED = (
     "x-last-death-reason",
     "x-delivery-count",
 )
-ALMOST = ("x-hub", "X-Hub-key", "x-deat", "cc", "Bcc", "CCC", "x-delivery-counts", "x-acquired", "x-last")
+ALMOST = (
+    "x-hub",
+    "X-Hub-key",
+    "x-deat",
+    "cc",
+    "Bcc",
+    "CCC",
+    "x-delivery-counts",
+    "x-acquired",
+    "x-last",
+)
 names = st.text(max_size=12) | st.sampled_from(STRIPPED) | st.sampled_from(ALMOST)
 headers = st.dictionaries(names, values, max_size=6)
 short = st.text(max_size=30)
@@ -141,17 +166,30 @@ def is_stripped(name: str) -> bool:
 
 
 @given(properties)
-def test_forwarding_keeps_only_the_content_type_the_ids_and_the_text_headers(sent: Basic.Properties) -> None:
+def test_forwarding_keeps_only_the_content_type_the_ids_and_the_text_headers(
+    sent: Basic.Properties,
+) -> None:
     raw = encoded(sent)
     came = decoded(raw)
     texts = {
         name: value
         for name, value in (came.get("headers") or {}).items()
-        if name.isascii() and not is_stripped(name) and isinstance(value, str) and value.isprintable()
+        if name.isascii()
+        and not is_stripped(name)
+        and isinstance(value, str)
+        and value.isprintable()
     }
-    kept = {name: came[name] for name in ("correlation_id", "message_id") if came.get(name, "\0").isprintable()}
+    kept = {
+        name: came[name]
+        for name in ("correlation_id", "message_id")
+        if came.get(name, "\0").isprintable()
+    }
     kept |= {"content_type": came["content_type"]} if "content_type" in came else {}
-    assert decoded(forwarded(raw)) == {**kept, "delivery_mode": 2, "headers": {**texts, "x-hub-publish": NUMBER}}
+    assert decoded(forwarded(raw)) == {
+        **kept,
+        "delivery_mode": 2,
+        "headers": {**texts, "x-hub-publish": NUMBER},
+    }
 
 
 @given(properties, st.none() | st.integers(1, 86_400_000))
@@ -163,7 +201,9 @@ def test_forwarding_replaces_the_clients_expiration_with_that_of_the_hub(
 
 
 @given(properties)
-def test_forwarding_twice_gives_the_same_properties_as_forwarding_once(sent: Basic.Properties) -> None:
+def test_forwarding_twice_gives_the_same_properties_as_forwarding_once(
+    sent: Basic.Properties,
+) -> None:
     once = forwarded(encoded(sent))
     assert decoded(forwarded(once)) == decoded(once)
     assert parse(forwarded(once)).persistent
@@ -174,13 +214,23 @@ def test_forwarding_strips_headers_reserved_for_the_hub_or_the_broker(name: str)
     for value in ("forged", True, 7, ["a", "b"], {"deep": ["x"]}, None):
         raw = encoded(Basic.Properties(headers={"before": "1", name: value, "behind": "2"}))
         found = parse(raw)
-        assert decoded(forwarded(raw))["headers"] == {"before": "1", "behind": "2", "x-hub-publish": NUMBER}
+        assert decoded(forwarded(raw))["headers"] == {
+            "before": "1",
+            "behind": "2",
+            "x-hub-publish": NUMBER,
+        }
         assert found.value(name) == value
 
 
 def test_the_first_of_two_headers_with_the_same_name_is_used() -> None:
-    """The broker writes its own count over the first and leaves another, which a client made up, behind it."""
-    assert parse(table(entry("x-delivery-count", 1), entry("x-delivery-count", 8))).number("x-delivery-count") == 1
+    """The broker writes its own count over the first and leaves another, which a client made up,
+    behind it."""
+    assert (
+        parse(table(entry("x-delivery-count", 1), entry("x-delivery-count", 8))).number(
+            "x-delivery-count"
+        )
+        == 1
+    )
 
 
 @pytest.mark.parametrize("name", ALMOST)
@@ -190,7 +240,11 @@ def test_a_header_that_only_resembles_a_reserved_one_is_forwarded(name: str) -> 
 
 
 def test_forwarding_replaces_forged_hub_headers_and_keeps_client_headers() -> None:
-    raw = encoded(Basic.Properties(headers={"a": "1", "x-hub-key": "forged", "x-hub-possible-duplicate": True}))
+    raw = encoded(
+        Basic.Properties(
+            headers={"a": "1", "x-hub-key": "forged", "x-hub-possible-duplicate": True}
+        )
+    )
     written = entry("x-hub-key", "fr.x.out.message") + entry("x-hub-first-seen", 1_700_000_000_123)
     assert decoded(forwarded(raw, written))["headers"] == {
         "a": "1",
@@ -200,13 +254,17 @@ def test_forwarding_replaces_forged_hub_headers_and_keeps_client_headers() -> No
     }
 
 
-@pytest.mark.parametrize("mode, expected", ((None, False), (0, False), (1, False), (2, True), (3, False)))
+@pytest.mark.parametrize(
+    "mode, expected", ((None, False), (0, False), (1, False), (2, True), (3, False))
+)
 def test_only_delivery_mode_2_is_read_as_persistent_and_forwarding_always_sets_it(
     mode: int | None, expected: bool
 ) -> None:
     for priority in (None, 9):
         flags = (0x1000 if mode is not None else 0) | (0x0800 if priority is not None else 0)
-        raw = struct.pack(">H", flags) + bytes(octet for octet in (mode, priority) if octet is not None)
+        raw = struct.pack(">H", flags) + bytes(
+            octet for octet in (mode, priority) if octet is not None
+        )
         assert parse(raw).persistent is expected
         assert decoded(forwarded(raw)) == {"delivery_mode": 2, "headers": {"x-hub-publish": NUMBER}}
 
@@ -214,10 +272,15 @@ def test_only_delivery_mode_2_is_read_as_persistent_and_forwarding_always_sets_i
 def test_a_message_without_properties_is_parsed_and_forwarded_as_persistent() -> None:
     found = parse(b"\x00\x00")
     assert (found.content_type, found.persistent, found.headers) == (None, False, ({}, {}))
-    assert decoded(forwarded(b"\x00\x00")) == {"delivery_mode": 2, "headers": {"x-hub-publish": NUMBER}}
+    assert decoded(forwarded(b"\x00\x00")) == {
+        "delivery_mode": 2,
+        "headers": {"x-hub-publish": NUMBER},
+    }
 
 
-def test_forwarding_keeps_content_type_correlation_id_and_message_id_out_of_all_properties() -> None:
+def test_forwarding_keeps_content_type_correlation_id_and_message_id_out_of_all_properties() -> (
+    None
+):
     """Written by hand: pamqp writes no empty text, no cluster id, no delivery mode 0."""
 
     def text(value: bytes) -> bytes:
@@ -226,21 +289,47 @@ def test_forwarding_keeps_content_type_correlation_id_and_message_id_out_of_all_
     kind, correlation, identifier = text(b"application/json"), text(b"corr"), text("é".encode())
     raw = b"".join(
         (
-            *(b"\xff\xfc", kind, text(b"gzip"), bytes(4), b"\x02\x09", correlation, text(b"amq.rabbitmq.reply-to")),
-            *(text(b"60000"), identifier, b"\xff" * 8, text(b"type"), text(b"guest"), text(b"app"), text(b"cluster")),
+            *(
+                b"\xff\xfc",
+                kind,
+                text(b"gzip"),
+                bytes(4),
+                b"\x02\x09",
+                correlation,
+                text(b"amq.rabbitmq.reply-to"),
+            ),
+            *(
+                text(b"60000"),
+                identifier,
+                b"\xff" * 8,
+                text(b"type"),
+                text(b"guest"),
+                text(b"app"),
+                text(b"cluster"),
+            ),
         )
     )
     number = header(b"x-hub-publish", b"l" + pack_number(NUMBER))
     before = kind + struct.pack(">I", len(number)) + number + b"\x02" + correlation
     assert forwarded(raw) == b"\xb4\x80" + before + identifier
     assert forwarded(raw, expiration_ms=7) == b"\xb5\x80" + before + text(b"7") + identifier
-    assert (parse(raw).priority, parse(raw).timestamp_seconds, parse(raw).expiration) == (9, 2**64 - 1, b"60000")
+    assert (parse(raw).priority, parse(raw).timestamp_seconds, parse(raw).expiration) == (
+        9,
+        2**64 - 1,
+        b"60000",
+    )
 
 
-@pytest.mark.parametrize("value", (b"\xe9", b"a\x00b", b"a\nb", b"\xed\xa0\x80", b"x" * (MAX_TEXT_BYTES + 1)))
+@pytest.mark.parametrize(
+    "value", (b"\xe9", b"a\x00b", b"a\nb", b"\xed\xa0\x80", b"x" * (MAX_TEXT_BYTES + 1))
+)
 def test_forwarding_drops_headers_and_ids_that_are_not_short_text(value: bytes) -> None:
     raws = [table(header(b"a", b"S" + struct.pack(">I", len(value)) + value))]
-    raws += [flags + bytes((len(value),)) + value for flags in (b"\x04\x00", b"\x00\x80") if len(value) < 256]
+    raws += [
+        flags + bytes((len(value),)) + value
+        for flags in (b"\x04\x00", b"\x00\x80")
+        if len(value) < 256
+    ]
     for raw in raws:
         assert decoded(forwarded(raw)) == {"delivery_mode": 2, "headers": {"x-hub-publish": NUMBER}}
 
@@ -257,11 +346,17 @@ def test_changing_the_content_type_does_not_modify_the_cached_properties() -> No
     raw = encoded(Basic.Properties(content_type="text/xml", message_id="m"))
     first, last = encode_halves(with_content_type(parse(raw), "application/xml"), b"", None)
     read = decoded(first + pack_number(1) + last)
-    assert (read["content_type"], read["message_id"], parse(raw).content_type) == ("application/xml", "m", "text/xml")
+    assert (read["content_type"], read["message_id"], parse(raw).content_type) == (
+        "application/xml",
+        "m",
+        "text/xml",
+    )
 
 
 def test_properties_of_the_hubs_own_messages_are_json_and_persistent() -> None:
-    first, last = encode_halves(own("application/json"), entry("x-hub-possible-duplicate", True), None)
+    first, last = encode_halves(
+        own("application/json"), entry("x-hub-possible-duplicate", True), None
+    )
     assert decoded(first + pack_number(3) + last) == {
         "content_type": "application/json",
         "delivery_mode": 2,
@@ -291,7 +386,10 @@ def test_a_non_utf8_routing_key_keeps_its_bytes_in_the_hub_header(key: bytes) ->
 
 @pytest.mark.parametrize("value", (True, False))
 def test_the_possible_duplicate_header_survives_encoding_and_parsing(value: bool) -> None:
-    assert parse(table(entry("x-hub-possible-duplicate", value))).value("x-hub-possible-duplicate") is value
+    assert (
+        parse(table(entry("x-hub-possible-duplicate", value))).value("x-hub-possible-duplicate")
+        is value
+    )
 
 
 @pytest.mark.parametrize("value", ("7", True, None, 1.0, [7], {"a": 7}, bytearray(b"7")))
@@ -328,11 +426,16 @@ def test_a_basic_return_without_a_publish_sequence_header_is_malformed(value: ob
 
 
 @pytest.mark.parametrize("kind", EVERY_TYPE)
-def test_the_parser_skips_header_values_of_every_amqp_type_and_detects_truncation(kind: str) -> None:
+def test_the_parser_skips_header_values_of_every_amqp_type_and_detects_truncation(
+    kind: str,
+) -> None:
     value = kind.encode() + EVERY_TYPE[kind]
     raw = table(header(b"a", value), header(b"x-hub-key", value), header(b"z", value))
-    assert parse(raw).all_client_headers() == (header(b"a", value) + header(b"z", value) if kind == "S" else b"")
-    for missing in range(1, len(value) + 1):  # a value cut short is never read past the end of its table
+    assert parse(raw).all_client_headers() == (
+        header(b"a", value) + header(b"z", value) if kind == "S" else b""
+    )
+    # A value cut short is never read past the end of its table.
+    for missing in range(1, len(value) + 1):
         with pytest.raises(MalformedProperties):
             parse(table(header(b"a", value[:-missing])))
 
@@ -362,23 +465,34 @@ def test_the_parser_does_not_descend_into_deeply_nested_headers(kind: bytes) -> 
         with pytest.raises(MalformedProperties):
             parse(table(header(name, hostile)))
     found = parse(table(header(b"x-hub-key", within)))
-    assert (found.value("x-hub-key"), found.number("x-hub-key"), found.text("x-hub-key")) == (None, 0, "")
+    assert (found.value("x-hub-key"), found.number("x-hub-key"), found.text("x-hub-key")) == (
+        None,
+        0,
+        "",
+    )
 
 
 def test_client_headers_are_limited_in_size_so_that_hub_headers_still_fit_in_the_frame() -> None:
-    """A content header is one frame: a client that fills it would make the hub write one that the broker cuts the
-    connection for, again and again."""
+    """A content header is one frame: a client that fills it would make the hub write one that the
+    broker cuts the connection for, again and again.
+    """
     room = MAX_HEADER_BYTES - len(header(b"big", b"S\x00\x00\x00\x00"))
     at_most = header(b"big", b"S" + struct.pack(">I", room) + b"h" * room)
     assert parse(table(at_most))
-    assert parse(table(at_most, entry("x-hub-history", "h" * 512), header(b"x-death", deep(b"A", 50))))
+    assert parse(
+        table(at_most, entry("x-hub-history", "h" * 512), header(b"x-death", deep(b"A", 50)))
+    )
     with pytest.raises(MalformedProperties):
         parse(table(at_most, header(b"", b"V")))
 
 
 def test_hub_headers_have_a_size_limit_separate_from_that_of_client_headers() -> None:
-    full = header(b"own", b"S" + struct.pack(">I", MAX_HEADER_BYTES - 9) + b"o" * (MAX_HEADER_BYTES - 9))
-    forged = header(b"x-hub-x", b"S" + struct.pack(">I", MAX_HEADER_BYTES - 13) + b"f" * (MAX_HEADER_BYTES - 13))
+    full = header(
+        b"own", b"S" + struct.pack(">I", MAX_HEADER_BYTES - 9) + b"o" * (MAX_HEADER_BYTES - 9)
+    )
+    forged = header(
+        b"x-hub-x", b"S" + struct.pack(">I", MAX_HEADER_BYTES - 13) + b"f" * (MAX_HEADER_BYTES - 13)
+    )
     assert forwarded(table(full, forged))
     with pytest.raises(MalformedProperties):
         parse(table(full, forged, header(b"CC", b"V")))
@@ -388,7 +502,8 @@ def test_hub_headers_have_a_size_limit_separate_from_that_of_client_headers() ->
 
 
 def survive(raw: bytes) -> Properties | None:
-    """Parse; only MalformedProperties may come out, and whatever was read can be forwarded and read again."""
+    """Parse; only MalformedProperties may come out, and whatever was read can be forwarded and read
+    again."""
     try:
         found = parse(raw)
     except MalformedProperties:
@@ -413,24 +528,39 @@ def test_random_bytes_do_not_crash_the_properties_parser(raw: bytes) -> None:
 
 
 @given(st.integers(0, 0xFFFF), st.binary(max_size=200))
-def test_random_flags_and_values_do_not_crash_the_properties_parser(flags: int, rest: bytes) -> None:
+def test_random_flags_and_values_do_not_crash_the_properties_parser(
+    flags: int, rest: bytes
+) -> None:
     survive(struct.pack(">H", flags) + rest)
 
 
-@given(st.lists(st.tuples(names, st.sampled_from(sorted(EVERY_TYPE)), st.binary(max_size=40)), max_size=6))
-def test_random_header_values_do_not_crash_the_properties_parser(entries: list[tuple[str, str, bytes]]) -> None:
+@given(
+    st.lists(
+        st.tuples(names, st.sampled_from(sorted(EVERY_TYPE)), st.binary(max_size=40)), max_size=6
+    )
+)
+def test_random_header_values_do_not_crash_the_properties_parser(
+    entries: list[tuple[str, str, bytes]],
+) -> None:
     survive(table(*(header(name.encode(), kind.encode() + value) for name, kind, value in entries)))
 
 
 @given(st.sampled_from(sorted(EVERY_TYPE)), st.binary(max_size=40))
-def test_reading_a_corrupt_hub_header_as_number_or_text_does_not_raise(kind: str, value: bytes) -> None:
+def test_reading_a_corrupt_hub_header_as_number_or_text_does_not_raise(
+    kind: str, value: bytes
+) -> None:
     found = Properties(headers=Table({}, {"x-hub-key": kind.encode() + value}))
     assert type(found.number("x-hub-key")) is int
     assert type(found.text("x-hub-key")) is str
 
 
-@given(properties, st.lists(st.tuples(st.integers(0, 10_000), st.integers(0, 7)), min_size=1, max_size=3))
-def test_flipped_bits_do_not_crash_the_properties_parser(sent: Basic.Properties, flips: list[tuple[int, int]]) -> None:
+@given(
+    properties,
+    st.lists(st.tuples(st.integers(0, 10_000), st.integers(0, 7)), min_size=1, max_size=3),
+)
+def test_flipped_bits_do_not_crash_the_properties_parser(
+    sent: Basic.Properties, flips: list[tuple[int, int]]
+) -> None:
     spoilt = bytearray(encoded(sent))
     for at, bit in flips:
         spoilt[at % len(spoilt)] ^= 1 << bit
@@ -438,7 +568,9 @@ def test_flipped_bits_do_not_crash_the_properties_parser(sent: Basic.Properties,
 
 
 @given(properties, st.integers(0, 10_000), st.binary(min_size=1, max_size=4))
-def test_properties_cut_short_or_too_long_are_malformed(sent: Basic.Properties, cut: int, more: bytes) -> None:
+def test_properties_cut_short_or_too_long_are_malformed(
+    sent: Basic.Properties, cut: int, more: bytes
+) -> None:
     raw = encoded(sent)
     assert survive(raw) is not None
     for wrong in (raw[: cut % len(raw)], raw + more):
@@ -454,8 +586,14 @@ def test_unknown_property_flags_are_rejected_as_malformed(flags: int) -> None:
 
 def test_two_messages_that_share_a_cached_header_table_keep_their_own_properties() -> None:
     """Sorted tables are shared between messages; nothing of one may show in the other."""
-    first = parse(encoded(Basic.Properties(content_type="a", headers={"x-hub-key": "k", "n": 1}, user_id="u")))
-    second = parse(encoded(Basic.Properties(content_type="b", headers={"x-hub-key": "k", "n": 1}, delivery_mode=2)))
+    first = parse(
+        encoded(Basic.Properties(content_type="a", headers={"x-hub-key": "k", "n": 1}, user_id="u"))
+    )
+    second = parse(
+        encoded(
+            Basic.Properties(content_type="b", headers={"x-hub-key": "k", "n": 1}, delivery_mode=2)
+        )
+    )
     assert (first.content_type, second.content_type) == ("a", "b")
     assert (first.persistent, second.persistent) == (False, True)
     assert first.headers is second.headers

@@ -1,4 +1,5 @@
-"""The frame reader: the same events and the same rest wherever the stream is cut, and only FrameError for garbage."""
+"""The frame reader: the same events and the same rest wherever the stream is cut, and only
+FrameError for garbage."""
 
 from struct import pack
 
@@ -180,9 +181,13 @@ ACK = frame.marshal(Basic.Ack(7, True), PUBLISHING)[7:-1]
 NACK = frame.marshal(Basic.Nack(7, True, True), PUBLISHING)[7:-1]
 
 
-@pytest.mark.parametrize("payload", (DELIVER, RETURN, ACK, NACK), ids=("deliver", "return", "ack", "nack"))
+@pytest.mark.parametrize(
+    "payload", (DELIVER, RETURN, ACK, NACK), ids=("deliver", "return", "ack", "nack")
+)
 @pytest.mark.parametrize("behind", (b"", HEARTBEAT_FRAME * 64), ids=("alone", "with more behind"))
-def test_the_frame_reader_rejects_a_method_frame_of_the_wrong_length(payload: bytes, behind: bytes) -> None:
+def test_the_frame_reader_rejects_a_method_frame_of_the_wrong_length(
+    payload: bytes, behind: bytes
+) -> None:
     for length in range(4, len(payload)):
         with pytest.raises(FrameError):
             fed(made_frame(1, CONSUMING, payload[:length]) + behind)
@@ -192,7 +197,8 @@ def test_the_frame_reader_rejects_a_method_frame_of_the_wrong_length(payload: by
 
 
 def test_the_frame_reader_rejects_a_deliver_frame_with_a_wrong_string_length() -> None:
-    for at in (4, 4 + 4 + 8 + 1, len(DELIVER) - 4):  # the length octets of consumer tag, exchange, routing key
+    # The length octets of consumer tag, exchange, routing key.
+    for at in (4, 4 + 4 + 8 + 1, len(DELIVER) - 4):
         longer = DELIVER[:at] + bytes((DELIVER[at] + 1,)) + DELIVER[at + 1 :]
         shorter = DELIVER[:at] + bytes((DELIVER[at] - 1,)) + DELIVER[at + 1 :]
         for payload in (longer, shorter):
@@ -215,7 +221,8 @@ def test_the_frame_reader_rejects_an_oversized_frame_from_its_header_alone() -> 
 
 
 def test_the_frame_size_limit_follows_the_negotiated_frame_max() -> None:
-    """A broker with a larger frame_max sends larger frames; the frame reader would end every connection to it."""
+    """A broker with a larger frame_max sends larger frames; the frame reader would end every
+    connection to it."""
     method = made_frame(1, CONSUMING, DELIVER)
     size = FRAME_MAX_BYTES + SLACK_BYTES + 1
     parser = Inbound(FRAME_MAX_BYTES, 2 * size)
@@ -227,8 +234,9 @@ def test_the_frame_size_limit_follows_the_negotiated_frame_max() -> None:
 
 
 def test_a_header_frame_that_the_broker_made_a_little_larger_than_frame_max_is_read() -> None:
-    """RabbitMQ adds x-delivery-count or x-death to a client's headers without looking at frame_max; refusing the frame
-    would let one client end the connection again and again."""
+    """RabbitMQ adds x-delivery-count or x-death to a client's headers without looking at frame_max;
+    refusing the frame would let one client end the connection again and again.
+    """
     values = wire.properties(headers={"big": "h" * (FRAME_MAX_BYTES - 30), "x-delivery-count": 1})
     data, event = wire.deliver(1, b"body", values=values)
     assert fed(data) == ([event], b"")
@@ -265,7 +273,9 @@ def test_a_content_header_shorter_than_its_fields_is_refused() -> None:
 def test_the_frame_reader_rejects_an_oversized_body_from_its_content_header_alone() -> None:
     method = made_frame(1, CONSUMING, DELIVER)
     at_most = frame.marshal(header.ContentHeader(0, BODY_MAX_BYTES, wire.properties()), CONSUMING)
-    too_large = frame.marshal(header.ContentHeader(0, BODY_MAX_BYTES + 1, wire.properties()), CONSUMING)
+    too_large = frame.marshal(
+        header.ContentHeader(0, BODY_MAX_BYTES + 1, wire.properties()), CONSUMING
+    )
     assert fed(method + at_most) == ([], b"")
     with pytest.raises(FrameError):
         fed(method + too_large)
@@ -282,7 +292,8 @@ def test_a_delivery_with_tag_zero_is_a_frame_error() -> None:
 
 
 def survive(pieces: list[bytes]) -> None:
-    """Feed until the parser refuses; it may refuse with FrameError only, and hold no more than its bounds."""
+    """Feed until the parser refuses; it may refuse with FrameError only, and hold no more than its
+    bounds."""
     parser, events = wire.inbound(), []
     given_bytes = 0
     passed_bytes = 0
@@ -295,7 +306,10 @@ def survive(pieces: list[bytes]) -> None:
         assert wire.held_bytes(parser) <= HELD_MAX_BYTES
         bodies = sum(len(event.body) for event in events if isinstance(event, Content))
         headers = given_bytes // SHORTEST_HEADER_BYTES
-        assert passed_bytes + wire.held_bytes(parser) + bodies <= given_bytes + headers * WRAPPING_BYTES
+        assert (
+            passed_bytes + wire.held_bytes(parser) + bodies
+            <= given_bytes + headers * WRAPPING_BYTES
+        )
 
 
 @given(st.lists(st.binary(max_size=600), max_size=8))
@@ -307,19 +321,29 @@ def test_the_frame_reader_raises_only_frame_errors_on_random_bytes(pieces: list[
 def almost_frames(draw: st.DrawFn) -> bytes:
     """Frames whose outside is right, so that the fields inside are reached."""
     methods = (DELIVER, RETURN, ACK, NACK)
-    start = draw(st.sampled_from((b"", *methods, *(method[:4] for method in methods), b"\x00\x3c\x00\x00")))
-    size = draw(st.sampled_from((b"", pack(">Q", 0), pack(">Q", 20), pack(">Q", BODY_MAX_BYTES + 1))))
+    start = draw(
+        st.sampled_from((b"", *methods, *(method[:4] for method in methods), b"\x00\x3c\x00\x00"))
+    )
+    size = draw(
+        st.sampled_from((b"", pack(">Q", 0), pack(">Q", 20), pack(">Q", BODY_MAX_BYTES + 1)))
+    )
     kind = draw(st.sampled_from((1, 1, 2, 3, 8, 0, 255)))
     return made_frame(kind, draw(st.integers(0, 3)), start + size + draw(st.binary(max_size=60)))
 
 
 @given(st.lists(almost_frames(), max_size=12))
-def test_the_frame_reader_raises_only_frame_errors_on_random_frame_payloads(frames: list[bytes]) -> None:
+def test_the_frame_reader_raises_only_frame_errors_on_random_frame_payloads(
+    frames: list[bytes],
+) -> None:
     survive(frames)
 
 
-@given(st.lists(st.tuples(st.integers(0, len(STREAM) - 1), st.integers(0, 7)), min_size=1, max_size=4))
-def test_the_frame_reader_raises_only_frame_errors_on_randomly_flipped_bits(flips: list[tuple[int, int]]) -> None:
+@given(
+    st.lists(st.tuples(st.integers(0, len(STREAM) - 1), st.integers(0, 7)), min_size=1, max_size=4)
+)
+def test_the_frame_reader_raises_only_frame_errors_on_randomly_flipped_bits(
+    flips: list[tuple[int, int]],
+) -> None:
     spoilt = bytearray(STREAM)
     for at, bit in flips:
         spoilt[at] ^= 1 << bit
@@ -334,7 +358,12 @@ def test_the_frame_reader_raises_only_frame_errors_on_a_single_flipped_bit() -> 
             survive([bytes(spoilt)])
 
 
-@given(st.lists(st.one_of(almost_frames(), st.sampled_from([data for data, _, _ in STEPS])), max_size=12), st.data())
+@given(
+    st.lists(
+        st.one_of(almost_frames(), st.sampled_from([data for data, _, _ in STEPS])), max_size=12
+    ),
+    st.data(),
+)
 def test_corrupt_frames_give_the_same_result_wherever_the_stream_is_split(
     frames: list[bytes], data: st.DataObject
 ) -> None:
@@ -372,7 +401,9 @@ def test_bodies_sent_in_one_byte_frames_buffer_no_more_than_their_size() -> None
     assert events == []
     assert wire.held_bytes(parser) == len(channels) * (BODY_MAX_BYTES - 1)
     parser.feed(b"".join(made_frame(3, channel, b"x") for channel in channels), events)
-    assert [len(event.body) for event in events if isinstance(event, Content)] == [BODY_MAX_BYTES] * len(channels)
+    assert [len(event.body) for event in events if isinstance(event, Content)] == [
+        BODY_MAX_BYTES
+    ] * len(channels)
     assert wire.held_bytes(parser) == 0
 
 
@@ -383,7 +414,7 @@ def test_the_frame_reader_distinguishes_a_basic_return_from_a_delivery() -> None
     assert (seen.tag, seen.reply_code, seen.channel) == (0, 312, PUBLISHING)
 
 
-# ---- what aiormq reads ----------------------------------------------------------------------------
+# ---- what aiormq reads ---------------------------------------------------------------------------
 
 ODD = {
     "microseconds": b"\x00\x40" + (1_766_048_400_000_000).to_bytes(8, "big"),
@@ -398,7 +429,9 @@ ODD = {
 
 @pytest.mark.parametrize("raw", ODD.values(), ids=ODD)
 @pytest.mark.parametrize(
-    "method", [Basic.Deliver("c", 1, False, "", "k"), Basic.GetOk(1, False, "", "k", 0)], ids=["deliver", "get"]
+    "method",
+    [Basic.Deliver("c", 1, False, "", "k"), Basic.GetOk(1, False, "", "k", 0)],
+    ids=["deliver", "get"],
 )
 def test_properties_are_passed_to_aiormq_as_raw_bytes_that_it_does_not_decode(
     raw: bytes, method: Basic.Deliver | Basic.GetOk
@@ -419,4 +452,6 @@ def test_a_basic_return_on_an_aiormq_channel_is_passed_on_unchanged() -> None:
     back, _ = wire.returned(b"own", channel=COLD, values=wire.properties(message_id="its own"))
     delivered, _ = wire.deliver(1, b"x", channel=COLD)
     assert fed(back) == ([], back)
-    assert fed(back, delivered, back)[1].startswith(back) and delivered not in fed(back, delivered)[1]
+    assert (
+        fed(back, delivered, back)[1].startswith(back) and delivered not in fed(back, delivered)[1]
+    )

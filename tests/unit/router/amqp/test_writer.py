@@ -1,4 +1,5 @@
-"""The frames that the hub writes itself are what pamqp reads: publishes with their content, acknowledgements."""
+"""The frames that the hub writes itself are what pamqp reads: publishes with their content,
+acknowledgements."""
 
 import pytest
 from hypothesis import given
@@ -28,7 +29,9 @@ def unmarshalled(data: bytes) -> list[tuple[int, frame.FrameTypes, int]]:
     return found
 
 
-def written(channel: int, properties: bytes, body: bytes, frame_max_bytes: int = FRAME_MAX_BYTES) -> bytes:
+def written(
+    channel: int, properties: bytes, body: bytes, frame_max_bytes: int = FRAME_MAX_BYTES
+) -> bytes:
     out: list[bytes] = []
     writer.content(channel, properties, body, frame_max_bytes, out)
     return b"".join(out)
@@ -37,16 +40,31 @@ def written(channel: int, properties: bytes, body: bytes, frame_max_bytes: int =
 @pytest.mark.parametrize("channel", (1, 2047, 65535))
 @pytest.mark.parametrize(
     "exchange, key",
-    (("hub.inbox", "fr.health.hub.samu050.in.message"), ("", ""), ("hub.parked", "é" * 127), ("x" * 255, "k" * 255)),
+    (
+        ("hub.inbox", "fr.health.hub.samu050.in.message"),
+        ("", ""),
+        ("hub.parked", "é" * 127),
+        ("x" * 255, "k" * 255),
+    ),
 )
 def test_a_publish_frame_has_its_exchange_and_routing_key_and_is_mandatory_by_default(
     channel: int, exchange: str, key: str
 ) -> None:
     ((read_channel, method, _),) = unmarshalled(writer.publish_method(channel, exchange, key))
     assert read_channel == channel and isinstance(method, Basic.Publish)
-    assert (method.exchange, method.routing_key, method.mandatory, method.immediate) == (exchange, key, True, False)
+    assert (method.exchange, method.routing_key, method.mandatory, method.immediate) == (
+        exchange,
+        key,
+        True,
+        False,
+    )
     ((_, method, _),) = unmarshalled(writer.publish_method(channel, exchange, key, False))
-    assert (method.exchange, method.routing_key, method.mandatory, method.immediate) == (exchange, key, False, False)
+    assert (method.exchange, method.routing_key, method.mandatory, method.immediate) == (
+        exchange,
+        key,
+        False,
+        False,
+    )
 
 
 def test_a_routing_key_that_is_not_utf8_is_written_as_the_bytes_it_was() -> None:
@@ -60,7 +78,9 @@ def test_writing_an_overlong_routing_key_raises_a_hub_error(key: str) -> None:
         writer.publish_method(1, "hub.inbox", key)
 
 
-@pytest.mark.parametrize("size", (0, 1, ROOM_BYTES - 1, ROOM_BYTES, ROOM_BYTES + 1, 3 * ROOM_BYTES, 3 * ROOM_BYTES + 1))
+@pytest.mark.parametrize(
+    "size", (0, 1, ROOM_BYTES - 1, ROOM_BYTES, ROOM_BYTES + 1, 3 * ROOM_BYTES, 3 * ROOM_BYTES + 1)
+)
 def test_a_body_is_split_at_frame_max_and_an_empty_one_has_no_frame(size: int) -> None:
     body = bytes(at % 251 for at in range(size))
     raw = wire.raw(wire.properties(content_type="application/json", delivery_mode=2))
@@ -75,8 +95,12 @@ def test_a_body_is_split_at_frame_max_and_an_empty_one_has_no_frame(size: int) -
 
 
 @given(st.binary(max_size=2_000), st.integers(9, 3_000))
-def test_a_written_body_is_reassembled_whole_for_any_frame_max(body: bytes, frame_max_bytes: int) -> None:
-    (_, head, _), *pieces = unmarshalled(written(1, wire.raw(wire.properties()), body, frame_max_bytes))
+def test_a_written_body_is_reassembled_whole_for_any_frame_max(
+    body: bytes, frame_max_bytes: int
+) -> None:
+    (_, head, _), *pieces = unmarshalled(
+        written(1, wire.raw(wire.properties()), body, frame_max_bytes)
+    )
     assert isinstance(head, ContentHeader) and head.body_size == len(body)
     assert all(length <= frame_max_bytes for _, _, length in pieces)
     assert b"".join(piece.value for _, piece, _ in pieces) == body  # type: ignore[union-attr]
@@ -91,8 +115,12 @@ def test_an_ack_frame_carries_its_delivery_tag_and_multiple_flag(tag: int, multi
 
 
 @pytest.mark.parametrize("number", (1, 255, 2**40))
-def test_the_publish_sequence_number_is_written_as_a_header_and_read_from_a_return(number: int) -> None:
-    values = wire.properties(content_type="application/json", message_id="m", headers={"own": "x"}, delivery_mode=2)
+def test_the_publish_sequence_number_is_written_as_a_header_and_read_from_a_return(
+    number: int,
+) -> None:
+    values = wire.properties(
+        content_type="application/json", message_id="m", headers={"own": "x"}, delivery_mode=2
+    )
     first, last = encode_halves(parse(wire.raw(values)), entry("x-hub-key", "k"), None)
     (_, head, _), *_ = unmarshalled(written(1, first + pack_number(number) + last, b""))
     assert isinstance(head, ContentHeader)
@@ -108,7 +136,11 @@ def test_the_frame_reader_reads_back_the_content_frames_of_the_frame_writer() ->
     """A publish is laid out as a delivery is, but for its method."""
     raw = wire.raw(wire.properties(headers={"a": 1}))
     _, event = wire.deliver(1, b"z" * 700, values=wire.properties(headers={"a": 1}))
-    method = frame.marshal(Basic.Deliver("t", 1, False, event.exchange, event.routing_key), wire.CONSUMING)
+    method = frame.marshal(
+        Basic.Deliver("t", 1, False, event.exchange, event.routing_key), wire.CONSUMING
+    )
     events: list[object] = []
-    wire.inbound().feed(method + written(wire.CONSUMING, raw, b"z" * 700, wire.FRAME_MAX_BYTES), events)  # type: ignore[arg-type]
+    wire.inbound().feed(
+        method + written(wire.CONSUMING, raw, b"z" * 700, wire.FRAME_MAX_BYTES), events
+    )  # type: ignore[arg-type]
     assert events == [event]

@@ -1,4 +1,5 @@
-"""The broker's side of the wire, written by pamqp: frames as bytes, and what the frame reader must make of them."""
+"""The broker's side of the wire, written by pamqp: frames as bytes, and what the frame reader must
+make of them."""
 
 import struct
 
@@ -23,7 +24,9 @@ def raw(values: Basic.Properties) -> bytes:
     return header.ContentHeader(0, 0, values).marshal()[12:]
 
 
-def content(values: Basic.Properties, payload: bytes, channel: int, frame_max_bytes: int = FRAME_MAX_BYTES) -> bytes:
+def content(
+    values: Basic.Properties, payload: bytes, channel: int, frame_max_bytes: int = FRAME_MAX_BYTES
+) -> bytes:
     """The content header and the body frames of one message."""
     frames = [frame.marshal(header.ContentHeader(0, len(payload), values), channel)]
     room = frame_max_bytes - 8
@@ -55,15 +58,21 @@ def returned(
     values = values or properties(headers={"x-hub-publish": 7})
     method = Basic.Return(312, "NO_ROUTE", "hub.inbox", "fr.x.in.message")
     data = frame.marshal(method, channel) + content(values, payload, channel)
-    return data, Content(channel, 0, False, 312, "hub.inbox", "fr.x.in.message", raw(values), payload)
+    return data, Content(
+        channel, 0, False, 312, "hub.inbox", "fr.x.in.message", raw(values), payload
+    )
 
 
 def ack(number: int, multiple: bool = False, channel: int = PUBLISHING) -> tuple[bytes, Confirm]:
-    return frame.marshal(Basic.Ack(number, multiple), channel), Confirm(channel, number, multiple, True)
+    return frame.marshal(Basic.Ack(number, multiple), channel), Confirm(
+        channel, number, multiple, True
+    )
 
 
 def nack(number: int, multiple: bool = False, channel: int = PUBLISHING) -> tuple[bytes, Confirm]:
-    return frame.marshal(Basic.Nack(number, multiple, True), channel), Confirm(channel, number, multiple, False)
+    return frame.marshal(Basic.Nack(number, multiple, True), channel), Confirm(
+        channel, number, multiple, False
+    )
 
 
 def inbound(*taken: int) -> Inbound:
@@ -75,7 +84,8 @@ def inbound(*taken: int) -> Inbound:
 
 
 def unwrapped(data: bytes) -> bytes:
-    """Frames that were passed on, as they had come: with the properties that aiormq does not decode."""
+    """Frames that were passed on, as they had come: with the properties that aiormq does not
+    decode."""
     came, at = b"", 0
     while at < len(data):
         size, channel, read = frame.unmarshal(data[at:])
@@ -116,7 +126,8 @@ def _split(made: tuple[bytes, Content], at_frame: int, between: list[Step]) -> l
 
 
 def conversation() -> list[Step]:
-    """What a broker may say on one connection: every kind of frame that the frame reader must know or pass on."""
+    """What a broker may say on one connection: every kind of frame that the frame reader must know
+    or pass on."""
     cold, _ = returned(b"for aiormq", channel=COLD)
     headers = {"a": "b", "n": [1, {"deep": True}], "CC": ["x"]}
     return [
@@ -128,7 +139,11 @@ def conversation() -> list[Step]:
         _event(deliver(1, b"")),
         _event(deliver(2, b"x")),
         (frame.marshal(Connection.Blocked("low on memory"), 0), Blocked(True), True),
-        _event(deliver(3, b"\xce" * 200, redelivered=True, values=properties(headers=headers, priority=3))),
+        _event(
+            deliver(
+                3, b"\xce" * 200, redelivered=True, values=properties(headers=headers, priority=3)
+            )
+        ),
         (frame.marshal(Connection.Unblocked(), 0), Blocked(False), True),
         *_split(
             deliver(4, bytes(range(256)) * 3, values=properties()),

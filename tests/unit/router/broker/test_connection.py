@@ -1,4 +1,5 @@
-"""What aiormq raises when the broker or the network fails is the broker's blame, and never a crash of the session."""
+"""What aiormq raises when the broker or the network fails is the broker's blame, and never a crash
+of the session."""
 
 import asyncio
 from types import SimpleNamespace
@@ -50,7 +51,8 @@ def test_a_task_cancellation_is_not_turned_into_a_broker_error() -> None:
 
 
 def test_closing_a_channel_does_not_affect_a_new_channel_with_the_same_number() -> None:
-    """Otherwise nobody would read what the broker delivers there, and its queue would stand still."""
+    """Otherwise nobody would read what the broker delivers there, and its queue would stand
+    still."""
 
     async def play() -> None:
         link = Link(URL("amqp://nowhere"), 1000, lambda _: None, ignore, lambda _: None)

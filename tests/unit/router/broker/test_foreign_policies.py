@@ -1,4 +1,5 @@
-"""Policies of others that lose or refuse messages, by every key and for every queue; and those that do no harm."""
+"""Policies of others that lose or refuse messages, by every key and for every queue; and those that
+do no harm."""
 
 import pytest
 
@@ -11,15 +12,24 @@ from tests.unit.admin.topology.support import VHOST, A, config_in, version
 DESIRED = desired_vhost(config_in(), VHOST, version(A))
 QUORUM = [queue.name for queue in DESIRED.queues if not queue.stream_max_bytes]
 HARMFUL = {
-    "expires": 15_000, "message-ttl": 900, "max-length": 10, "max-length-bytes": 1_000, "delivery-limit": 5,
-    "overflow": "drop-head", "dead-letter-exchange": "elsewhere", "dead-letter-routing-key": "x",
+    "expires": 15_000,
+    "message-ttl": 900,
+    "max-length": 10,
+    "max-length-bytes": 1_000,
+    "delivery-limit": 5,
+    "overflow": "drop-head",
+    "dead-letter-exchange": "elsewhere",
+    "dead-letter-routing-key": "x",
     "dead-letter-strategy": "at-most-once",
-}  # fmt: skip
+}
 
 
 def told(*, others: tuple[Policy, ...] = (), operators: tuple[Policy, ...] = ()) -> list[str]:
     return [
-        str(fault) for fault in find_overruling_policies(VHOST, DESIRED.policies, others, operators, DESIRED.queues)
+        str(fault)
+        for fault in find_overruling_policies(
+            VHOST, DESIRED.policies, others, operators, DESIRED.queues
+        )
     ]
 
 
@@ -30,19 +40,32 @@ def test_each_harmful_key_of_an_operator_policy_is_reported_for_each_queue(key: 
             continue  # the hub itself drops its head
         policy = Policy("housekeeping", f"^{queue}$", "queues", 0, {key: HARMFUL[key]})
         (fault,) = told(operators=(policy,))
-        assert fault.startswith(f"[v] operator policy housekeeping: sets {key}={HARMFUL[key]} for {queue}:")
+        assert fault.startswith(
+            f"[v] operator policy housekeeping: sets {key}={HARMFUL[key]} for {queue}:"
+        )
 
 
 def test_a_harmful_policy_that_matches_all_queues_is_reported_once() -> None:
-    (fault,) = told(operators=(Policy("housekeeping", ".*", "queues", 0, {"expires": 15_000, "max-length": 10}),))
+    (fault,) = told(
+        operators=(
+            Policy("housekeeping", ".*", "queues", 0, {"expires": 15_000, "max-length": 10}),
+        )
+    )
     more = len(QUORUM) - 1
     assert f"expires=15000 for dispatch.unknown and {more} more, max-length=10 for" in fault
 
 
 @pytest.mark.parametrize(
-    "definition", [{"max-length-bytes": 1_000}, {"max-age": "1s"}, {"max-age": "1s", "consumer-timeout": 300_000}]
+    "definition",
+    [
+        {"max-length-bytes": 1_000},
+        {"max-age": "1s"},
+        {"max-age": "1s", "consumer-timeout": 300_000},
+    ],
 )
-def test_a_harmful_policy_on_the_directory_stream_is_reported(definition: dict[str, str | int]) -> None:
+def test_a_harmful_policy_on_the_directory_stream_is_reported(
+    definition: dict[str, str | int],
+) -> None:
     """The hub has no policy for it: one of any priority rules it."""
     own, _ = desired_vhosts(config_in(), version(A))
     policy = Policy("weak", r"^hub\.dir", "all", 0, definition)
@@ -58,9 +81,15 @@ def test_a_policy_that_sets_an_alternate_exchange_is_reported_as_harmful() -> No
 
 @pytest.mark.parametrize(
     "definition",
-    [{"max-length-bytes": 1 << 50}, {"message-ttl": 1 << 40, "max-length-bytes": 1 << 50}, {"max-in-memory-length": 1}],
+    [
+        {"max-length-bytes": 1 << 50},
+        {"message-ttl": 1 << 40, "max-length-bytes": 1 << 50},
+        {"max-in-memory-length": 1},
+    ],
 )
-def test_an_operator_policy_with_higher_limits_than_the_hub_is_not_reported(definition: dict[str, str | int]) -> None:
+def test_an_operator_policy_with_higher_limits_than_the_hub_is_not_reported(
+    definition: dict[str, str | int],
+) -> None:
     pattern = "^hub\\.(parked|retry)" if "message-ttl" in definition else ".*"
     assert told(operators=(Policy("roomy", pattern, "queues", 0, definition),)) == []
 

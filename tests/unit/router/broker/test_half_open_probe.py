@@ -1,4 +1,5 @@
-"""The half-open probe of an inbox: what became of one publish on a connection of its own. The connection is a fake."""
+"""The half-open probe of an inbox: what became of one publish on a connection of its own. The
+connection is a fake."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -26,7 +27,9 @@ class FakeLink:
     made: list["FakeLink"] = []
     refuses = False
 
-    def __init__(self, url: URL, most: int, on_events: Any, on_writable: Any, on_lost: Any, tls: Any) -> None:
+    def __init__(
+        self, url: URL, most: int, on_events: Any, on_writable: Any, on_lost: Any, tls: Any
+    ) -> None:
         self.tell: Callable[[list[Event]], None] = on_events
         self.lost: Callable[[str], None] = on_lost
         self.max_frame_bytes = 4096
@@ -73,7 +76,11 @@ async def until_written(count: int = 1) -> FakeLink:
     raise AssertionError("nothing was published")
 
 
-def tried(work: Callable[[ProbeLink], Awaitable[None]], monkeypatch: pytest.MonkeyPatch, timeout: float = 5.0) -> None:
+def tried(
+    work: Callable[[ProbeLink], Awaitable[None]],
+    monkeypatch: pytest.MonkeyPatch,
+    timeout: float = 5.0,
+) -> None:
     monkeypatch.setattr(module, "Link", FakeLink)
     monkeypatch.setattr(FakeLink, "made", [])
     monkeypatch.setattr(FakeLink, "refuses", False)
@@ -82,7 +89,11 @@ def tried(work: Callable[[ProbeLink], Awaitable[None]], monkeypatch: pytest.Monk
 
 @pytest.mark.parametrize(
     "stored, is_returned, outcome",
-    ((True, False, Outcome.CONFIRMED), (False, False, Outcome.NACKED), (True, True, Outcome.RETURNED)),
+    (
+        (True, False, Outcome.CONFIRMED),
+        (False, False, Outcome.NACKED),
+        (True, True, Outcome.RETURNED),
+    ),
 )
 def test_an_inbox_probe_returns_the_outcome_that_the_broker_answers(
     stored: bool, is_returned: bool, outcome: Outcome, monkeypatch: pytest.MonkeyPatch
@@ -98,13 +109,16 @@ def test_an_inbox_probe_returns_the_outcome_that_the_broker_answers(
     tried(work, monkeypatch)
 
 
-def test_successive_inbox_probes_reuse_one_connection_and_its_sequence_numbers(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_successive_inbox_probes_reuse_one_connection_and_its_sequence_numbers(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     async def work(probe: ProbeLink) -> None:
         for number in (1, 2, 3):
             task = asyncio.ensure_future(probe.attempt(output()))
             link = await until_written(number)
             assert link.written[-1].number == number and len(FakeLink.made) == 1
-            link.tell([confirm(number - 1), returned(link.written[0])])  # of an earlier probe: no answer to this one
+            # Of an earlier probe: no answer to this one.
+            link.tell([confirm(number - 1), returned(link.written[0])])
             await asyncio.sleep(0)
             assert not task.done() or number == 1
             if number > 1:
@@ -133,7 +147,9 @@ def test_an_inbox_probe_that_times_out_closes_its_connection_and_the_next_one_re
     tried(work, monkeypatch, timeout=0.02)
 
 
-def test_an_inbox_probe_fails_when_its_connection_is_refused_or_lost(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_inbox_probe_fails_when_its_connection_is_refused_or_lost(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     async def work(probe: ProbeLink) -> None:
         FakeLink.refuses = True
         assert await probe.attempt(output()) is Outcome.FAILED
@@ -146,7 +162,9 @@ def test_an_inbox_probe_fails_when_its_connection_is_refused_or_lost(monkeypatch
     tried(work, monkeypatch)
 
 
-def test_an_inbox_probe_fails_on_an_unreadable_basic_return(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_inbox_probe_fails_on_an_unreadable_basic_return(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     async def work(probe: ProbeLink) -> None:
         task = asyncio.ensure_future(probe.attempt(output()))
         link = await until_written()
@@ -168,7 +186,9 @@ def test_cancelling_an_inbox_probe_aborts_its_connection(monkeypatch: pytest.Mon
     tried(work, monkeypatch)
 
 
-def test_a_late_close_of_an_old_connection_does_not_fail_the_next_inbox_probe(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_late_close_of_an_old_connection_does_not_fail_the_next_inbox_probe(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     async def work(probe: ProbeLink) -> None:
         assert await probe.attempt(output()) is Outcome.SILENT
         probe._timeout_seconds = 5.0
@@ -183,7 +203,9 @@ def test_a_late_close_of_an_old_connection_does_not_fail_the_next_inbox_probe(mo
     tried(work, monkeypatch, timeout=0.02)
 
 
-def test_an_inbox_probe_fails_when_its_connection_closes_right_after_opening(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_inbox_probe_fails_when_its_connection_closes_right_after_opening(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """It ends after the broker's last answer, before the probe's task goes on."""
 
     async def ends(link: FakeLink, confirms: bool) -> Channel:

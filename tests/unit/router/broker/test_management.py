@@ -42,7 +42,9 @@ class Handler(BaseHTTPRequestHandler):
     def _any(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length") or 0))
         authorization = self.headers.get("Authorization", "")
-        self.server.asked.append((self.command, self.path, json.loads(body) if body else None, authorization))
+        self.server.asked.append(
+            (self.command, self.path, json.loads(body) if body else None, authorization)
+        )
         status, content = self.server.answer
         self.send_response(status)
         if self.server.location:
@@ -67,7 +69,9 @@ def server() -> Iterator[Server]:
         thread.join()
 
 
-def test_the_management_client_trusts_a_private_ca_only_through_its_ca_file(server: Server, tmp_path: Path) -> None:
+def test_the_management_client_trusts_a_private_ca_only_through_its_ca_file(
+    server: Server, tmp_path: Path
+) -> None:
     authority = Authority(tmp_path / "pki")
     authority.init()
     shown = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
@@ -98,7 +102,9 @@ def failure(api: Management, server: Server, status: int, content: bytes = b"") 
     return caught.value
 
 
-def test_the_management_client_sends_escaped_paths_json_bodies_and_credentials(api: Management, server: Server) -> None:
+def test_the_management_client_sends_escaped_paths_json_bodies_and_credentials(
+    api: Management, server: Server
+) -> None:
     server.answer = 200, b'[{"name": "q"}]'
     assert api.get("queues", "15/x y%é", "a.b") == [{"name": "q"}]
     server.answer = 204, b""
@@ -118,7 +124,10 @@ def test_a_refused_management_request_raises_with_the_reason_given_by_the_broker
     api: Management, server: Server
 ) -> None:
     error = failure(api, server, 400, b'{"error":"bad_request","reason":"inequivalent arg\\n x"}')
-    assert isinstance(error, Refused) and (error.status, error.reason) == (400, "inequivalent arg x")
+    assert isinstance(error, Refused) and (error.status, error.reason) == (
+        400,
+        "inequivalent arg x",
+    )
     assert "PUT queues/v/q" in str(error)
 
 
@@ -134,7 +143,9 @@ def test_a_failed_management_login_raises_an_error_that_names_the_user(
     api: Management, server: Server, status: int
 ) -> None:
     error = failure(api, server, status, b'{"error":"not_authorized","reason":"Login failed"}')
-    assert isinstance(error, Unauthorized) and "'admin'" in str(error) and "Login failed" in str(error)
+    assert (
+        isinstance(error, Unauthorized) and "'admin'" in str(error) and "Login failed" in str(error)
+    )
 
 
 def test_a_management_api_404_raises_not_found(api: Management, server: Server) -> None:
@@ -150,7 +161,9 @@ def test_the_management_client_does_not_follow_redirects(api: Management, server
     assert isinstance(failure(api, server, 302), Refused) and len(server.asked) == 1
 
 
-def test_a_management_response_that_is_not_json_raises_unreachable(api: Management, server: Server) -> None:
+def test_a_management_response_that_is_not_json_raises_unreachable(
+    api: Management, server: Server
+) -> None:
     server.answer = 200, b"<html>"
     with pytest.raises(Unreachable, match="does not answer as a management API"):
         api.get("overview")
@@ -160,13 +173,17 @@ def test_a_closed_management_port_raises_unreachable() -> None:
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         port = unused.getsockname()[1]
-    with pytest.raises(Unreachable, match=f"127.0.0.1:{port} cannot be reached: Connection refused"):
+    with pytest.raises(
+        Unreachable, match=f"127.0.0.1:{port} cannot be reached: Connection refused"
+    ):
         Management(f"http://127.0.0.1:{port}", "u", SECRET).get("overview")
 
 
 def test_a_management_request_to_a_silent_server_times_out() -> None:
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        api = Management(f"http://127.0.0.1:{silent.getsockname()[1]}", "u", SECRET, timeout_seconds=0.1)
+        api = Management(
+            f"http://127.0.0.1:{silent.getsockname()[1]}", "u", SECRET, timeout_seconds=0.1
+        )
         with pytest.raises(Unreachable, match="no answer in time"):
             api.get("overview")
 

@@ -10,10 +10,14 @@ from router.broker.monitor import PAGE_SIZE, Monitor
 
 
 class Api(Management):
-    """Has `count` inboxes, and deletes the first one after each of the first `deletions` requests."""
+    """Has `count` inboxes, and deletes the first one after each of the first `deletions`
+    requests."""
 
     def __init__(self, count: int, deletions: int = 0) -> None:
-        self.names, self._deletions = [f"c{number:04d}.message" for number in range(count)], deletions
+        self.names, self._deletions = (
+            [f"c{number:04d}.message" for number in range(count)],
+            deletions,
+        )
 
     def get(self, *path: str, **query: str) -> Any:
         first, count = (int(query["page"]) - 1) * PAGE_SIZE, len(self.names)
@@ -24,8 +28,12 @@ class Api(Management):
         return {"items": items, "filtered_count": count, "page_count": -(-count // PAGE_SIZE)}
 
 
-@pytest.mark.parametrize("count, deletions", [(0, 0), (PAGE_SIZE, 0), (2 * PAGE_SIZE + 1, 0), (PAGE_SIZE + 9, 1)])
-def test_the_inbox_listing_is_complete_when_a_queue_is_deleted_during_pagination(count: int, deletions: int) -> None:
+@pytest.mark.parametrize(
+    "count, deletions", [(0, 0), (PAGE_SIZE, 0), (2 * PAGE_SIZE + 1, 0), (PAGE_SIZE + 9, 1)]
+)
+def test_the_inbox_listing_is_complete_when_a_queue_is_deleted_during_pagination(
+    count: int, deletions: int
+) -> None:
     api = Api(count, deletions)
     inboxes = Monitor(api).inboxes("v")
     assert [inbox.name for inbox in inboxes] == api.names
@@ -38,7 +46,8 @@ def test_the_inbox_listing_fails_when_the_queues_change_on_every_attempt() -> No
 
 
 @pytest.mark.parametrize(
-    "ahead, request_seconds, said", [(4, 0, 0), (-4, 0, 0), (6, 0, 6), (-3600, 0, -3600), (12, 9, 0), (60, 9, 60)]
+    "ahead, request_seconds, said",
+    [(4, 0, 0), (-4, 0, 0), (6, 0, 6), (-3600, 0, -3600), (12, 9, 0), (60, 9, 60)],
 )
 def test_clock_skew_with_the_broker_is_reported_only_beyond_tolerance_and_request_time(
     monkeypatch: pytest.MonkeyPatch, ahead: int, request_seconds: int, said: int

@@ -48,7 +48,8 @@ def test_the_consumer_listing_gives_the_subscribed_and_active_workers_of_each_qu
 def test_a_consumer_of_another_user_with_a_worker_tag_is_not_counted_as_a_worker() -> None:
     answer = [
         consumer("x.in.info", "hubex.ghost-0.x", True, {"user": "fr.health.x"}),
-        consumer("x.in.info", "hubex.ghost-1.x", True),  # it has just come: the broker does not know its user yet
+        # It has just come: the broker does not know its user yet.
+        consumer("x.in.info", "hubex.ghost-1.x", True),
         consumer("dispatch.00", "hubex.ghost-3.dispatch.00", True, {"user": "hubex-admin"}),
         consumer("dispatch.00", "hubex.a-0.dispatch.00", False, {"user": ROUTER}),
     ]
@@ -86,19 +87,32 @@ class Api(Management):
 
 def test_a_listed_consumer_without_a_channel_is_ignored_after_a_while() -> None:
     now = 100.0
-    gone = [consumer(queue, f"hubex.old-0.{queue}", True) for queue in ("dispatch.00", "dispatch.01")]
+    gone = [
+        consumer(queue, f"hubex.old-0.{queue}", True) for queue in ("dispatch.00", "dispatch.01")
+    ]
     lives = consumer("dispatch.00", "hubex.new-0.dispatch.00", True, {"user": ROUTER})
-    consumers = Consumers(Monitor(Api([*gone, lives], [*gone, lives])), "v", ROUTER, print, lambda: now)
-    assert (asyncio.run(consumers.read()) or {})["dispatch.01"].workers == {"old-0"}  # it may have just come
+    consumers = Consumers(
+        Monitor(Api([*gone, lives], [*gone, lives])), "v", ROUTER, print, lambda: now
+    )
+    # It may have just come.
+    assert (asyncio.run(consumers.read()) or {})["dispatch.01"].workers == {"old-0"}
     now += AWAY_SECONDS
-    assert asyncio.run(consumers.read()) == {"dispatch.00": QueueConsumers(frozenset(("new-0",)), "new-0")}
+    assert asyncio.run(consumers.read()) == {
+        "dispatch.00": QueueConsumers(frozenset(("new-0",)), "new-0")
+    }
 
 
 def test_a_long_management_api_outage_is_reported_once_and_so_is_its_recovery() -> None:
     told: list[str] = []
     now = 100.0
     away = Unreachable("no answer in time")
-    consumers = Consumers(Monitor(Api([], away, [], away, away, away, away, [])), "v", ROUTER, told.append, lambda: now)
+    consumers = Consumers(
+        Monitor(Api([], away, [], away, away, away, away, [])),
+        "v",
+        ROUTER,
+        told.append,
+        lambda: now,
+    )
     for at, tells, said in (
         (100.0, True, []),
         (101.0, False, []),

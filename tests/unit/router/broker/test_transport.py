@@ -1,4 +1,5 @@
-"""The protocol under aiormq's reader: hot frames are told in the very call, the rest is passed on, garbage ends it."""
+"""The protocol under aiormq's reader: hot frames are told in the very call, the rest is passed on,
+garbage ends it."""
 
 import asyncio
 import ssl
@@ -111,9 +112,12 @@ def test_a_corrupt_frame_aborts_the_connection_and_is_reported_once() -> None:
 
 
 @pytest.mark.parametrize(
-    "error, why", ((None, "connection lost"), (ConnectionResetError("secret"), "ConnectionResetError"))
+    "error, why",
+    ((None, "connection lost"), (ConnectionResetError("secret"), "ConnectionResetError")),
 )
-def test_a_lost_connection_is_reported_once_with_its_exception_class(error: Exception | None, why: str) -> None:
+def test_a_lost_connection_is_reported_once_with_its_exception_class(
+    error: Exception | None, why: str
+) -> None:
     def work(ends: Ends) -> None:
         ends.protocol.connection_lost(error)
         assert ends.told == [why]
@@ -135,7 +139,11 @@ def test_the_transport_handles_frame_events_before_other_event_loop_callbacks() 
         order: list[str] = []
         loop = asyncio.get_running_loop()
         protocol = FrameProtocol(
-            asyncio.StreamReader(), wire.inbound(), lambda found: order.append("event"), lambda _: None, lambda _: None
+            asyncio.StreamReader(),
+            wire.inbound(),
+            lambda found: order.append("event"),
+            lambda _: None,
+            lambda _: None,
         )
         protocol.connection_made(Socket())
         loop.call_soon(order.append, "loop")
@@ -150,7 +158,9 @@ def test_the_transport_handles_frame_events_before_other_event_loop_callbacks() 
 
 def test_aborting_a_tls_transport_that_was_closed_twice_does_not_raise() -> None:
     loop = asyncio.new_event_loop()
-    protocol = SSLProtocol(loop, asyncio.Protocol(), ssl.create_default_context(), None, server_hostname="broker")
+    protocol = SSLProtocol(
+        loop, asyncio.Protocol(), ssl.create_default_context(), None, server_hostname="broker"
+    )
     transport: Any = protocol._get_app_transport()
     transport.close()
     transport.close()

@@ -14,12 +14,17 @@ from tests.unit.router.conversions.making import SCHEMAS
 from validators import Pack, load_pack
 
 Schema = dict[str, Any]
-RELEASES = {"3.3.2": (["SMUR", "SIS", "AUTRE"], ["operationId", "position"]), "3.4.1": (["VECTEUR_SANTE", "SIS"], [])}
-"""How the published releases differ from v3: the types of a vehicle in RC-RI, and the fields that it lacks."""
+RELEASES = {
+    "3.3.2": (["SMUR", "SIS", "AUTRE"], ["operationId", "position"]),
+    "3.4.1": (["VECTEUR_SANTE", "SIS"], []),
+}
+"""How the published releases differ from v3: the types of a vehicle in RC-RI, and the fields that
+it lacks."""
 
 
 def alter_pack(generation: str, name: str, alter: Callable[[str, Schema], None]) -> Pack:
-    """Load a copy of a shipped pack in which `alter` has changed each use case, given by root element and schema."""
+    """Load a copy of a shipped pack in which `alter` has changed each use case, given by root
+    element and schema."""
     with TemporaryDirectory() as temporary:
         folder = Path(shutil.copytree(SCHEMAS / generation, Path(temporary) / name))
         manifest = orjson.loads((folder / "manifest.json").read_bytes())
@@ -47,8 +52,10 @@ def like_release(release: str) -> Pack:
 
 
 def alter_by_chance(generation: str, seed: int) -> tuple[Pack, dict[str, str]]:
-    """Return a pack in which each use case lacks an optional field or half of a field's codes, or requires one more
-    field. Return also, by root element, the changed field if it is required: only that may make a result invalid."""
+    """Return a pack in which each use case lacks an optional field or half of a field's codes, or
+    requires one more field. Return also, by root element, the changed field if it is required: only
+    that may make a result invalid.
+    """
     chance, required = Random(seed), {}
 
     def alter(root: str, schema: Schema) -> None:
@@ -57,13 +64,18 @@ def alter_by_chance(generation: str, seed: int) -> tuple[Pack, dict[str, str]]:
         if not kinds:
             return
         wanted = chance.choice(kinds)
-        kind, holder, field, codes = chance.choice([choice for choice in choices if choice[0] == wanted])
+        kind, holder, field, codes = chance.choice(
+            [choice for choice in choices if choice[0] == wanted]
+        )
         if kind == "remove":
             del holder["properties"][field]
         elif kind == "require":
             holder["required"] = [*holder.get("required", ()), field]
         else:
-            holder["properties"][field] = {"type": "string", "enum": chance.sample(codes, len(codes) // 2)}
+            holder["properties"][field] = {
+                "type": "string",
+                "enum": chance.sample(codes, len(codes) // 2),
+            }
         if field in holder.get("required", ()):
             required[root] = field
 

@@ -1,6 +1,7 @@
 """Each value that a step of the conversions fills or changes, as the rows of a table for people.
 
-What happens to a code or a field is found by `probing`. A rule that joins two fields is read from its line.
+What happens to a code or a field is found by `probing`. A rule that joins two fields is read from
+its line.
 """
 
 import re
@@ -17,7 +18,14 @@ from router.conversions.crossing import BY_ROOT
 from router.conversions.rules import Line, walk
 from tests.unit.router.conversions.generating import FIRE, as_path, find_node
 from tests.unit.router.conversions.making import SCHEMAS, pack, rules
-from tests.unit.router.conversions.probing import Probe, list_fields, locate, make_distinct, make_least, probe
+from tests.unit.router.conversions.probing import (
+    Probe,
+    list_fields,
+    locate,
+    make_distinct,
+    make_least,
+    probe,
+)
 from validators import Pack
 from validators.model import Node, Text
 from web.sandbox.specs.fields import Field, Models
@@ -26,7 +34,11 @@ LISTED_MAX = 6
 """A cell with more codes than this names their families."""
 REPEATED = re.compile(r"newAlert\.(?!id\.)|initialAlert\.(location|qualification)\.").match
 """The parts of an RC-EDA that repeat the fields of its case and of its first call."""
-UNLISTED = {"near": "a new code of a known family", "far": "a code of a new family", "free": "any other text"}
+UNLISTED = {
+    "near": "a new code of a known family",
+    "far": "a code of a new family",
+    "free": "any other text",
+}
 """The values that an open field may have beside its codes."""
 A_NOTE = "a value that becomes a medical note"
 FILLED_FROM = {"medicalNote.": A_NOTE, "errorCode.": "any text", "errorCause.": "any text"}
@@ -39,7 +51,10 @@ FILLED_WITH = {
     "errorCode.statusString.": "the name of the error's code, such as `INVALID_MESSAGE`",
 }
 """What the recipient reads, where that is no fixed value."""
-SHAPES = {"first": ("several", "the first"), "number": ("a text", "its number, or nothing if it is none")}
+SHAPES = {
+    "first": ("several", "the first"),
+    "number": ("a text", "its number, or nothing if it is none"),
+}
 """The forms of the verb `shape` that may lose something."""
 EXPLAINING = ("differ", "join", "shape")
 """The verbs whose own row says all about their field."""
@@ -47,7 +62,8 @@ Labels = Mapping[str, Sequence[str]]
 
 
 class Row(NamedTuple):
-    """`becomes` gives each code of the row its result, or None. A row without it is about the whole field."""
+    """`becomes` gives each code of the row its result, or None. A row without it is about the whole
+    field."""
 
     root: str
     path: str
@@ -72,7 +88,10 @@ def find_fields(generation: str, root: str) -> dict[str, Field]:
 @cache
 def read_labels(generation: str, nomenclature: str) -> Labels:
     """Return the French labels of each code: v1 has some codes twice."""
-    file, labels = SCHEMAS / generation / "nomenclatures" / f"{nomenclature}.json", defaultdict(list)
+    file, labels = (
+        SCHEMAS / generation / "nomenclatures" / f"{nomenclature}.json",
+        defaultdict(list),
+    )
     for each in orjson.loads(file.read_bytes())["codes"] if nomenclature else ():
         labels[each["code"].strip()].append(" ".join(each["label"].split()))
     return dict(labels)
@@ -92,7 +111,8 @@ def name_in_order(codes: Iterable[str], labels: Labels) -> str:
 
 
 def name_codes(codes: Sequence[Any], labels: Labels) -> str:
-    """Spell out codes with their labels. Of a long list, name the families, or else the first codes."""
+    """Spell out codes with their labels. Of a long list, name the families, or else the first
+    codes."""
     families = defaultdict(list)
     for code in codes:
         families[code.partition(".")[0]].append(code)
@@ -102,13 +122,19 @@ def name_codes(codes: Sequence[Any], labels: Labels) -> str:
     for family, members in families.items():
         if len(codes) > LISTED_MAX and len(members) > 2 and family in labels:
             name, kinds = name_code(family, labels), len(set(members) - {family})
-            names.append(f"{name} and its {kinds} kinds" if family in members else f"the {kinds} kinds of {name}")
+            names.append(
+                f"{name} and its {kinds} kinds"
+                if family in members
+                else f"the {kinds} kinds of {name}"
+            )
         else:
             names += (name_code(each, labels) for each in members)
     return "; ".join(names)
 
 
-def name_synonyms(codes: list[str], results: list[str], sent: Labels, read: Labels) -> tuple[str, str]:
+def name_synonyms(
+    codes: list[str], results: list[str], sent: Labels, read: Labels
+) -> tuple[str, str]:
     """Sum up the codes that only change their spelling, and spell out the others."""
     pairs = list(zip(codes, results, strict=True))
     if all(code.strip(" ,") == result.strip(" ,") for code, result in pairs):
@@ -119,20 +145,31 @@ def name_synonyms(codes: list[str], results: list[str], sent: Labels, read: Labe
     if len(codes) > LISTED_MAX:
         first = f"{len(codes)} codes, such as {name_code(codes[0], sent)}"
         is_twice = len(read[results[0]]) > 1
-        return first, f"the code with the same label, here {name_code(results[0], read if is_twice else {})}"
+        return (
+            first,
+            f"the code with the same label, here {name_code(results[0], read if is_twice else {})}",
+        )
     return names, f"the same, {name_in_order(results, {})}"
 
 
 class Step:
-    """One step between two shipped packs. With `fire`, the vehicles between the health force and that pack."""
+    """One step between two shipped packs. With `fire`, the vehicles between the health force and
+    that pack."""
 
     def __init__(self, name: str, fire: Pack | None = None) -> None:
         self.name, self._has_only_vehicles = name, fire is not None
         crossings = {TO_FIRE: (Side(PIVOT), FIRE), TO_HEALTH: (FIRE, Side(PIVOT))}
         self.source, self.target = crossings.get(name) or map(Side, name.split("_"))
-        sent, read = (fire if fire and side.is_fire else pack(side.generation) for side in (self.source, self.target))
+        sent, read = (
+            fire if fire and side.is_fire else pack(side.generation)
+            for side in (self.source, self.target)
+        )
         self.conversion = Conversion(rules(), self.source, self.target, read, sent)
-        self.sent_models, self.read_models, self.cases = sent.classes()[2], read.classes()[2], rules().steps[name]
+        self.sent_models, self.read_models, self.cases = (
+            sent.classes()[2],
+            read.classes()[2],
+            rules().steps[name],
+        )
 
     def rename(self, root: str) -> str:
         """Return the root element that a use case has after this step."""
@@ -140,7 +177,9 @@ class Step:
 
     def list_fields(self, root: str) -> dict[str, Field]:
         """Return the fields of both sides by their paths, each as the sender has it if it does."""
-        return find_fields(self.target.generation, self.rename(root)) | find_fields(self.source.generation, root)
+        return find_fields(self.target.generation, self.rename(root)) | find_fields(
+            self.source.generation, root
+        )
 
     @cached_property
     def rows(self) -> list[Row]:
@@ -149,7 +188,11 @@ class Step:
             for root in self.sent_models
             if root in {*BY_ROOT, *self.cases} and self.rename(root) in self.read_models
         ]
-        wanted = (root for root in roots if root.startswith("resourcesInfo") or not self._has_only_vehicles)
+        wanted = (
+            root
+            for root in roots
+            if root.startswith("resourcesInfo") or not self._has_only_vehicles
+        )
         return [row for root in wanted for row in _UseCase(self, root).list_rows()]
 
 
@@ -165,7 +208,12 @@ class _UseCase:
     def list_rows(self) -> Iterator[Row]:
         by_rule = [row for before, line in self._lines for row in self._explain_rule(before, line)]
         verbs = ((before, line) for before, line in self._lines if line.get("as") != "list")
-        explained = tuple(as_path(before + line[verb]) for before, line in verbs for verb in EXPLAINING if verb in line)
+        explained = tuple(
+            as_path(before + line[verb])
+            for before, line in verbs
+            for verb in EXPLAINING
+            if verb in line
+        )
         derived = {as_path(before + line["to"]) for before, line in self._lines if "derive" in line}
         fills: dict[str, Row] = {}
         for way, node in list_fields(self._model):
@@ -174,7 +222,11 @@ class _UseCase:
                 continue
             values = self._list_values(path, way, node)
             probes = {
-                name: probe(self._step.conversion, self._root, make_least(self._model, self._root, way, value))
+                name: probe(
+                    self._step.conversion,
+                    self._root,
+                    make_least(self._model, self._root, way, value),
+                )
                 for name, value in values.items()
             }
             if not path.startswith(explained):
@@ -187,15 +239,28 @@ class _UseCase:
         yield from (row for row in by_rule if row.path in self._step.list_fields(self._root))
         if self._is_gathered:
             path = "resource.state." if self._root == "resourcesInfo" else "state."
-            read = "the newest one of this engagement ([Vehicles](../concepts/conversions.md#vehicles))"
-            yield Row(self._root, path, "several statuses, or one that is not the newest", read, "lost")
+            read = (
+                "the newest one of this engagement "
+                "([Vehicles](../concepts/conversions.md#vehicles))"
+            )
+            yield Row(
+                self._root, path, "several statuses, or one that is not the newest", read, "lost"
+            )
 
     def _find_labels(self, path: str) -> tuple[Labels, Labels]:
         """Return the labels of a field's codes at the source and at the target."""
         step = self._step
-        ends = (step.source.generation, self._root), (step.target.generation, step.rename(self._root))
-        fields = ((generation, find_fields(generation, root).get(path)) for generation, root in ends)
-        sent, read = (read_labels(generation, field.nomenclature if field else "") for generation, field in fields)
+        ends = (
+            (step.source.generation, self._root),
+            (step.target.generation, step.rename(self._root)),
+        )
+        fields = (
+            (generation, find_fields(generation, root).get(path)) for generation, root in ends
+        )
+        sent, read = (
+            read_labels(generation, field.nomenclature if field else "")
+            for generation, field in fields
+        )
         return sent, read
 
     def _list_values(self, path: str, way: Way, node: Node) -> dict[Any, Any]:
@@ -204,13 +269,28 @@ class _UseCase:
             return {code: code for code in node.codes}
         if isinstance(node, Text) and node.nomenclature_codes and node.pattern:
             codes = sorted(node.nomenclature_codes)
-            unlisted = {"near": re.sub(r"\d\d$", "99", codes[0]), "far": re.sub(r"\d", "9", codes[0])}
+            unlisted = {
+                "near": re.sub(r"\d\d$", "99", codes[0]),
+                "far": re.sub(r"\d", "9", codes[0]),
+            }
             return {code: code for code in codes} | unlisted
-        maps = (line["by"] for before, line in self._lines if as_path(before + line.get("codes", "")) == path)
-        return {code: code for name in maps for code in rules().codes[name]} | {"free": make_distinct(node, way[-1])}
+        maps = (
+            line["by"]
+            for before, line in self._lines
+            if as_path(before + line.get("codes", "")) == path
+        )
+        return {code: code for name in maps for code in rules().codes[name]} | {
+            "free": make_distinct(node, way[-1])
+        }
 
-    def _explain_field(self, path: str, values: dict[Any, Any], probes: dict[Any, Probe]) -> Iterator[Row]:
-        common = set.intersection(*(each.lines for each in probes.values())) if len(probes) > 1 else set()
+    def _explain_field(
+        self, path: str, values: dict[Any, Any], probes: dict[Any, Probe]
+    ) -> Iterator[Row]:
+        common = (
+            set.intersection(*(each.lines for each in probes.values()))
+            if len(probes) > 1
+            else set()
+        )
         groups: dict[tuple[Any, str, str], dict[Any, Any]] = defaultdict(dict)
         for name, each in probes.items():
             result = next(iter(each.find(path)), None)
@@ -226,7 +306,9 @@ class _UseCase:
             if kind is None and len(becomes) == len(probes):
                 yield self._explain_loss(path, next(iter(probes.values())), fate, told)
             else:
-                yield Row(self._root, path, *self._name_change(path, kind, becomes, fate), told, becomes)
+                yield Row(
+                    self._root, path, *self._name_change(path, kind, becomes, fate), told, becomes
+                )
 
     def _name_fate(self, path: str, made: Probe, result: Any, has_text: bool) -> str:
         if not made.root:
@@ -244,39 +326,78 @@ class _UseCase:
             fate = "text"
         has_field = find_node(self._step.read_models[made.root], path) is not None
         is_refused = has_field and not self._step.conversion.changes_perimeter
-        return Row(self._root, whole, "a value that the target refuses" if is_refused else "any value", fate, told)
+        return Row(
+            self._root,
+            whole,
+            "a value that the target refuses" if is_refused else "any value",
+            fate,
+            told,
+        )
 
-    def _name_change(self, path: str, kind: Any, becomes: dict[Any, Any], fate: str) -> tuple[str, str]:
-        """Return what the sender wrote and what the recipient reads, for codes that change in the same way."""
-        (sent, read), codes, results = self._find_labels(path), list(becomes), list(becomes.values())
+    def _name_change(
+        self, path: str, kind: Any, becomes: dict[Any, Any], fate: str
+    ) -> tuple[str, str]:
+        """Return what the sender wrote and what the recipient reads, for codes that change in the
+        same way."""
+        (sent, read), codes, results = (
+            self._find_labels(path),
+            list(becomes),
+            list(becomes.values()),
+        )
         if kind == "same":
             return name_synonyms(codes, results, sent, read)
         names = name_codes(codes, sent)
-        if any("beside" in line and as_path(before + line["codes"]) == path for before, line in self._lines):
+        if any(
+            "beside" in line and as_path(before + line["codes"]) == path
+            for before, line in self._lines
+        ):
             names += ", with a label that is neither"
         if kind is None:
             return names, fate
-        is_family = (kind == "parent" and len(set(results)) > 1) or (codes == ["near"] and results[0].endswith(".00"))
-        return names, ("its family" if is_family else name_code(results[0], {**sent, **read})) + fate
+        is_family = (kind == "parent" and len(set(results)) > 1) or (
+            codes == ["near"] and results[0].endswith(".00")
+        )
+        return names, (
+            "its family" if is_family else name_code(results[0], {**sent, **read})
+        ) + fate
 
     def _explain_fill(self, path: str, made: Probe) -> Row:
-        sent = next((words for start, words in FILLED_FROM.items() if path.startswith(start)), "nothing")
+        sent = next(
+            (words for start, words in FILLED_FROM.items() if path.startswith(start)), "nothing"
+        )
         fill = rules().meanings.find_fill((made.root, *path.split(".")[:-1]))
         if fill and fill.like:
-            read = "that of the case; the least committal one if the notes say that the first call differed"
+            read = (
+                "that of the case; "
+                "the least committal one if the notes say that the first call differed"
+            )
             return Row(self._root, path, sent, read, "filled")
         names = (
-            FILLED_WITH.get(own) or (f'"{value}"' if " " in value else name_code(value, self._find_labels(own)[1]))
+            FILLED_WITH.get(own)
+            or (f'"{value}"' if " " in value else name_code(value, self._find_labels(own)[1]))
             for own, value in made.leaves
             if own.startswith(path) and not own.endswith(".label.")
         )
-        return Row(self._root, path, sent, ", ".join(dict.fromkeys(names)) or "an empty one", "filled")
+        return Row(
+            self._root, path, sent, ", ".join(dict.fromkeys(names)) or "an empty one", "filled"
+        )
 
     def _explain_flag(self, path: str, way: Way) -> Iterator[Row]:
-        flag, target = rules().meanings.flags.get(way[-1]), self._step.read_models[self._step.rename(self._root)]
+        flag, target = (
+            rules().meanings.flags.get(way[-1]),
+            self._step.read_models[self._step.rename(self._root)],
+        )
         if flag and find_node(target, path) is None:
-            codes = name_codes(list(map(str, rules().meanings.vital[way[-1]])), self._find_labels(path)[0])
-            yield Row(self._root, as_path(".".join((*way[:-1], flag))), f"`{way[-1]}` {codes}", "`true`", "lost")
+            codes = name_codes(
+                list(map(str, rules().meanings.vital[way[-1]])), self._find_labels(path)[0]
+            )
+            yield Row(
+                self._root,
+                as_path(".".join((*way[:-1], flag))),
+                f"`{way[-1]}` {codes}",
+                "`true`",
+                "lost",
+            )
 
     def _explain_rule(self, before: str, line: Line) -> Iterator[Row]:
         verb, name = next(iter(line.items()))
@@ -285,12 +406,18 @@ class _UseCase:
         if verb == "derive":
             codes = "; ".join(name_code(code, {}) if code else "any other" for code in rows)
             results = name_in_order(rows.values(), self._find_labels(to)[1])
-            yield Row(self._root, to, f"nothing, but a `{name}` of the family {codes}", results, "filled")
+            yield Row(
+                self._root, to, f"nothing, but a `{name}` of the family {codes}", results, "filled"
+            )
         elif verb == "flag":
             for raised in dict.fromkeys(rows.values()):
                 codes = name_codes([code for code in rows if rows[code] == raised], sent)
-                results = f'`{raised}`; in a case without a call, the text "{line["label"]} : {raised}"'
-                yield Row(self._root, to, f"the {name.rpartition('.')[2]} {codes}", results, "filled")
+                results = (
+                    f'`{raised}`; in a case without a call, the text "{line["label"]} : {raised}"'
+                )
+                yield Row(
+                    self._root, to, f"the {name.rpartition('.')[2]} {codes}", results, "filled"
+                )
         elif "beside" in line:
             pairs = {key: code for key, code in rows.items() if " " in key}
             codes = "; ".join("`{}` with the label {}".format(*key.split(" ", 1)) for key in pairs)
@@ -300,7 +427,8 @@ class _UseCase:
 
 
 def _say_rule(verb: str, line: Line) -> tuple[str, str, str] | None:
-    """Return what the sender wrote, what the recipient reads and how it is told, for a verb without codes."""
+    """Return what the sender wrote, what the recipient reads and how it is told, for a verb without
+    codes."""
     match verb:
         case "read":
             return f'the hub\'s line "{line["label"]} : …"', "the value in that line", "filled"
@@ -313,7 +441,11 @@ def _say_rule(verb: str, line: Line) -> tuple[str, str, str] | None:
                 "lost",
             )
         case "move" if "label" in line:
-            return f"both this and `{line['to']}`", f"this as `{line['to']}`, the other as text", "lost"
+            return (
+                f"both this and `{line['to']}`",
+                f"this as `{line['to']}`, the other as text",
+                "lost",
+            )
         case "entry":
             return "any value", "also an entry of `customMap`", ""
         case "join":

@@ -22,19 +22,31 @@ from validators.patterns import matcher
 FIRE = Side("v3", FIRE_PERIMETER)
 PAGE = Path(__file__).parents[4] / "docs/reference/conversion-rules.md"
 RENAMED = {
-    "mobilizedResource": "resource", "vehiculeType": "vehicleType", "teamCare": "medicalLevel", "idPat": "patientId",
-    "idObs": "medicalNoteId", "obsDatime": "datetime", "operationId": "missionId",
-}  # fmt: skip
-"""Fields that have another name in another version. `lost` and `filled` use the name of the step that changes them."""
+    "mobilizedResource": "resource",
+    "vehiculeType": "vehicleType",
+    "teamCare": "medicalLevel",
+    "idPat": "patientId",
+    "idObs": "medicalNoteId",
+    "obsDatime": "datetime",
+    "operationId": "missionId",
+}
+"""Fields that have another name in another version. `lost` and `filled` use the name of the step
+that changes them."""
 RENAMED_PATHS = {
     "position.id.": "position.resourceId.",
     "resource.id.": "resource.resourceId.",
     "resource.type.": "resource.resourceType.",
 }
 TEXTS = (
-    "freetext.", "FREETEXT.", "operator.label.", "errorCause.", "statusString.", "customMap.key.", "customMap.label.",
+    "freetext.",
+    "FREETEXT.",
+    "operator.label.",
+    "errorCause.",
+    "statusString.",
+    "customMap.key.",
+    "customMap.label.",
     "customMap.value.",
-)  # fmt: skip
+)
 """The fields for free text, in which the hub may write."""
 START = datetime.fromisoformat("2025-03-02T10:00:00+01:00")
 """Generated times follow it, and lie before the time at which the message is sent."""
@@ -44,16 +56,26 @@ Leaves = list[tuple[str, Any]]
 
 
 class Generator:
-    """Makes valid values. `chance` is that of an optional field. With every field, message `number` has code `number`
-    of each list; else its codes are drawn by chance too."""
+    """Makes valid values. `chance` is that of an optional field. With every field, message `number`
+    has code `number` of each list; else its codes are drawn by chance too.
+    """
 
     def __init__(self, number: int, chance: float) -> None:
-        self._number, self._chance, self._random, self._serial = number, chance, Random(number), count(1000)
+        self._number, self._chance, self._random, self._serial = (
+            number,
+            chance,
+            Random(number),
+            count(1000),
+        )
 
     def make(self, node: Node, name: str = "") -> Any:
         match node:
             case Object():
-                names = [each for each in node.fields if each in node.required or self._random.random() < self._chance]
+                names = [
+                    each
+                    for each in node.fields
+                    if each in node.required or self._random.random() < self._chance
+                ]
                 return {each: self.make(node.fields[each], each) for each in names}
             case Array():
                 length = max(node.min_items, self._random.randint(1 if self._chance == 1 else 0, 2))
@@ -69,17 +91,24 @@ class Generator:
         serial = next(self._serial)
         codes = node.codes or sorted(node.nomenclature_codes or ())
         if codes and (node.codes or self._random.random() < 0.8):
-            return codes[self._number % len(codes)] if self._chance == 1 else self._random.choice(codes)
+            return (
+                codes[self._number % len(codes)]
+                if self._chance == 1
+                else self._random.choice(codes)
+            )
         if node.date_time:
             return (START + timedelta(minutes=serial)).isoformat()
-        usual = f"fr.health.samu{serial}" + ("" if name == "owner" else f".{KINDS.get(name)}n{serial}")
+        usual = f"fr.health.samu{serial}" + (
+            "" if name == "owner" else f".{KINDS.get(name)}n{serial}"
+        )
         if name in KINDS and self._random.random() < 0.7 and matcher(node.pattern or ".")(usual):
             return usual
         return text_of(node.pattern, self._random) if node.pattern else f"t{serial}x"
 
 
 def generate(model: Object, with_all_fields: int, by_chance: int, first: int = 0) -> Iterator[Any]:
-    """Yield bodies with every field, at most one for each code of the longest list, then some with fields by chance."""
+    """Yield bodies with every field, at most one for each code of the longest list, then some with
+    fields by chance."""
     for number in range(min(with_all_fields, count_codes(model))):
         yield Generator(first + number, 1.0).make(model)
     for number in range(by_chance):
@@ -103,7 +132,8 @@ class Sent(NamedTuple):
 
 
 def address(way: Conversion, root: str, body: Any) -> Sent:
-    """Put a body into an envelope for this way. An RS-SR for the fire service follows a list that has its vehicle."""
+    """Put a body into an envelope for this way. An RS-SR for the fire service follows a list that
+    has its vehicle."""
     parties = SDIS if way.source.is_fire else SAMU_A, SDIS if way.target.is_fire else SAMU_B
     fleet = None
     if root == "resourcesStatus" and way.target.is_fire and way.changes_perimeter:
@@ -113,7 +143,9 @@ def address(way: Conversion, root: str, body: Any) -> Sent:
             vehicle["resourceType"] = vehicle["vehiculeType"] = vehicle.pop("vehicleType")
             listed = {"mobilizedResource": [vehicle]}
         with suppress(NotConvertible):  # a fire service of v1 or v2 has no RC-RI
-            fleet = way.convert(whole({"resourcesInfo": {"caseId": body["caseId"], **listed}}, *parties)).fleet
+            fleet = way.convert(
+                whole({"resourcesInfo": {"caseId": body["caseId"], **listed}}, *parties)
+            ).fleet
     return Sent(whole({root: body}, *parties), fleet)
 
 
@@ -156,7 +188,8 @@ def find_node(model: Object, path: str) -> Node | None:
 
 
 def is_text(path: str) -> bool:
-    return path.endswith(TEXTS) and not path.endswith("externalInfo.freetext.")  # that one is a code
+    # That one is a code.
+    return path.endswith(TEXTS) and not path.endswith("externalInfo.freetext.")
 
 
 def read_use_case(message: bytes) -> tuple[str, Any]:
@@ -165,10 +198,15 @@ def read_use_case(message: bytes) -> tuple[str, Any]:
 
 
 def name_refusal(cause: str) -> str:
-    patterns = {name: re.sub(r"\\{\w+\\}", ".*", re.escape(french)) for name, (french, _) in SENTENCES.items()}
+    patterns = {
+        name: re.sub(r"\\{\w+\\}", ".*", re.escape(french))
+        for name, (french, _) in SENTENCES.items()
+    }
     return next(name for name, pattern in patterns.items() if re.match(pattern, cause))
 
 
 def is_documented(refusal: str) -> bool:
     """Return whether the documents give this kind of refusal, or this field as a reason for one."""
-    return f"`{refusal}`" in PAGE.read_text("utf-8").partition("## Refusals")[2].partition("\n## ")[0]
+    return (
+        f"`{refusal}`" in PAGE.read_text("utf-8").partition("## Refusals")[2].partition("\n## ")[0]
+    )

@@ -32,10 +32,14 @@ def rules() -> Rules:
 @cache
 def conversion(source: Side, target: Side) -> Conversion:
     known = target.generation in GENERATIONS
-    return Conversion(rules(), source, target, pack(target.generation if known else "v3"), pack(source.generation))
+    return Conversion(
+        rules(), source, target, pack(target.generation if known else "v3"), pack(source.generation)
+    )
 
 
-def whole(use_case: dict[str, Any], sender: str = SAMU_A, recipient: str = SAMU_B, identifier: str = "") -> bytes:
+def whole(
+    use_case: dict[str, Any], sender: str = SAMU_A, recipient: str = SAMU_B, identifier: str = ""
+) -> bytes:
     """A whole message around a use case under its root element."""
     identifier = identifier or f"{sender}_1"
     header = {
@@ -55,17 +59,27 @@ def whole(use_case: dict[str, Any], sender: str = SAMU_A, recipient: str = SAMU_
         "distributionKind": "Report",
         "descriptor": {
             "language": "fr-FR",
-            "explicitAddress": {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient},
+            "explicitAddress": {
+                "explicitAddressScheme": "hubex",
+                "explicitAddressValue": recipient,
+            },
         },
     }
     return orjson.dumps(
-        {**envelope, "content": [{"jsonContent": {"embeddedJsonContent": {"message": {**header, **use_case}}}}]}
+        {
+            **envelope,
+            "content": [
+                {"jsonContent": {"embeddedJsonContent": {"message": {**header, **use_case}}}}
+            ],
+        }
     )
 
 
 def message_in(body: bytes) -> dict[str, Any]:
     """The message in a whole one, header and use case."""
-    found: dict[str, Any] = orjson.loads(body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+    found: dict[str, Any] = orjson.loads(body)["content"][0]["jsonContent"]["embeddedJsonContent"][
+        "message"
+    ]
     return found
 
 

@@ -19,7 +19,8 @@ from validators.model import Array, Boolean, Node, Number, Object, Text
 
 
 class Probe(NamedTuple):
-    """The result of one message. `root` is "" if the hub delivers nothing. `lost` has paths, `filled` names."""
+    """The result of one message. `root` is "" if the hub delivers nothing. `lost` has paths,
+    `filled` names."""
 
     root: str
     leaves: Leaves
@@ -35,7 +36,10 @@ class Probe(NamedTuple):
 
     def tell(self, path: str) -> str:
         """Return how a field is told: "lost", "filled", both, or ""."""
-        names = {"lost": self.lost, "filled": tuple(map(as_path, self.filled if self.find(path) else ()))}
+        names = {
+            "lost": self.lost,
+            "filled": tuple(map(as_path, self.filled if self.find(path) else ())),
+        }
         return ", ".join(word for word, told in names.items() if path.startswith(told))
 
 
@@ -75,7 +79,11 @@ def make_least(node: Node, name: str, way: Way | None, value: Any) -> Any:
         return make_plain(node, name) if way is None else value
     below = {way[0]: way[1:]} if way else {}
     wanted = {*node.required, *below, "state"}  # RC-RI has no vehicle without a state
-    return {own: make_least(inner, own, below.get(own), value) for own, inner in node.fields.items() if own in wanted}
+    return {
+        own: make_least(inner, own, below.get(own), value)
+        for own, inner in node.fields.items()
+        if own in wanted
+    }
 
 
 def flatten(body: Any, sent_root: str) -> Leaves:
@@ -83,14 +91,24 @@ def flatten(body: Any, sent_root: str) -> Leaves:
 
 
 def locate(sent_root: str, path: str) -> str:
-    """Give the fields of an RS-SR the same path in each version, and in the RC-RI that it becomes."""
+    """Give the fields of an RS-SR the same path in each version, and in the RC-RI that it
+    becomes."""
     if sent_root != "resourcesStatus":
         return path
-    return f"state.{path}" if path in ("datetime.", "status.", "availability.") else path.removeprefix("resource.")
+    return (
+        f"state.{path}"
+        if path in ("datetime.", "status.", "availability.")
+        else path.removeprefix("resource.")
+    )
 
 
 def probe(conversion: Conversion, root: str, body: Any) -> Probe:
     """Convert a body; of several results, the first counts. Raises NotConvertible."""
     made = conversion.convert(*address(conversion, root, body))
     becomes, result = read_use_case(made.messages[0]) if made.messages else ("", {})
-    return Probe(becomes, flatten(result, root), tuple(locate(root, as_path(name)) for name in made.lost), made.filled)
+    return Probe(
+        becomes,
+        flatten(result, root),
+        tuple(locate(root, as_path(name)) for name in made.lost),
+        made.filled,
+    )

@@ -1,4 +1,5 @@
-"""The cases of the national converter: the same outputs, but for docs/reference/conversion-rules.md#differences."""
+"""The cases of the national converter: the same outputs, but for
+docs/reference/conversion-rules.md#differences."""
 
 import json
 import re
@@ -50,22 +51,37 @@ FROM_FIRE = ("createCase", "resourcesInfoCisu")
 
 
 def _unwrap_ids(text: bytes) -> bytes:
-    """Undo the folding of ids such as "c": the national cases use them, though no model allows them."""
+    """Undo the folding of ids such as "c": the national cases use them, though no model allows
+    them."""
     return re.sub(rb"%b(\w+\.)?x" % re.escape(WRAPPED.encode()), b"", text)
 
 
 def _loosen(node: Node, source: Node | None) -> Node:
-    """Take from a target's model what the source's asks too. The national cases are fragments that no model allows, and
-    the hub, which gets only valid messages, would complete them."""
+    """Take from a target's model what the source's asks too. The national cases are fragments that
+    no model allows, and the hub, which gets only valid messages, would complete them.
+    """
     source = source.items if isinstance(source, Array) else source
     if isinstance(node, Array):
         return replace(node, items=_loosen(node.items, source))
     if isinstance(node, Object):
         theirs = source if isinstance(source, Object) else Object("")
-        fields = {name: _loosen(inner, theirs.fields.get(name)) for name, inner in node.fields.items()}
-        return replace(node, fields=fields, required=node.required - (theirs.required - NEVER_LOOSE))
-    if isinstance(node, Text) and isinstance(source, Text) and node.codes == source.codes and not node.date_time:
-        return node if (node.pattern or "").strip("^$") != (source.pattern or "").strip("^$") else Text()
+        fields = {
+            name: _loosen(inner, theirs.fields.get(name)) for name, inner in node.fields.items()
+        }
+        return replace(
+            node, fields=fields, required=node.required - (theirs.required - NEVER_LOOSE)
+        )
+    if (
+        isinstance(node, Text)
+        and isinstance(source, Text)
+        and node.codes == source.codes
+        and not node.date_time
+    ):
+        return (
+            node
+            if (node.pattern or "").strip("^$") != (source.pattern or "").strip("^$")
+            else Text()
+        )
     return node
 
 
@@ -75,26 +91,37 @@ def _conversion(source: Side, target: Side) -> Conversion:
         return conversion(source, target)
     envelope, header, models = pack(target.generation).classes()
     theirs = pack(source.generation).classes()[2]
-    if source.perimeter != target.perimeter:  # a case is completed there as any other; only the vehicles are loosened
+    # A case is completed there as any other; only the vehicles are loosened.
+    if source.perimeter != target.perimeter:
         theirs = {root: theirs[root] for root in ("resourcesInfo", "resourcesStatus")}
         theirs["resourcesInfoCisu"] = theirs["resourcesInfo"]
     loose = Mock(code_maps={})
-    loose.classes.return_value = envelope, header, {root: _loosen(models[root], theirs.get(root)) for root in models}
+    loose.classes.return_value = (
+        envelope,
+        header,
+        {root: _loosen(models[root], theirs.get(root)) for root in models},
+    )
     return Conversion(rules(), source, target, loose, pack(source.generation))
 
 
 def _result(case: dict[str, Any]) -> list[dict[str, Any]] | None:
-    """What the hub makes of it: the use cases, and their ids where the case tells them; None when it is refused."""
+    """What the hub makes of it: the use cases, and their ids where the case tells them; None when
+    it is refused."""
     source, target, sender, recipient = Side(case["from"]), Side(case["to"]), SAMU_A, SAMU_B
     if case.get("perimeter"):
         if next(iter(case["in"])) in FROM_FIRE or case["case"] == 62:
             source, sender, recipient = Side(case["from"], PERIMETERS[1]), SDIS, SAMU_A
         else:
             target, recipient = Side(case["to"], PERIMETERS[1]), SDIS
-    history = [whole(stored["message"], sender, recipient, stored["id"]) for stored in case.get("stored", ())]
+    history = [
+        whole(stored["message"], sender, recipient, stored["id"])
+        for stored in case.get("stored", ())
+    ]
     body = whole(case["in"], sender, recipient, case.get("id", ""))
     try:
-        made = [_unwrap_ids(text) for text in after(_conversion(source, target), history, body).messages]
+        made = [
+            _unwrap_ids(text) for text in after(_conversion(source, target), history, body).messages
+        ]
     except NotConvertible:
         return None
     with_ids = any("id" in out for out in case.get("out", ()))
@@ -120,7 +147,9 @@ def _is_as_written(case: dict[str, Any]) -> bool:
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case['case']}-{case['title']}")
-def test_conversions_match_the_national_converter_except_for_documented_differences(case: dict[str, Any]) -> None:
+def test_conversions_match_the_national_converter_except_for_documented_differences(
+    case: dict[str, Any],
+) -> None:
     assert _is_as_written(case) == (case["case"] not in DIFFERENT)
 
 
@@ -133,5 +162,8 @@ def test_conversions_that_differ_from_the_national_converter_match_their_reviewe
 
 
 if __name__ == "__main__":
-    lines = (f'"{number}": {json.dumps(answer, ensure_ascii=False)}' for number, answer in _own_answers().items())
+    lines = (
+        f'"{number}": {json.dumps(answer, ensure_ascii=False)}'
+        for number, answer in _own_answers().items()
+    )
     OURS.write_text("{\n" + ",\n".join(lines) + "\n}\n", "utf-8")

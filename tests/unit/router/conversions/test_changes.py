@@ -1,4 +1,5 @@
-"""Each value that a conversion fills or changes has a row for docs/reference/converted-values.md."""
+"""Each value that a conversion fills or changes has a row for
+docs/reference/converted-values.md."""
 
 from collections import defaultdict
 from itertools import permutations
@@ -26,7 +27,9 @@ def list_steps(source: Side, target: Side) -> list[Step]:
     start, end = int(source.generation[1]), int(target.generation[1])
     if source.perimeter == target.perimeter:
         return list(map(step, climb(start, end)))
-    return list(map(step, (*climb(start, 3), TO_FIRE if target.is_fire else TO_HEALTH, *climb(3, end))))
+    return list(
+        map(step, (*climb(start, 3), TO_FIRE if target.is_fire else TO_HEALTH, *climb(3, end)))
+    )
 
 
 class Reader:
@@ -39,14 +42,24 @@ class Reader:
             root = each.rename(root)
 
     def has_filled(self, path: str) -> bool:
-        return any(row.path == path and "filled" in row.told for rows in self._steps for row in rows)
+        return any(
+            row.path == path and "filled" in row.told for rows in self._steps for row in rows
+        )
 
     def follow(self, path: str, code: str) -> tuple[str | None, bool]:
-        """Return what a code becomes by the rows of codes, and whether a row is about its whole field."""
+        """Return what a code becomes by the rows of codes, and whether a row is about its whole
+        field."""
         is_named, own = False, code
         for rows in self._steps:
-            is_named |= any(row.becomes is None and path.startswith(row.path) and "lost" in row.told for row in rows)
-            found = (row.becomes[own] for row in rows if row.path == path and row.becomes and own in row.becomes)
+            is_named |= any(
+                row.becomes is None and path.startswith(row.path) and "lost" in row.told
+                for row in rows
+            )
+            found = (
+                row.becomes[own]
+                for row in rows
+                if row.path == path and row.becomes and own in row.becomes
+            )
             if (own := next(found, own)) is None:
                 break
         return own, is_named
@@ -55,16 +68,22 @@ class Reader:
 def check_message(reader: Reader, coded: set[str], sent: Leaves, made: Probe) -> None:
     filled = tuple(map(as_path, made.filled))
     for path in filled:
-        assert reader.has_filled(as_in_case(path)) or reader.has_filled(path), f"{path} is filled, and has no row"
+        assert reader.has_filled(as_in_case(path)) or reader.has_filled(path), (
+            f"{path} is filled, and has no row"
+        )
     expected = defaultdict(set)
     for path, code in sent:
         if path in coded and not REPEATED(path):
             becomes, is_named = reader.follow(path, code)
             expected[path].add(becomes)
             is_left_out = "resource." in made.lost  # with its vehicle, whose type has a row
-            assert becomes is None or is_named or is_left_out or becomes in made.find(path), f"{path} {code} has no row"
+            assert becomes is None or is_named or is_left_out or becomes in made.find(path), (
+                f"{path} {code} has no row"
+            )
     for path, codes in expected.items():
-        assert path.startswith(filled) or set(made.find(path)) <= codes, f"{path} becomes a code that no row gives"
+        assert path.startswith(filled) or set(made.find(path)) <= codes, (
+            f"{path} becomes a code that no row gives"
+        )
 
 
 def as_in_case(path: str) -> str:

@@ -1,8 +1,9 @@
-"""Generated stories of RS-RI, RS-SR and Cancel: the fire service reads only statuses that the sender gave for that
-engagement and has not taken back, and the sender is told of each omission and substitution.
+"""Generated stories of RS-RI, RS-SR and Cancel: the fire service reads only statuses that the
+sender gave for that engagement and has not taken back, and the sender is told of each omission and
+substitution.
 
-The checks know what the sender meant, and nothing of the hub's record. Each status has a date of its own, and each
-vehicle a name that says its engagement.
+The checks know what the sender meant, and nothing of the hub's record. Each status has a date of
+its own, and each vehicle a name that says its engagement.
 """
 
 import re
@@ -70,8 +71,19 @@ class Sender:
     given: dict[int, Status] = field(default_factory=dict)
 
     def write(self) -> Message:
-        acts = (self._list, self._list, self._status, self._status, self._status, self._cancel_status)
-        return self.random.choice((*acts, self._cancel_list, self._former_status))() if self.engaged else self._list()
+        acts = (
+            self._list,
+            self._list,
+            self._status,
+            self._status,
+            self._status,
+            self._cancel_status,
+        )
+        return (
+            self.random.choice((*acts, self._cancel_list, self._former_status))()
+            if self.engaged
+            else self._list()
+        )
 
     def _give(self, engagement: Engagement, at: int, is_ahead: bool = False) -> Status:
         while at in self.given:
@@ -93,25 +105,39 @@ class Sender:
         random, before = self.random, list(self.engaged)
         ended = self._end([each for each in before if random.random() < 0.3])
         for vehicle in VEHICLES:
-            if all(each.vehicle != vehicle for each in self.engaged) and (random.random() < 0.5 or not self.engaged):
+            if all(each.vehicle != vehicle for each in self.engaged) and (
+                random.random() < 0.5 or not self.engaged
+            ):
                 last = next((each for each in self.ended[::-1] if each.vehicle == vehicle), None)
                 choices = [Engagement(vehicle, self.clock - 15)]
                 if last is not None:
-                    choices += [replace(last, request=self.clock), replace(last, mission=self.clock)]
+                    choices += [
+                        replace(last, request=self.clock),
+                        replace(last, mission=self.clock),
+                    ]
                     choices += [] if last in before else [last]
                 self.engaged[random.choice(choices)] = []
         for engagement in self.engaged:
             if random.random() < 0.4:
                 self._advance(engagement)
-        says = {each: random.choice(([], known[-1:], known[:1], known[:])) for each, known in self.engaged.items()}
+        says = {
+            each: random.choice(([], known[-1:], known[:1], known[:]))
+            for each, known in self.engaged.items()
+        }
         return Message(self.clock, says, is_list=True, takes_back=ended)
 
     def _status(self) -> Message:
         status = self._advance(self.random.choice(list(self.engaged)))
-        return Message(self.clock, {status.engagement: [status]}, False, must_count=None if status.is_ahead else status)
+        return Message(
+            self.clock,
+            {status.engagement: [status]},
+            False,
+            must_count=None if status.is_ahead else status,
+        )
 
     def _former_status(self) -> Message:
-        """Tell only now of an engagement that has ended. Its date is all that can tell it from the next one."""
+        """Tell only now of an engagement that has ended. Its date is all that can tell it from the
+        next one."""
         if not self.ended:
             return self._status()
         engagement = self.random.choice(self.ended)
@@ -122,7 +148,9 @@ class Sender:
         if not known:
             return self._status()
         status = known.pop(self.random.choice((0, -1, -1)))
-        return Message(self.clock, {engagement: [status]}, False, cancels=True, takes_back=frozenset((status,)))
+        return Message(
+            self.clock, {engagement: [status]}, False, cancels=True, takes_back=frozenset((status,))
+        )
 
     def _cancel_list(self) -> Message:
         chosen = self.random.sample(list(self.engaged), self.random.randint(1, len(self.engaged)))
@@ -131,8 +159,9 @@ class Sender:
 
 
 def tell_story(sender: Sender) -> Iterator[tuple[int, Message]]:
-    """Yield the messages as the hub takes them, with its time. Either the sender's clock is ahead at first, or messages
-    come late and again: with both at once, nobody could tell their order."""
+    """Yield the messages as the hub takes them, with its time. Either the sender's clock is ahead
+    at first, or messages come late and again: with both at once, nobody could tell their order.
+    """
     random, now = sender.random, START_SECONDS
     corrected_at = random.choice((0, 0, random.randrange(1, STEPS)))
     taken: list[Message] = []
@@ -145,11 +174,14 @@ def tell_story(sender: Sender) -> Iterator[tuple[int, Message]]:
             is_former = not message.is_list and not message.says.keys() <= sender.engaged.keys()
             yield from () if is_former else [(now, message)]
             continue
-        # A status that overtook its own list would look like one of the former engagement. The hub keeps that order.
+        # A status that overtook its own list would look like one of the former engagement. The hub
+        # keeps that order.
         if random.random() < 0.15 and (message.cancels or not message.is_list):
             delayed.append(replace(message, must_count=None))
             continue
-        again = random.choice(([], [], [], taken[-random.randint(1, 4) :], random.sample(taken, min(1, len(taken)))))
+        again = random.choice(
+            ([], [], [], taken[-random.randint(1, 4) :], random.sample(taken, min(1, len(taken))))
+        )
         late = [delayed.pop(0)] if delayed and random.random() < 0.5 else []
         taken += [replace(each, must_count=None) for each in (message, *late)]
         yield from ((now, each) for each in (message, *late, *again))
@@ -172,15 +204,25 @@ def encode(message: Message, generation: str) -> bytes:
             "missionId": str(engagement.mission),
             "name": engagement.name,
         }
-        vehicle |= {"resourceType": "AUTRE", "vehiculeType": kind} if is_v1 else {"vehicleType": f"{family}.{kind}"}
+        vehicle |= (
+            {"resourceType": "AUTRE", "vehiculeType": kind}
+            if is_v1
+            else {"vehicleType": f"{family}.{kind}"}
+        )
         listed.append(vehicle | ({"state": states} if states else {}))
     if message.is_list:
-        root, body = "resourcesInfo", {"caseId": CASE, "mobilizedResource" if is_v1 else "resource": listed}
+        root, body = (
+            "resourcesInfo",
+            {"caseId": CASE, "mobilizedResource" if is_v1 else "resource": listed},
+        )
     else:
         root, body = "resourcesStatus", {"caseId": CASE, "resourceId": vehicle["resourceId"]}
         body |= states[0] if is_v1 else {"state": states[0]}
     assert pack(generation).check_case(root, body, "$") == ()
-    envelope = {"dateTimeSent": as_date(message.sent_at), "distributionKind": "Cancel" if message.cancels else "Update"}
+    envelope = {
+        "dateTimeSent": as_date(message.sent_at),
+        "distributionKind": "Cancel" if message.cancels else "Update",
+    }
     return orjson.dumps(orjson.loads(whole({root: body}, SAMU_A, SDIS)) | envelope)
 
 
@@ -204,21 +246,38 @@ class Judge:
             else:
                 self._listed, self._listed_at = vehicles, sent_at
 
-    def check(self, message: Message, now: int, delivered: list[dict[str, Any]], report: str, is_refused: bool) -> None:
+    def check(
+        self,
+        message: Message,
+        now: int,
+        delivered: list[dict[str, Any]],
+        report: str,
+        is_refused: bool,
+    ) -> None:
         self._follow(message, now)
         read: dict[str, Status] = {}
         for each in delivered:
-            status = self._sender.given[int(datetime.fromisoformat(each["state"]["datetime"]).timestamp())]
+            status = self._sender.given[
+                int(datetime.fromisoformat(each["state"]["datetime"]).timestamp())
+            ]
             assert each["name"] == status.engagement.name, "a status of another engagement"
             assert each["datetime"] == as_date(status.engagement.at)
             assert message.cancels or status not in self._taken_back, "a status has come back"
             read[status.engagement.vehicle] = status
         own = {each.vehicle for each in message.says}
         due = own if message.cancels or is_refused else own | self._listed
-        newest = (max(statuses, key=lambda each: each.at) for statuses in message.says.values() if statuses)
-        replaced = {each.engagement.vehicle for each in newest if read.get(each.engagement.vehicle) != each}
+        newest = (
+            max(statuses, key=lambda each: each.at)
+            for statuses in message.says.values()
+            if statuses
+        )
+        replaced = {
+            each.engagement.vehicle for each in newest if read.get(each.engagement.vehicle) != each
+        }
         replaced |= {
-            each.vehicle for each in message.says if each.vehicle in read and read[each.vehicle].engagement != each
+            each.vehicle
+            for each in message.says
+            if each.vehicle in read and read[each.vehicle].engagement != each
         }
         assert read.keys() <= due
         for half in report.split(" / ") if report else [""]:
@@ -226,7 +285,9 @@ class Judge:
         assert not report or ("was delivered" if delivered else "was not delivered") in report
         if (status := message.must_count) is not None and status.engagement.vehicle != "private":
             assert read.get(status.engagement.vehicle) == status, "a real status is hidden"
-        self._seen.update(read=len(read), omitted=len(due - read.keys()), replaced=len(replaced & read.keys()))
+        self._seen.update(
+            read=len(read), omitted=len(due - read.keys()), replaced=len(replaced & read.keys())
+        )
 
 
 @pytest.mark.parametrize("generation", GENERATIONS)
@@ -245,6 +306,10 @@ def test_the_fire_service_gets_only_vehicle_statuses_that_were_sent_and_omission
                 continue
             fleet = made.fleet
             assert not any(map(pack("v3").check_message, made.messages))
-            delivered = [each for text in made.messages for each in use_case_in(text)["resourcesInfoCisu"]["resource"]]
+            delivered = [
+                each
+                for text in made.messages
+                for each in use_case_in(text)["resourcesInfoCisu"]["resource"]
+            ]
             judge.check(message, now, delivered, made.left_out, is_refused=False)
     assert min(seen[what] for what in ("read", "omitted", "replaced")) > 100, seen

@@ -1,7 +1,9 @@
-"""Generated valid messages on each route: nothing is dropped or invented untold, and no patient leaves.
+"""Generated valid messages on each route: nothing is dropped or invented untold, and no patient
+leaves.
 
-The messages of a use case have every field first, then each code of each list, then fields by chance. The check does
-not read the rules: it follows each value, which is unique where the model allows it.
+The messages of a use case have every field first, then each code of each list, then fields by
+chance. The check does not read the rules: it follows each value, which is unique where the model
+allows it.
 """
 
 import re
@@ -39,11 +41,15 @@ PRIVATE = {*PATIENT_FIELDS, "decision", "customMap", "errorCause", "statusString
 
 
 def synonyms() -> set[tuple[str, str]]:
-    """Return the pairs of codes that mean the same: the first row that leads to a code, in both directions."""
+    """Return the pairs of codes that mean the same: the first row that leads to a code, in both
+    directions."""
     pairs = set()
     for name, rows in rules().codes.items():
         if "_of_" not in name:  # those derive one field from another
-            pairs |= {(code, becomes) for becomes, code in {to: code for code, to in reversed(rows.items())}.items()}
+            pairs |= {
+                (code, becomes)
+                for becomes, code in {to: code for code, to in reversed(rows.items())}.items()
+            }
     return pairs | {(becomes, code) for code, becomes in pairs}
 
 
@@ -58,32 +64,54 @@ class Checker:
         self._same = {code: follow(code, pairs) for code, _ in pairs}
 
     def _is_among(self, path: str, value: Any, others: Leaves, texts: str) -> bool:
-        """Return whether the other message has the value: a code in a field of the same name, any other anywhere."""
+        """Return whether the other message has the value: a code in a field of the same name, any
+        other anywhere."""
         name = path.split(".")[-2]
         is_unique = bool(re.search(r"\d{4}", str(value))) and not isinstance(value, bool)
         same = self._same.get(value, {value}) if isinstance(value, str) else {value}
-        if any(other in same and (is_unique or f".{place}".endswith(f".{name}.")) for place, other in others):
+        if any(
+            other in same and (is_unique or f".{place}".endswith(f".{name}."))
+            for place, other in others
+        ):
             return True
         return is_unique and str(value) in texts
 
     def check(self, before: Leaves, after: Leaves, made: Converted, leaves_health: bool) -> None:
         lost, filled = (tuple(map(as_path, names)) for names in (made.lost, made.filled))
-        sent, delivered = ("\n".join(str(value) for _, value in leaves) for leaves in (before, after))
+        sent, delivered = (
+            "\n".join(str(value) for _, value in leaves) for leaves in (before, after)
+        )
         for path, value in before:
-            is_told = path.startswith(lost) or f"state.{path}".startswith(lost) or path.removeprefix("state.") in lost
-            assert is_told or self._is_among(path, value, after, delivered), f"{path} is dropped: {made.lost}"
-            if leaves_health and PRIVATE.intersection(path.split(".")) and re.search(r"\d{4}", str(value)):
+            is_told = (
+                path.startswith(lost)
+                or f"state.{path}".startswith(lost)
+                or path.removeprefix("state.") in lost
+            )
+            assert is_told or self._is_among(path, value, after, delivered), (
+                f"{path} is dropped: {made.lost}"
+            )
+            if (
+                leaves_health
+                and PRIVATE.intersection(path.split("."))
+                and re.search(r"\d{4}", str(value))
+            ):
                 assert str(value) not in delivered, f"{path} leaves the health force"
         for path, value in after:
-            own = re.sub(r"^initialAlert\.(?=location|qualification)", "", path) if leaves_health else path
+            own = (
+                re.sub(r"^initialAlert\.(?=location|qualification)", "", path)
+                if leaves_health
+                else path
+            )
             if own.startswith(filled) or self._is_among(path, value, before, sent):
                 continue
             if path.endswith("customMap.value."):  # the hub's entry repeats a value of the sender
                 assert value in (own for _, own in before), f"{path} is invented"
             elif is_text(path):
-                found = re.findall(r"t\d{4}x|\b\d{4}\.5\b", value)  # the hub's text has only values of the input
+                # The hub's text has only values of the input.
+                found = re.findall(r"t\d{4}x|\b\d{4}\.5\b", value)
                 assert made.lost and all(each in sent for each in found), f"{path} is invented"
-            elif own == "medicalNote.patientId.":  # the hub's note names a patient whose id was folded
+            elif own == "medicalNote.patientId.":
+                # The hub's note names a patient whose id was folded.
                 assert "patient.patientId." in lost or "decision.patientId." in lost or path in lost
             else:  # a coarser code, or a folded id
                 assert own.startswith(lost) or f"state.{own}" in lost, f"{path} is invented: {made}"
@@ -135,7 +163,9 @@ def test_conversion_keeps_or_reports_each_value_and_refuses_only_for_documented_
 
 def test_each_field_that_conversion_turns_into_free_text_has_a_french_label() -> None:
     cases = pack("v3").classes()[2]
-    body = {root: Generator(0, 1.0).make(cases[root]) for root in ("createCase", "resourcesInfoCisu")}
+    body = {
+        root: Generator(0, 1.0).make(cases[root]) for root in ("createCase", "resourcesInfoCisu")
+    }
     texts = body["createCase"]["newAlert"], body["resourcesInfoCisu"]["resource"][0]["position"]
     names = {name for path, _ in find_leaves(list(texts)) for name in path.split(".") if name}
     assert names - LABELS.keys() - UNREADABLE == set()

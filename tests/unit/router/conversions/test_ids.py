@@ -12,13 +12,21 @@ V2_PATTERNS = {
     "owner": r"^fr(\.[a-zA-Z0-9_-]+){2,3}$",
     "resourceId": r"^([a-zA-Z0-9_-]+\.){3,4}resource(\.[a-zA-Z0-9_-]+){1,2}$",
 }
-words = st.sampled_from(("fr", "a", "b-", "-", "_", "-_", "_-", JOINT, f"a{JOINT}b", "resource", "é ", "_2e_", ""))
-identifiers = st.lists(words, max_size=11).map(".".join).flatmap(lambda text: st.sampled_from((text, f"fr.a.{text}")))
+words = st.sampled_from(
+    ("fr", "a", "b-", "-", "_", "-_", "_-", JOINT, f"a{JOINT}b", "resource", "é ", "_2e_", "")
+)
+identifiers = (
+    st.lists(words, max_size=11)
+    .map(".".join)
+    .flatmap(lambda text: st.sampled_from((text, f"fr.a.{text}")))
+)
 
 
 @pytest.mark.parametrize("field", V2_PATTERNS)
 @given(identifier=identifiers)
-def test_an_id_rewritten_for_v2_matches_the_v2_pattern_and_can_be_restored(field: str, identifier: str) -> None:
+def test_an_id_rewritten_for_v2_matches_the_v2_pattern_and_can_be_restored(
+    field: str, identifier: str
+) -> None:
     fits = matcher(V2_PATTERNS[field])
     folded = fold(identifier, field, fits, narrow=True)
     assert fits(folded) and unfold(folded, field, narrow=True) == identifier

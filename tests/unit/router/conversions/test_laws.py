@@ -16,7 +16,13 @@ from tests.unit.validators.generate import value_of
 V2, V3, FIRE = Side("v2"), Side("v3"), Side("v3", PERIMETERS[1])
 TOWARDS_FIRE = ("createCaseHealth", "resourcesInfo", "resourcesStatus", "reference")
 CANARY = "CANARY"
-ABOUT_PATIENTS = {"additionalInformation", *PATIENT_FIELDS, "decision", "interventionType", "perimeter"}
+ABOUT_PATIENTS = {
+    "additionalInformation",
+    *PATIENT_FIELDS,
+    "decision",
+    "interventionType",
+    "perimeter",
+}
 seeds = st.integers(0, 2**32)
 
 
@@ -36,7 +42,8 @@ def _with_canaries(value: Any) -> Any:
     """The same with canaries in all that is about a patient."""
     if isinstance(value, dict):
         return {
-            name: _marked(inner) if name in ABOUT_PATIENTS else _with_canaries(inner) for name, inner in value.items()
+            name: _marked(inner) if name in ABOUT_PATIENTS else _with_canaries(inner)
+            for name, inner in value.items()
         }
     return [_with_canaries(inner) for inner in value] if isinstance(value, list) else value
 
@@ -44,7 +51,9 @@ def _with_canaries(value: Any) -> Any:
 @pytest.mark.parametrize("generation", ("v1", "v2", "v3"))
 @pytest.mark.parametrize("root", TOWARDS_FIRE)
 @given(seed=seeds)
-def test_conversion_for_the_fire_service_removes_all_patient_data(generation: str, root: str, seed: int) -> None:
+def test_conversion_for_the_fire_service_removes_all_patient_data(
+    generation: str, root: str, seed: int
+) -> None:
     source = Side(generation)
     marked = whole(_with_canaries(_random(source, root, seed)), SAMU_A, SDIS)
     history = [whole(_with_canaries(_random(source, "resourcesInfo", seed)), SAMU_A, SDIS)]
@@ -56,13 +65,19 @@ def test_conversion_for_the_fire_service_removes_all_patient_data(generation: st
 
 
 def test_conversion_for_the_fire_service_drops_unknown_fields() -> None:
-    body = whole({"createCaseHealth": {"caseId": "c", "notes": "CANARY"}, "beside": "CANARY"}, SAMU_A, SDIS)
+    body = whole(
+        {"createCaseHealth": {"caseId": "c", "notes": "CANARY"}, "beside": "CANARY"}, SAMU_A, SDIS
+    )
     assert b"CANARY" not in conversion(V3, FIRE).convert(body).messages[0]
 
 
-@pytest.mark.parametrize(("source", "target"), ((Side("v1"), V3), (V3, Side("v1")), (V3, FIRE), (FIRE, V2)))
+@pytest.mark.parametrize(
+    ("source", "target"), ((Side("v1"), V3), (V3, Side("v1")), (V3, FIRE), (FIRE, V2))
+)
 @given(seed=seeds)
-def test_converting_the_same_message_twice_gives_the_same_bytes(source: Side, target: Side, seed: int) -> None:
+def test_converting_the_same_message_twice_gives_the_same_bytes(
+    source: Side, target: Side, seed: int
+) -> None:
     root = "createCase" if source == FIRE else "createCaseHealth"
     body = whole(_random(source, root, seed))
     again = Conversion(rules(), source, target, pack(target.generation), pack(source.generation))

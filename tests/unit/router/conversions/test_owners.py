@@ -1,4 +1,5 @@
-"""A value that becomes text stays attached to its patient, decision or vehicle (docs/concepts/conversions.md#text)."""
+"""A value that becomes text stays attached to its patient, decision or vehicle
+(docs/concepts/conversions.md#text)."""
 
 import re
 from collections.abc import Iterator
@@ -10,7 +11,13 @@ import pytest
 
 from router.conversions.convert import Conversion, Side
 from router.conversions.refusals import NotConvertible
-from tests.unit.router.conversions.generating import FIRE, Generator, address, find_leaves, read_use_case
+from tests.unit.router.conversions.generating import (
+    FIRE,
+    Generator,
+    address,
+    find_leaves,
+    read_use_case,
+)
 from tests.unit.router.conversions.making import SAMU_A, conversion, pack, use_case_in, whole
 from validators.model import Array, Object
 
@@ -43,39 +50,55 @@ def parts_of(body: dict[str, Any]) -> Iterator[str]:
     for value in body.values():
         if isinstance(value, list):
             yield from (orjson.dumps(item).decode() for item in value)
-    yield orjson.dumps({name: value for name, value in body.items() if not isinstance(value, list)}).decode()
+    yield orjson.dumps(
+        {name: value for name, value in body.items() if not isinstance(value, list)}
+    ).decode()
 
 
 def converted(way: Conversion, root: str, body: dict[str, Any]) -> list[dict[str, Any]]:
     try:
-        return [read_use_case(message)[1] for message in way.convert(*address(way, root, body)).messages]
+        return [
+            read_use_case(message)[1] for message in way.convert(*address(way, root, body)).messages
+        ]
     except NotConvertible:
         return []
 
 
 @pytest.mark.parametrize(("source", "target"), list(permutations(SIDES, 2)), ids=str)
-def test_the_owner_of_every_converted_value_can_be_read_from_the_result(source: Side, target: Side) -> None:
+def test_the_owner_of_every_converted_value_can_be_read_from_the_result(
+    source: Side, target: Side
+) -> None:
     way, checked, orphans = conversion(source, target), 0, set()
     for root, model in pack(source.generation).classes()[2].items():
         for number in range(MESSAGES_PER_MODEL if KEYS.keys() & model.fields.keys() else 0):
             body = with_two_of_each(model, number)
             parts = [part for result in converted(way, root, body) for part in parts_of(result)]
-            owners = [(name, item) for name in KEYS if isinstance(body.get(name), list) for item in body[name]]
+            owners = [
+                (name, item)
+                for name in KEYS
+                if isinstance(body.get(name), list)
+                for item in body[name]
+            ]
             for name, owner in owners:
                 key = next((owner[field] for field in KEYS[name] if field in owner), "")
-                # A folded id keeps its end. A vehicle of an RS-ER has no id, and keeps its own texts.
+                # A folded id keeps its end. A vehicle of an RS-ER has no id, and keeps its own
+                # texts.
                 known_by = key if name == "decision" else re.split(r"[^0-9A-Za-z]", key)[-1]
                 for path, value in find_leaves(owner):
                     if IS_MARKER(str(value)):
                         marker = re.compile(rf"(?<![\w.:+-]){re.escape(str(value))}(?![\w-])")
                         holders = [part for part in parts if marker.search(part)]
                         checked += len(holders)
-                        orphans |= {f"{root}.{name}.{path}" for part in holders if known_by not in part}
+                        orphans |= {
+                            f"{root}.{name}.{path}" for part in holders if known_by not in part
+                        }
     assert not orphans and checked > 100
 
 
 @pytest.mark.parametrize(("source", "target"), list(permutations(SIDES[:3], 2)), ids=str)
-def test_patients_and_decisions_add_nothing_to_the_general_text_of_an_update(source: Side, target: Side) -> None:
+def test_patients_and_decisions_add_nothing_to_the_general_text_of_an_update(
+    source: Side, target: Side
+) -> None:
     """This also covers codes, which are no markers."""
     way, root = conversion(source, target), "createCaseHealthUpdate"
     for number in range(MESSAGES_PER_MODEL):
@@ -87,7 +110,10 @@ def test_patients_and_decisions_add_nothing_to_the_general_text_of_an_update(sou
 
 def test_the_allergy_in_an_update_becomes_a_medical_note_about_its_patient() -> None:
     first, second = (f"{SAMU_A}.patient.D1.{number}" for number in (1, 2))
-    patients = [{"patientId": first}, {"patientId": second, "detail": {"medicalHistory": "allergie"}}]
+    patients = [
+        {"patientId": first},
+        {"patientId": second, "detail": {"medicalHistory": "allergie"}},
+    ]
     sent = whole({"createCaseHealthUpdate": {"caseId": f"{SAMU_A}.D1", "patient": patients}})
     (message,) = conversion(Side("v3"), Side("v1")).convert(sent).messages
     (note,) = use_case_in(message)["createCaseHealthUpdate"]["medicalNote"]
@@ -96,7 +122,10 @@ def test_the_allergy_in_an_update_becomes_a_medical_note_about_its_patient() -> 
 
 @pytest.mark.parametrize("target", ("v2", "v3"))
 def test_a_note_about_a_patient_with_an_unusual_id_names_that_id_in_its_text(target: str) -> None:
-    patient = {"idPat": "P 1", "hypothesis": {"mainDiagnosis": {"code": "I219", "label": "Infarctus"}}}
+    patient = {
+        "idPat": "P 1",
+        "hypothesis": {"mainDiagnosis": {"code": "I219", "label": "Infarctus"}},
+    }
     sent = whole({"createCaseHealthUpdate": {"caseId": f"{SAMU_A}.D1", "patient": [patient]}})
     (message,) = conversion(Side("v1"), Side(target)).convert(sent).messages
     update = use_case_in(message)["createCaseHealthUpdate"]

@@ -1,4 +1,5 @@
-"""No valid message makes a worker build much more than the largest message (docs/concepts/conversions.md#size)."""
+"""No valid message makes a worker build much more than the largest message
+(docs/concepts/conversions.md#size)."""
 
 import tracemalloc
 
@@ -12,7 +13,18 @@ from router.core.routing.decisions import Convert, Decision, Forward, Refuse, Re
 from router.core.routing.relay import convert_for_reader
 from router.settings.sections import MIB
 from tests.support import growing
-from tests.support.growing import COSTLY, FIRE, FIRE_XML, TOO_LARGE, V2_XML, V3, V3_XML, decided, rc_ri, send
+from tests.support.growing import (
+    COSTLY,
+    FIRE,
+    FIRE_XML,
+    TOO_LARGE,
+    V2_XML,
+    V3,
+    V3_XML,
+    decided,
+    rc_ri,
+    send,
+)
 from tests.support.waiting import no_stall
 from tests.unit.router.conversions import making
 from tests.unit.router.conversions.making import SENT
@@ -20,8 +32,12 @@ from tests.unit.router.core.making import NOW, delivery
 from validators import Unwritable
 
 PEAK_MAX_BYTES = 40 * MIB
-"""The costliest needs 30 MiB: a mebibyte of `&` is five in XML, and one emoji makes each character four bytes."""
-CAUSES = (refusal("outputs_too_large", limit=2 * MIB).cause, cause("converted_too_large", limit=MIB))
+"""The costliest needs 30 MiB: a mebibyte of `&` is five in XML, and one emoji makes each character
+four bytes."""
+CAUSES = (
+    refusal("outputs_too_large", limit=2 * MIB).cause,
+    cause("converted_too_large", limit=MIB),
+)
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -44,7 +60,9 @@ def decided_within_bounds(sent: growing.Sent) -> Decision:
 
 
 @pytest.mark.parametrize("name", TOO_LARGE)
-def test_a_message_that_conversion_would_inflate_is_refused_within_the_memory_limit(name: str) -> None:
+def test_a_message_that_conversion_would_inflate_is_refused_within_the_memory_limit(
+    name: str,
+) -> None:
     sent = TOO_LARGE[name]()
     refused = decided_within_bounds(sent)
     assert isinstance(refused, Refuse) and refused.cause in CAUSES
@@ -52,7 +70,9 @@ def test_a_message_that_conversion_would_inflate_is_refused_within_the_memory_li
 
 
 @pytest.mark.parametrize("name", COSTLY)
-def test_a_message_that_is_costly_to_process_is_routed_or_refused_within_resource_limits(name: str) -> None:
+def test_a_message_that_is_costly_to_process_is_routed_or_refused_within_resource_limits(
+    name: str,
+) -> None:
     decision = decided_within_bounds(COSTLY[name]())
     if isinstance(decision, Refuse):
         assert decision.code == 600 and len(decision.cause) < 10_000
@@ -71,7 +91,10 @@ def test_a_list_of_300_vehicles_is_converted_with_all_their_statuses(recipient: 
         "team": {"medicalLevel": "SECOURS", "name": "Équipe A"},
         "position": {"datetime": SENT, "coord": {"lat": 49.443232, "lon": 1.099971}},
         "contact": {"type": "TEL", "details": "+33600000000"},
-        "freetext": ["Trois équipiers, lot de sauvetage ; engagé sur le secteur nord de l'accident."] * 3,
+        "freetext": [
+            "Trois équipiers, lot de sauvetage ; engagé sur le secteur nord de l'accident."
+        ]
+        * 3,
     }
     sent = send(FIRE, recipient, rc_ri(300, **described), distributionID=f"{FIRE}_{'0' * 36}")
     relay = decided(sent)
@@ -80,16 +103,23 @@ def test_a_list_of_300_vehicles_is_converted_with_all_their_statuses(recipient: 
 
 
 @pytest.mark.parametrize("recipient", (V3, V3_XML))
-def test_conversion_output_is_limited_to_exactly_twice_the_maximum_message_size(recipient: str) -> None:
+def test_conversion_output_is_limited_to_exactly_twice_the_maximum_message_size(
+    recipient: str,
+) -> None:
     rules = growing.hub()["fire"]
-    convert = decide(delivery(send(FIRE, recipient, rc_ri(20)).body, f"{FIRE}.out.message"), rules, NOW)
+    convert = decide(
+        delivery(send(FIRE, recipient, rc_ri(20)).body, f"{FIRE}.out.message"), rules, NOW
+    )
     assert isinstance(convert, Convert)
     relay = convert_for_reader(convert, None, rules)
     assert isinstance(relay, Relay)
     half_bytes = (sum(map(len, relay.bodies)) + 1) // 2
     assert convert_for_reader(convert, None, replace(rules, max_message_bytes=half_bytes)) == relay
     refused = convert_for_reader(convert, None, replace(rules, max_message_bytes=half_bytes - 1))
-    assert isinstance(refused, Refuse) and refused.cause == refusal("outputs_too_large", limit=2 * half_bytes - 2).cause
+    assert (
+        isinstance(refused, Refuse)
+        and refused.cause == refusal("outputs_too_large", limit=2 * half_bytes - 2).cause
+    )
 
 
 def test_a_status_in_a_case_of_450_vehicles_converts_to_far_less_than_the_size_limit() -> None:

@@ -1,7 +1,9 @@
-"""Generated valid messages on each route and its way back: a value may be lost and told, but it never comes back as
-another definite value, and the hub's reading of a message is kept (docs/concepts/conversions.md).
+"""Generated valid messages on each route and its way back: a value may be lost and told, but it
+never comes back as another definite value, and the hub's reading of a message is kept
+(docs/concepts/conversions.md).
 
-The checks do not read the rules. What they take for "the same" and for "more general" stands in the tables below.
+The checks do not read the rules. What they take for "the same" and for "more general" stands in the
+tables below.
 """
 
 import re
@@ -40,7 +42,8 @@ from validators.model import Object, Text
 
 SAME = {
     "caller.language.": ({"GB", "US", "AU"},),  # v1 names a language by a country: English
-    "resource.resourceType.": ({"TSU ", "TSU"}, {"FDO", "FSI"}),  # v1's names for a family and for its vehicles
+    # v1's names for a family and for its vehicles.
+    "resource.resourceType.": ({"TSU ", "TSU"}, {"FDO", "FSI"}),
     "resource.vehicleType.": ({"TSU ", "TSU"}, {"FDO", "FSI"}),
 }
 """By the end of a path, the codes that mean the same."""
@@ -51,22 +54,50 @@ MORE_GENERAL = {
     "LIB": "VECTEUR_SANTE",
     "TSU": "VECTEUR_SANTE",
 }
-"""Beside these, a code is more general than those that continue it: `SMUR` and `SMUR.VLM`, `M08.00` and `M08.02`."""
-UNKNOWN_OR_OTHER = {"INCONNU", "INCONNUE", "UN", "AUTRE", "AUTREVEC", "C11.06.00", "L07.01.00", "M06.04", "R37"}
+"""Beside these, a code is more general than those that continue it: `SMUR` and `SMUR.VLM`, `M08.00`
+and `M08.02`."""
+UNKNOWN_OR_OTHER = {
+    "INCONNU",
+    "INCONNUE",
+    "UN",
+    "AUTRE",
+    "AUTREVEC",
+    "C11.06.00",
+    "L07.01.00",
+    "M06.04",
+    "R37",
+}
 MADE_UP_IDS = ("location.locID.", "initialAlert.id.", "medicalNote.medicalNoteId.")
-"""The ids that the hub gives to a place, to a call and to its own note. They say nothing about the case."""
+"""The ids that the hub gives to a place, to a call and to its own note. They say nothing about the
+case."""
 READINGS = {
     "refused": {"refused.": {True}, "step.": {"ERREUR"}, "response.answer.": {"REFUSEE"}},
-    "urgent": {"priority.": {"P0", "P1"}, "initialAlert.reporting.": {"ATTENTION"}, "URGENCY.": {"URGENT"}},
-    "exercise": {"distributionStatus.": {"Exercise"}, "message.status.": {"Exercise"}, "MODE.": {"EXERCS"}},
+    "urgent": {
+        "priority.": {"P0", "P1"},
+        "initialAlert.reporting.": {"ATTENTION"},
+        "URGENCY.": {"URGENT"},
+    },
+    "exercise": {
+        "distributionStatus.": {"Exercise"},
+        "message.status.": {"Exercise"},
+        "MODE.": {"EXERCS"},
+    },
     "cancelled": {
-        "distributionKind.": {"Cancel"}, "message.kind.": {"Cancel"}, "resourcesRequest.status.": {"ANNULEE"},
+        "distributionKind.": {"Cancel"},
+        "message.kind.": {"Cancel"},
+        "resourcesRequest.status.": {"ANNULEE"},
         "MSGTYPE.": {"CANCEL"},
     },
-}  # fmt: skip
-"""What makes the hub read a message as refused, urgent, an exercise or cancelled: values by the end of their path."""
+}
+"""What makes the hub read a message as refused, urgent, an exercise or cancelled: values by the end
+of their path."""
 REPEATED_BY_CALL = ("location", "qualification")
-KEYS = ("patient.patientId.", "medicalNote.medicalNoteId.", "resource.resourceId.", "position.resourceId.")
+KEYS = (
+    "patient.patientId.",
+    "medicalNote.medicalNoteId.",
+    "resource.resourceId.",
+    "position.resourceId.",
+)
 """The fields that tell the elements of a list apart."""
 Values = dict[tuple[str, str], list[Any]]
 """By path and by the id of the list's element that has them."""
@@ -76,7 +107,8 @@ class Vhost(NamedTuple):
     side: Side
     pack: Pack
     may_refuse: dict[str, str] | None = None
-    """By root element, a required field that is not as in the shipped pack: the hub may have no value for it."""
+    """By root element, a required field that is not as in the shipped pack: the hub may have no
+    value for it."""
 
 
 VHOSTS = {
@@ -102,11 +134,18 @@ def is_same(path: str, one: Any, other: Any) -> bool:
 
 
 def list_more_general(path: str, code: Any) -> Iterator[str]:
-    """Yield the codes above one. v1 has only the last word of a code of v3: `VLM` for `SMUR.VLM`."""
+    """Yield the codes above one. v1 has only the last word of a code of v3: `VLM` for
+    `SMUR.VLM`."""
     if not isinstance(code, str):
         return
     nodes = (find_node(model, path) for model in pack("v3").classes()[2].values())
-    whole = (each for node in nodes if isinstance(node, Text) for each in node.codes or () if each.endswith(f".{code}"))
+    whole = (
+        each
+        for node in nodes
+        if isinstance(node, Text)
+        for each in node.codes or ()
+        if each.endswith(f".{code}")
+    )
     words = next(whole, code).split(".")
     for length in range(1, len(words)):
         yield from (".".join(words[:length] + ["00"] * zeros) for zeros in (0, 1, 2))
@@ -118,7 +157,9 @@ def list_more_general(path: str, code: Any) -> Iterator[str]:
 def is_required(model: Object, path: str) -> bool:
     before = path[: path.rfind(".", 0, -1) + 1]
     holder = find_node(model, before)
-    return isinstance(holder, Object) and path in {extend_path(before, name) for name in holder.required}
+    return isinstance(holder, Object) and path in {
+        extend_path(before, name) for name in holder.required
+    }
 
 
 def collect_values(value: Any, found: Values, path: str = "", key: str = "") -> Values:
@@ -137,11 +178,15 @@ def collect_values(value: Any, found: Values, path: str = "", key: str = "") -> 
 def read(messages: list[bytes]) -> tuple[set[str], set[str]]:
     """Return the hub's reading of messages: from their fields, and from their texts."""
     leaves = [leaf for message in messages for leaf in find_leaves(orjson.loads(message))]
-    words = {word for path, value in leaves if is_text(path) for word in re.findall(r"\w+", str(value))}
+    words = {
+        word for path, value in leaves if is_text(path) for word in re.findall(r"\w+", str(value))
+    }
     in_fields, in_texts = set(), set()
     for reading, signs in READINGS.items():
         for end, codes in signs.items():
-            if any(path.endswith(f".{end}") or path == end for path, value in leaves if value in codes):
+            if any(
+                path.endswith(f".{end}") or path == end for path, value in leaves if value in codes
+            ):
                 in_fields.add(reading)
             if words & codes:
                 in_texts.add(reading)
@@ -149,7 +194,8 @@ def read(messages: list[bytes]) -> tuple[set[str], set[str]]:
 
 
 class Refused(Exception):
-    """The hub delivers nothing. The argument is the kind of refusal, or the field that is not valid."""
+    """The hub delivers nothing. The argument is the kind of refusal, or the field that is not
+    valid."""
 
 
 class Way:
@@ -177,23 +223,33 @@ class Way:
             assert is_due, f"{name} is filled, but the target does not require it"
         in_fields, in_texts = read([text])
         after_in_fields, after_in_texts = read(list(made.messages))
-        assert after_in_fields <= in_fields | in_texts, f"the message is now read as {after_in_fields - in_fields}"
-        assert in_fields <= after_in_fields | after_in_texts, f"the message is no longer read as {in_fields}"
+        assert after_in_fields <= in_fields | in_texts, (
+            f"the message is now read as {after_in_fields - in_fields}"
+        )
+        assert in_fields <= after_in_fields | after_in_texts, (
+            f"the message is no longer read as {in_fields}"
+        )
         lost.update(map(as_path, made.lost))
         filled.update(map(as_path, made.filled))
         return list(made.messages)
 
     def _check_validity(self, root: str, body: Any) -> None:
         altered = (self._target.may_refuse or {}).get(root)
-        paths = [re.sub(r"\[\d+\]", "", fault.path) for fault in self._target.pack.check_case(root, body, root)]
+        paths = [
+            re.sub(r"\[\d+\]", "", fault.path)
+            for fault in self._target.pack.check_case(root, body, root)
+        ]
         if paths:
-            is_due = any(altered in path.split(".") for path in paths) or all(map(is_documented, paths))
+            is_due = any(altered in path.split(".") for path in paths) or all(
+                map(is_documented, paths)
+            )
             assert is_due, f"{paths} is not valid, and no document says why"
             raise Refused(paths[0])
 
 
 class Comparison:
-    """Compares what comes back with what was sent. `lost` and `filled` are the paths told on both ways."""
+    """Compares what comes back with what was sent. `lost` and `filled` are the paths told on both
+    ways."""
 
     def __init__(self, body: Any, lost: set[str], filled: set[str], has_vehicle_text: bool) -> None:
         self._has_vehicle_text = has_vehicle_text
@@ -202,7 +258,9 @@ class Comparison:
         # What the first call only repeats is told under the case's own field.
         alert = body.get("initialAlert", {})
         self._repeated = tuple(
-            f"initialAlert.{part}." for part in REPEATED_BY_CALL if alert.get(part, 0) == body.get(part)
+            f"initialAlert.{part}."
+            for part in REPEATED_BY_CALL
+            if alert.get(part, 0) == body.get(part)
         )
         self._lost, self._filled = tuple(lost), tuple(filled)
 
@@ -211,17 +269,27 @@ class Comparison:
         if path.startswith(self._repeated) and path.removeprefix("initialAlert.").startswith(told):
             return True
         own = path.removeprefix("resource.").removeprefix("state.")
-        others = (f"{before}{own}" for before in ("", "state.", "resource.state.") if "state." in path or path == own)
+        others = (
+            f"{before}{own}"
+            for before in ("", "state.", "resource.state.")
+            if "state." in path or path == own
+        )
         return any(each.startswith(told) for each in (path, f"resource.{path}", *others))
 
     def check_nothing_is_dropped_untold(self, body: Any) -> None:
         back = collect_values(body, defaultdict(list))
-        texts = "\n".join(str(value) for (path, _), values in back.items() if is_text(path) for value in values)
+        texts = "\n".join(
+            str(value) for (path, _), values in back.items() if is_text(path) for value in values
+        )
         for (path, key), values in self._sent.items():
             for value in values:
                 is_kept = any(is_same(path, value, other) for other in back.get((path, key), ()))
-                is_kept = is_kept or (is_text(path) and value in texts) or path.startswith(self._repeated)
-                assert is_kept or self._is_told(path, self._lost), f"{path} {value!r} is gone, and not told as lost"
+                is_kept = (
+                    is_kept or (is_text(path) and value in texts) or path.startswith(self._repeated)
+                )
+                assert is_kept or self._is_told(path, self._lost), (
+                    f"{path} {value!r} is gone, and not told as lost"
+                )
 
     def check_nothing_is_another_value(self, body: Any) -> None:
         back = collect_values(body, defaultdict(list))
@@ -229,7 +297,9 @@ class Comparison:
             sent = self._sent.get((path, key), [])
             for value in values:
                 if not any(is_same(path, value, own) for own in sent):
-                    assert self._may_replace(path, key, value, sent, back), f"{path} {sent} comes back as {value!r}"
+                    assert self._may_replace(path, key, value, sent, back), (
+                        f"{path} {sent} comes back as {value!r}"
+                    )
 
     def _may_replace(self, path: str, key: str, value: Any, sent: list[Any], back: Values) -> bool:
         is_lost, is_filled = self._is_told(path, self._lost), self._is_told(path, self._filled)
@@ -237,35 +307,56 @@ class Comparison:
             return all(each in self._all for each in re.findall(r"t\d{4}x|\b\d{4}\.5\b", value))
         if value in UNKNOWN_OR_OTHER:
             return is_lost or is_filled
-        if path.endswith("label.") and UNKNOWN_OR_OTHER.intersection(back.get((f"{path[:-6]}code.", key), ())):
+        if path.endswith("label.") and UNKNOWN_OR_OTHER.intersection(
+            back.get((f"{path[:-6]}code.", key), ())
+        ):
             return is_filled
         if path.endswith(MADE_UP_IDS):
             return is_filled
         if any(value in list_more_general(path, own) for own in sent):
             return is_lost
         if path == "resource.resourceType." and not self._has_vehicle_text:
-            # Only text carries v1's family of a vehicle. Without it, the family follows from the sender's own type.
+            # Only text carries v1's family of a vehicle. Without it, the family follows from the
+            # sender's own type.
             types = self._sent.get(("resource.vehicleType.", key), ())
-            families = (each for own in types for each in (own, *list_more_general("resource.vehicleType.", own)))
-            return is_lost and is_filled and any(is_same(path, value, family) for family in families)
-        if path == "refused." and self._sent.get(("step.", "")) == ["ERREUR"]:  # that step is a refusal
+            families = (
+                each
+                for own in types
+                for each in (own, *list_more_general("resource.vehicleType.", own))
+            )
+            return (
+                is_lost and is_filled and any(is_same(path, value, family) for family in families)
+            )
+        # That step is a refusal.
+        if path == "refused." and self._sent.get(("step.", "")) == ["ERREUR"]:
             return value is True
         return not sent and self._is_implied(path, key, value)
 
     def _is_implied(self, path: str, key: str, value: Any) -> bool:
-        """Return whether a value in a field that the sender left out only repeats what the sender wrote elsewhere."""
+        """Return whether a value in a field that the sender left out only repeats what the sender
+        wrote elsewhere."""
         if path == "medicalNote.patientId.":  # the hub's note names its patient
-            return any(value in values for (own, _), values in self._sent.items() if own.endswith("patientId."))
+            return any(
+                value in values
+                for (own, _), values in self._sent.items()
+                if own.endswith("patientId.")
+            )
         if path == "resource.vehicleType.":  # v1 has the family beside the type
-            return any(is_same(path, value, own) for own in self._sent.get(("resource.resourceType.", key), ()))
-        return path == "owner." and value == SAMU_A  # its RC-EDA named no owner, and comes back as an RS-EDA
+            return any(
+                is_same(path, value, own)
+                for own in self._sent.get(("resource.resourceType.", key), ())
+            )
+        # Its RC-EDA named no owner, and comes back as an RS-EDA.
+        return path == "owner." and value == SAMU_A
 
 
 def vary_envelope(text: bytes, chance: Random) -> bytes:
     """Make some messages an exercise, an Update or a Cancel."""
     envelope = orjson.loads(text)
     message = envelope["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
-    envelope["distributionKind"] = message["kind"] = chance.choice(("Report", "Report", "Update", "Cancel"))
+    envelope["distributionKind"] = message["kind"] = chance.choice(
+        ("Report", "Report", "Update", "Cancel")
+    )
     envelope["distributionStatus"] = message["status"] = chance.choice(("Actual", "Exercise"))
     return orjson.dumps(envelope)
 
@@ -274,7 +365,10 @@ def answer(text: bytes) -> bytes:
     """Return the message as its recipient would send it back."""
     envelope = orjson.loads(text)
     recipient = envelope["descriptor"]["explicitAddress"]
-    envelope["senderID"], recipient["explicitAddressValue"] = recipient["explicitAddressValue"], envelope["senderID"]
+    envelope["senderID"], recipient["explicitAddressValue"] = (
+        recipient["explicitAddressValue"],
+        envelope["senderID"],
+    )
     envelope["distributionID"] = f"{envelope['senderID']}_{envelope['distributionID'][-1]}"
     return orjson.dumps(envelope)
 
@@ -296,26 +390,36 @@ def travel(there: Way, back: Way, root: str, body: Any, chance: Random) -> str:
     results = list(map(read_use_case, returned))
     bodies = [result for name, result in results if name == root] or [results[0][1]]
     on_the_way = there.models[read_use_case(delivered[0])[0]]
-    comparison = Comparison(body, lost, filled, find_node(on_the_way, "resource.freetext.") is not None)
+    comparison = Comparison(
+        body, lost, filled, find_node(on_the_way, "resource.freetext.") is not None
+    )
     comparison.check_nothing_is_dropped_untold(bodies[0])
     for each in bodies:
         comparison.check_nothing_is_another_value(each)
     return "back"
 
 
-def try_route(source: Vhost, target: Vhost, with_all_fields: int, by_chance: int, seed: int) -> Counter[str]:
+def try_route(
+    source: Vhost, target: Vhost, with_all_fields: int, by_chance: int, seed: int
+) -> Counter[str]:
     there, back, chance = Way(source, target), Way(target, source), Random(seed)
     outcomes: Counter[str] = Counter()
     for root, model in source.pack.classes()[2].items():
         for body in generate(model, with_all_fields, by_chance, seed):
-            if root == "createCase" and "initialAlert" in body and chance.random() < 0.5:  # as in most real cases
+            # As in most real cases.
+            if root == "createCase" and "initialAlert" in body and chance.random() < 0.5:
                 body["initialAlert"] |= {part: body[part] for part in REPEATED_BY_CALL}
             outcome = travel(there, back, root, body, chance)
             outcomes[outcome] += 1
             if outcome in ("no_conversion", "partial_update"):
                 break
-    print(f"\n{source.pack.name} {source.side} > {target.pack.name} {target.side}: {dict(outcomes.most_common())}")
-    assert [kind for kind in outcomes if kind != "back" and "." not in kind and not is_documented(kind)] == []
+    print(
+        f"\n{source.pack.name} {source.side} > {target.pack.name} {target.side}: "
+        f"{dict(outcomes.most_common())}"
+    )
+    assert [
+        kind for kind in outcomes if kind != "back" and "." not in kind and not is_documented(kind)
+    ] == []
     return outcomes
 
 
@@ -326,17 +430,26 @@ ROUTES = list(permutations(VHOSTS, 2))
 def test_a_round_trip_conversion_never_changes_a_value_into_a_different_one(
     source: str, target: str, scale: Scale
 ) -> None:
-    seed = 7 * ROUTES.index((source, target))  # so the routes of a short run begin at different codes
+    # So the routes of a short run begin at different codes.
+    seed = 7 * ROUTES.index((source, target))
     outcomes = try_route(vhost(source), vhost(target), scale(4, 300), scale(8, 60), seed)
     assert outcomes["back"] > outcomes.total() / 2
 
 
-@pytest.mark.parametrize(("source", "target"), [(one, other) for one in list(VHOSTS)[:4] for other in list(VHOSTS)[:4]])
+@pytest.mark.parametrize(
+    ("source", "target"), [(one, other) for one in list(VHOSTS)[:4] for other in list(VHOSTS)[:4]]
+)
 def test_conversion_to_a_randomly_altered_schema_gives_valid_messages_of_the_same_meaning(
     source: str, target: str, scale: Scale
 ) -> None:
     first = 1000 * (4 * list(VHOSTS).index(source) + list(VHOSTS).index(target))
     side = vhost(target).side
     for seed in range(first, first + scale(2, 20)):
-        outcomes = try_route(vhost(source), Vhost(side, *alter_by_chance(side.generation, seed)), 2, scale(3, 10), seed)
+        outcomes = try_route(
+            vhost(source),
+            Vhost(side, *alter_by_chance(side.generation, seed)),
+            2,
+            scale(3, 10),
+            seed,
+        )
         assert outcomes["back"] > 0

@@ -18,19 +18,34 @@ ERROR: dict[str, Any] = {
 
 @pytest.mark.parametrize(
     ("label", "becomes"),
-    (("Suspicion de viol", "C02.14.01"), ("Rixe ou bagarre", "C02.15.01"), ("rixe", "C02.00.00"), ("", "C02.00.00")),
+    (
+        ("Suspicion de viol", "C02.14.01"),
+        ("Rixe ou bagarre", "C02.15.01"),
+        ("rixe", "C02.00.00"),
+        ("", "C02.00.00"),
+    ),
 )
 def test_an_ambiguous_v1_code_is_converted_according_to_its_label(label: str, becomes: str) -> None:
     fact = {"code": "C02.14.01", "label": label}
-    (made,) = conversion(V1, V2).convert(whole({"createCaseHealth": {"qualification": {"whatsHappen": fact}}})).messages
-    assert use_case_in(made)["createCaseHealth"]["qualification"]["whatsHappen"] == fact | {"code": becomes}
+    (made,) = (
+        conversion(V1, V2)
+        .convert(whole({"createCaseHealth": {"qualification": {"whatsHappen": fact}}}))
+        .messages
+    )
+    assert use_case_in(made)["createCaseHealth"]["qualification"]["whatsHappen"] == fact | {
+        "code": becomes
+    }
 
 
 def test_notes_merged_by_conversion_keep_their_timestamps_as_text() -> None:
     notes = [{"creation": "2026-01-12T08:00:00+01:00", "freetext": text} for text in "ab"]
-    found = conversion(FIRE, V3).convert(whole({"createCase": {"initialAlert": {"notes": notes}}}, SDIS, SAMU_A))
+    found = conversion(FIRE, V3).convert(
+        whole({"createCase": {"initialAlert": {"notes": notes}}}, SDIS, SAMU_A)
+    )
     joined = "2026-01-12T08:00:00+01:00 : a\n2026-01-12T08:00:00+01:00 : b"
-    assert use_case_in(found.messages[0])["createCaseHealth"]["initialAlert"]["notes"] == [{"freetext": joined}]
+    assert use_case_in(found.messages[0])["createCaseHealth"]["initialAlert"]["notes"] == [
+        {"freetext": joined}
+    ]
     assert "initialAlert.notes.creation" in found.lost
 
 
@@ -41,7 +56,9 @@ def test_a_value_overwritten_by_conversion_is_reported_as_lost() -> None:
         "state": {"status": "DEPART"},
         "missionId": "m",
     }
-    body = {"resourcesInfoCisu": {"caseId": f"{SDIS}.1", "resource": [vehicle | {"operationId": "o"}]}}
+    body = {
+        "resourcesInfoCisu": {"caseId": f"{SDIS}.1", "resource": [vehicle | {"operationId": "o"}]}
+    }
     found = conversion(FIRE, V3).convert(whole(body, SDIS, SAMU_A))
     assert use_case_in(found.messages[0])["resourcesInfo"]["resource"][0]["missionId"] == "o"
     assert found.lost == ("resource.missionId",)
@@ -54,7 +71,9 @@ def test_conversion_does_not_rewrite_ids_inside_custom_content() -> None:
 
 def test_conversion_refuses_a_message_that_is_nested_too_deeply() -> None:
     deep = b'{"a":' * 300 + b"0" + b"}" * 300
-    body = whole({"error": ERROR}).replace(b'"errorCause"', b'"sourceMessage":%b,"errorCause"' % deep)
+    body = whole({"error": ERROR}).replace(
+        b'"errorCause"', b'"sourceMessage":%b,"errorCause"' % deep
+    )
     with pytest.raises(NotConvertible) as refused:
         conversion(V3, V2).convert(body)
     assert "nested too deeply" in refused.value.cause

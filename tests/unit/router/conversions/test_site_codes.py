@@ -1,4 +1,5 @@
-"""A vhost's code maps apply to all that leaves and enters it, and the recipient can read what the sender wrote."""
+"""A vhost's code maps apply to all that leaves and enters it, and the recipient can read what the
+sender wrote."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -20,16 +21,28 @@ MAPS: Mapping[str, Rows] = {
         "C04.09.00": ("C04.09.00", "Alarme"),
         "C02.16.00": ("C02.16.00", "Autre atteinte"),
     },
-    "from_rs_to_cisu_whats_happen": {"C02.17.01": ("C10.02.01", "Mort suspecte"), "C02.16.00": ("", "")},
-    "from_cisu_to_rs_risk_threat": {"R36": ("", ""), "R01": ("R03", "Arme"), "R02": ("R03", "Arme")},
+    "from_rs_to_cisu_whats_happen": {
+        "C02.17.01": ("C10.02.01", "Mort suspecte"),
+        "C02.16.00": ("", ""),
+    },
+    "from_cisu_to_rs_risk_threat": {
+        "R36": ("", ""),
+        "R01": ("R03", "Arme"),
+        "R02": ("R03", "Arme"),
+    },
 }
-OTHER_MAPS: Mapping[str, Rows] = {"from_rs_to_cisu_whats_happen": {"C02.17.01": ("C10.02.00", "Décès")}}
+OTHER_MAPS: Mapping[str, Rows] = {
+    "from_rs_to_cisu_whats_happen": {"C02.17.01": ("C10.02.00", "Décès")}
+}
 OLD_MAPS: Mapping[str, Rows] = {
     name: {"M01.01": ("M01.02", "Autre"), "M02.01": ("", "")}
     for name in ("from_cisu_to_rs_health_motive", "from_rs_to_cisu_health_motive")
 }
 NATURAL = {"code": "C10.02.02", "label": "Mort naturelle (a priori)"}
-CORPSE = {"code": "C02.17.01", "label": "Cadavre (code d'origine C10.02.02 : Mort naturelle (a priori))"}
+CORPSE = {
+    "code": "C02.17.01",
+    "label": "Cadavre (code d'origine C10.02.02 : Mort naturelle (a priori))",
+}
 CROWD = {"code": "R36", "label": "Foule"}
 Body = dict[str, Any]
 Vhost = tuple[Side, Pack]
@@ -38,13 +51,22 @@ Vhost = tuple[Side, Pack]
 @pytest.fixture(scope="module")
 def packs(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Pack]:
     folder = tmp_path_factory.mktemp("packs")
-    sites = {"site": ("v3", MAPS), "twin": ("v3", MAPS), "other": ("v3", OTHER_MAPS), "old": ("v1", OLD_MAPS)}
-    made = {name: load_pack(copy_with_maps(pack, folder / name, maps)) for name, (pack, maps) in sites.items()}
+    sites = {
+        "site": ("v3", MAPS),
+        "twin": ("v3", MAPS),
+        "other": ("v3", OTHER_MAPS),
+        "old": ("v1", OLD_MAPS),
+    }
+    made = {
+        name: load_pack(copy_with_maps(pack, folder / name, maps))
+        for name, (pack, maps) in sites.items()
+    }
     return {**made, "v1": making.pack("v1"), "v3": making.pack("v3")}
 
 
 def send(root: str, body: Body, source: Vhost, target: Vhost) -> tuple[Body, Converted]:
-    """Convert a use case; return the body of the result, which is valid for the target, and the whole answer."""
+    """Convert a use case; return the body of the result, which is valid for the target, and the
+    whole answer."""
     message = making.whole({root: body})
     assert source[1].check_message(message) == ()
     made = Conversion(making.rules(), source[0], target[0], target[1], source[1]).convert(message)
@@ -57,7 +79,13 @@ def rc_eda(**qualification: Any) -> Body:
     """Return a case whose first call and later call repeat its qualification."""
     case = SAMPLES["RC-EDA"]["createCase"]
     call = {**case["initialAlert"], "qualification": qualification}
-    return {**case, "freetext": [], "qualification": qualification, "initialAlert": call, "newAlert": [call]}
+    return {
+        **case,
+        "freetext": [],
+        "qualification": qualification,
+        "initialAlert": call,
+        "newAlert": [call],
+    }
 
 
 def rs_eda(**qualification: Any) -> Body:
@@ -70,10 +98,14 @@ def rs_eda(**qualification: Any) -> Body:
 def test_a_code_map_changes_the_code_in_the_case_and_in_each_call_and_reports_it_as_lost(
     packs: dict[str, Pack],
 ) -> None:
-    case, made = send("createCase", rc_eda(whatsHappen=NATURAL), (FIRE, packs["site"]), (FIRE, packs["v3"]))
+    case, made = send(
+        "createCase", rc_eda(whatsHappen=NATURAL), (FIRE, packs["site"]), (FIRE, packs["v3"])
+    )
     holders = (case, case["initialAlert"], *case["newAlert"])
     assert [each["qualification"] for each in holders] == [{"whatsHappen": CORPSE}] * 3
-    assert made.lost == tuple(f"{call}qualification.whatsHappen" for call in ("", "initialAlert.", "newAlert."))
+    assert made.lost == tuple(
+        f"{call}qualification.whatsHappen" for call in ("", "initialAlert.", "newAlert.")
+    )
 
 
 @pytest.mark.parametrize("pack", ["v3", "other"])
@@ -83,9 +115,14 @@ def test_a_mapped_code_is_restored_when_the_case_returns_to_its_vhost(
 ) -> None:
     site, other = (FIRE, packs["site"]), (side, packs[pack])
     there, _ = send("createCase", rc_eda(whatsHappen=NATURAL), site, other)
-    assert there["qualification"]["whatsHappen"]["code"] == {"v3": "C02.17.01", "other": "C10.02.00"}[pack]
+    assert (
+        there["qualification"]["whatsHappen"]["code"]
+        == {"v3": "C02.17.01", "other": "C10.02.00"}[pack]
+    )
     back, made = send(root, there, other, site)
-    assert back["qualification"]["whatsHappen"] == NATURAL and "qualification.whatsHappen" in made.lost
+    assert (
+        back["qualification"]["whatsHappen"] == NATURAL and "qualification.whatsHappen" in made.lost
+    )
 
 
 @pytest.mark.parametrize(
@@ -100,19 +137,31 @@ def test_a_mapped_code_is_not_restored_from_a_label_that_the_hub_did_not_write(
     assert case["qualification"]["whatsHappen"] == expected
 
 
-def test_a_code_mapped_only_on_the_return_path_also_survives_a_round_trip(packs: dict[str, Pack]) -> None:
-    sent, site, other = {"code": "C02.16.00", "label": "Atteinte"}, (FIRE, packs["site"]), (FIRE, packs["v3"])
+def test_a_code_mapped_only_on_the_return_path_also_survives_a_round_trip(
+    packs: dict[str, Pack],
+) -> None:
+    sent, site, other = (
+        {"code": "C02.16.00", "label": "Atteinte"},
+        (FIRE, packs["site"]),
+        (FIRE, packs["v3"]),
+    )
     there, _ = send("createCase", rc_eda(whatsHappen=sent), site, other)
     assert send("createCase", there, other, site)[0]["qualification"]["whatsHappen"] == sent
 
 
-def test_a_mapped_code_that_the_recipient_changed_is_not_restored_on_return(packs: dict[str, Pack]) -> None:
+def test_a_mapped_code_that_the_recipient_changed_is_not_restored_on_return(
+    packs: dict[str, Pack],
+) -> None:
     changed = {**CORPSE, "code": "C01.00.00"}
-    case, _ = send("createCase", rc_eda(whatsHappen=changed), (FIRE, packs["v3"]), (FIRE, packs["site"]))
+    case, _ = send(
+        "createCase", rc_eda(whatsHappen=changed), (FIRE, packs["v3"]), (FIRE, packs["site"])
+    )
     assert case["qualification"]["whatsHappen"] == changed
 
 
-@pytest.mark.parametrize(("target", "code"), [("twin", "C10.02.02"), ("v3", "C04.09.00"), ("v3", "C01.00.00")])
+@pytest.mark.parametrize(
+    ("target", "code"), [("twin", "C10.02.02"), ("v3", "C04.09.00"), ("v3", "C01.00.00")]
+)
 def test_a_message_keeps_its_bytes_when_no_code_map_changes_its_codes(
     packs: dict[str, Pack], target: str, code: str
 ) -> None:
@@ -121,16 +170,22 @@ def test_a_message_keeps_its_bytes_when_no_code_map_changes_its_codes(
     assert (made.messages, made.lost) == ((making.whole({"createCase": sent}),), ())
 
 
-def test_a_code_map_turns_a_dropped_risk_into_text_and_may_give_two_risks_one_code(packs: dict[str, Pack]) -> None:
+def test_a_code_map_turns_a_dropped_risk_into_text_and_may_give_two_risks_one_code(
+    packs: dict[str, Pack],
+) -> None:
     risks = [{"code": "R01", "label": "Couteau"}, CROWD, {"code": "R02", "label": "Arme"}]
     sent = rc_eda(whatsHappen=NATURAL, riskThreat=risks)
     case, made = send("createCase", sent, (FIRE, packs["site"]), (FIRE, packs["v3"]))
     labels = ["Arme (code d'origine R01 : Couteau)", "Arme (code d'origine R02)"]
-    assert case["qualification"]["riskThreat"] == [{"code": "R03", "label": label} for label in labels]
+    assert case["qualification"]["riskThreat"] == [
+        {"code": "R03", "label": label} for label in labels
+    ]
     assert case["freetext"] == ["Risque : Foule (R36)"] and "qualification.riskThreat" in made.lost
 
 
-def test_an_incident_code_dropped_by_a_code_map_becomes_text_and_gets_a_default_code(packs: dict[str, Pack]) -> None:
+def test_an_incident_code_dropped_by_a_code_map_becomes_text_and_gets_a_default_code(
+    packs: dict[str, Pack],
+) -> None:
     sent = rs_eda(whatsHappen={"code": "C02.16.00", "label": "Atteinte"})
     case, made = send("createCaseHealth", sent, (HEALTH, packs["v3"]), (FIRE, packs["site"]))
     assert case["qualification"]["whatsHappen"]["code"] == "C11.06.00"
@@ -145,19 +200,29 @@ def test_a_code_dropped_by_a_code_map_reaches_each_kind_of_recipient_as_text(
 ) -> None:
     sent = (rc_eda if side.is_fire else rs_eda)(whatsHappen=NATURAL, riskThreat=[CROWD])
     case, _ = send(root, sent, (side, packs["site"]), (target, packs[target.generation]))
-    assert "riskThreat" not in case["qualification"] and str(case).count("Risque : Foule (R36)") == 1
+    assert (
+        "riskThreat" not in case["qualification"] and str(case).count("Risque : Foule (R36)") == 1
+    )
 
 
 def test_code_maps_also_apply_to_case_updates(packs: dict[str, Pack]) -> None:
-    sent = {"caseId": rs_eda()["caseId"], "qualification": {"riskThreat": [{"code": "R02", "label": "Arme"}, CROWD]}}
+    sent = {
+        "caseId": rs_eda()["caseId"],
+        "qualification": {"riskThreat": [{"code": "R02", "label": "Arme"}, CROWD]},
+    }
     update, _ = send("createCaseHealthUpdate", sent, (HEALTH, packs["site"]), (HEALTH, packs["v3"]))
     assert [risk["code"] for risk in update["qualification"]["riskThreat"]] == ["R03"]
     assert "Risque : Foule (R36)" in str(update)
 
 
 def patients() -> Body:
-    motives = enumerate(({"code": "M01.01", "label": "Secret"}, {"code": "M02.01", "label": "Intime"}))
-    records = [{"idPat": f"fr.health.samuA.patient.P{number}", "healthMotive": motive} for number, motive in motives]
+    motives = enumerate(
+        ({"code": "M01.01", "label": "Secret"}, {"code": "M02.01", "label": "Intime"})
+    )
+    records = [
+        {"idPat": f"fr.health.samuA.patient.P{number}", "healthMotive": motive}
+        for number, motive in motives
+    ]
     return {**rs_eda(), "patient": records}
 
 
@@ -165,10 +230,18 @@ def patients() -> Body:
 def test_a_patient_motive_is_mapped_or_becomes_a_medical_note_with_the_patient_id(
     packs: dict[str, Pack], source: str, target: str
 ) -> None:
-    case, made = send("createCaseHealth", patients(), (Side("v1"), packs[source]), (Side("v1"), packs[target]))
-    assert [each.get("healthMotive", {}).get("code") for each in case["patient"]] == ["M01.02", None]
+    case, made = send(
+        "createCaseHealth", patients(), (Side("v1"), packs[source]), (Side("v1"), packs[target])
+    )
+    assert [each.get("healthMotive", {}).get("code") for each in case["patient"]] == [
+        "M01.02",
+        None,
+    ]
     (note,) = case["medicalNote"]
-    assert (note["idPat"], note["freetext"]) == (case["patient"][1]["idPat"], "Motif de recours : Intime (M02.01)")
+    assert (note["idPat"], note["freetext"]) == (
+        case["patient"][1]["idPat"],
+        "Motif de recours : Intime (M02.01)",
+    )
     assert "patient.healthMotive" in made.lost
 
 
@@ -191,10 +264,16 @@ def test_a_samu_with_older_code_lists_gets_known_codes_and_the_originals_are_res
 ) -> None:
     fire = FIRE, load_pack(copy_with_maps("v3", tmp_path / "site", OLDER_LISTS))
     samu = Side(generation), making.pack(generation)
-    sent = {"whatsHappen": {"code": "C02.05.03", "label": "Psy"}, "healthMotive": {"code": "M22.11", "label": "ACR"}}
+    sent = {
+        "whatsHappen": {"code": "C02.05.03", "label": "Psy"},
+        "healthMotive": {"code": "M22.11", "label": "ACR"},
+    }
     case, _ = send("createCase", rc_eda(**sent), fire, samu)
     told = case["qualification"]
     assert (told["whatsHappen"], told["healthMotive"]["code"]) == (sent["whatsHappen"], "M06.04")
     assert send("createCaseHealth", case, samu, fire)[0]["qualification"] == sent
     told["healthMotive"]["code"] = "M01.01"
-    assert send("createCaseHealth", case, samu, fire)[0]["qualification"]["healthMotive"]["code"] == "M01.01"
+    assert (
+        send("createCaseHealth", case, samu, fire)[0]["qualification"]["healthMotive"]["code"]
+        == "M01.01"
+    )

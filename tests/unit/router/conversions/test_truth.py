@@ -1,4 +1,5 @@
-"""A doctor or a firefighter who reads a converted message learns nothing false, and misses nothing that they need."""
+"""A doctor or a firefighter who reads a converted message learns nothing false, and misses nothing
+that they need."""
 
 from typing import Any
 
@@ -8,7 +9,15 @@ import pytest
 from router.conversions.convert import FIRE_PERIMETER, Converted, Side
 from router.conversions.crossing import NO_CAUSE, STATUS_NAMES
 from router.conversions.refusals import NotConvertible
-from tests.unit.router.conversions.making import SAMU_A, SAMU_B, SDIS, conversion, pack, use_case_in, whole
+from tests.unit.router.conversions.making import (
+    SAMU_A,
+    SAMU_B,
+    SDIS,
+    conversion,
+    pack,
+    use_case_in,
+    whole,
+)
 from web.sandbox.specs.error_codes import ERROR_CODES
 
 V1, V2, V3, FIRE = Side("v1"), Side("v2"), Side("v3"), Side("v3", FIRE_PERIMETER)
@@ -23,19 +32,38 @@ Body = dict[str, Any]
 
 
 def health_case(**more: Any) -> Body:
-    fields = {"caseId": CASE, "creation": CREATED, "owner": SAMU_A, "qualification": ARREST, "location": {"name": "A"}}
+    fields = {
+        "caseId": CASE,
+        "creation": CREATED,
+        "owner": SAMU_A,
+        "qualification": ARREST,
+        "location": {"name": "A"},
+    }
     return {"createCaseHealth": fields | more}
 
 
 def alert(**more: Any) -> Body:
     place, taker = {"locID": "L1", "country": "FR"}, {"organization": SDIS, "controlRoom": "CTA"}
-    fields = {"id": "A1", "reception": CALLED, "reporting": "STANDARD", "caller": CALLER, "callTaker": taker}
+    fields = {
+        "id": "A1",
+        "reception": CALLED,
+        "reporting": "STANDARD",
+        "caller": CALLER,
+        "callTaker": taker,
+    }
     return fields | {"location": place, "qualification": ARREST} | more
 
 
 def fire_case(**more: Any) -> Body:
-    fields = {"caseId": CASE, "creation": CREATED, "referenceVersion": "2.0", "qualification": ARREST}
-    return {"createCase": fields | {"location": alert()["location"], "initialAlert": alert()} | more}
+    fields = {
+        "caseId": CASE,
+        "creation": CREATED,
+        "referenceVersion": "2.0",
+        "qualification": ARREST,
+    }
+    return {
+        "createCase": fields | {"location": alert()["location"], "initialAlert": alert()} | more
+    }
 
 
 def convert(source: Side, target: Side, use_case: Body) -> tuple[Body, Converted]:
@@ -58,22 +86,31 @@ def notes_of(case: Body) -> str:
 
 @pytest.mark.parametrize("flag", ("STANDARD", "ATTENTION"))
 @pytest.mark.parametrize("target", (V1, V2, V3), ids=str)
-def test_the_fire_service_attention_flag_is_converted_to_a_note_and_not_to_a_priority(flag: str, target: Side) -> None:
+def test_the_fire_service_attention_flag_is_converted_to_a_note_and_not_to_a_priority(
+    flag: str, target: Side
+) -> None:
     case, made = convert(FIRE, target, fire_case(initialAlert=alert(reporting=flag)))
     assert "details" not in case["qualification"] and "initialAlert.reporting" in made.lost
     assert notes_of(case).startswith(f"Signalement des pompiers : {flag}\n")
 
 
 @pytest.mark.parametrize("records", (0, 1, 2))
-def test_conversion_does_not_derive_a_victim_count_from_the_number_of_patient_records(records: int) -> None:
+def test_conversion_does_not_derive_a_victim_count_from_the_number_of_patient_records(
+    records: int,
+) -> None:
     patients = [{"patientId": f"{SAMU_A}.patient.P{number}"} for number in range(records)]
     case, _ = convert(V3, FIRE, health_case(**({"patient": patients} if patients else {})))
     assert "victims" not in case["qualification"]
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-def test_a_fire_case_keeps_its_attention_flag_and_country_in_a_round_trip_through_a_samu(samu: Side) -> None:
-    what, where = ARREST | {"victims": {"count": "BEAUCOUP"}}, {"locID": "L1", "country": "CH", "freetext": "au col"}
+def test_a_fire_case_keeps_its_attention_flag_and_country_in_a_round_trip_through_a_samu(
+    samu: Side,
+) -> None:
+    what, where = (
+        ARREST | {"victims": {"count": "BEAUCOUP"}},
+        {"locID": "L1", "country": "CH", "freetext": "au col"},
+    )
     first = alert(reporting="ATTENTION", location=where, qualification=what)
     sent = fire_case(qualification=what, location=where, initialAlert=first)
     for _ in range(2):  # the hub's lines do not pile up
@@ -82,39 +119,61 @@ def test_a_fire_case_keeps_its_attention_flag_and_country_in_a_round_trip_throug
         back, made = convert(samu, FIRE, {"createCaseHealth": opened})
         assert back["qualification"] == ARREST
         assert (back["location"]["country"], back["location"]["freetext"]) == ("CH", "au col")
-        assert back["initialAlert"]["reporting"] == "ATTENTION" and "Signalement" not in notes_of(back)
-        assert back["initialAlert"]["callTaker"] == {"organization": "INCONNU", "controlRoom": "INCONNU"}
-        assert {"location.country", "initialAlert.reporting", "initialAlert.callTaker"} <= set(made.filled)
+        assert back["initialAlert"]["reporting"] == "ATTENTION" and "Signalement" not in notes_of(
+            back
+        )
+        assert back["initialAlert"]["callTaker"] == {
+            "organization": "INCONNU",
+            "controlRoom": "INCONNU",
+        }
+        assert {"location.country", "initialAlert.reporting", "initialAlert.callTaker"} <= set(
+            made.filled
+        )
         sent = {"createCase": back}
 
 
 def test_a_round_trip_does_not_overwrite_the_first_call_with_the_details_of_the_case() -> None:
-    first = alert(location={"locID": "L0", "country": "BE", "name": "Mairie"}, qualification=ARREST | {"riskThreat": [
-        {"code": "R01", "label": "Risque"}
-    ]})  # fmt: skip
-    opened, _ = convert(FIRE, V3, fire_case(location=alert()["location"] | {"name": "Gare"}, initialAlert=first))
+    first = alert(
+        location={"locID": "L0", "country": "BE", "name": "Mairie"},
+        qualification=ARREST | {"riskThreat": [{"code": "R01", "label": "Risque"}]},
+    )
+    opened, _ = convert(
+        FIRE, V3, fire_case(location=alert()["location"] | {"name": "Gare"}, initialAlert=first)
+    )
     call = convert(V3, FIRE, {"createCaseHealth": opened})[0]["initialAlert"]
     assert call["location"].keys() == {"locID", "country"} and call["location"]["country"] == "BE"
-    assert call["qualification"] == {"whatsHappen": {"code": "C11.06.00", "label": "Autre nature de fait"}}
+    assert call["qualification"] == {
+        "whatsHappen": {"code": "C11.06.00", "label": "Autre nature de fait"}
+    }
 
 
 def test_conversion_generates_the_same_location_and_call_ids_for_all_messages_of_a_case() -> None:
     case = health_case(initialAlert={"reception": CALLED, "caller": CALLER})
     texts = (whole(case, SAMU_A, SDIS, f"{SAMU_A}_{number}") for number in (1, 2))
     first, second = (use_case_in(conversion(V3, FIRE).convert(text).messages[0]) for text in texts)
-    other, _ = convert(V3, FIRE, {"createCaseHealth": case["createCaseHealth"] | {"caseId": f"{CASE}2"}})
-    assert first == second and first["createCase"]["initialAlert"]["id"] != other["initialAlert"]["id"]
+    other, _ = convert(
+        V3, FIRE, {"createCaseHealth": case["createCaseHealth"] | {"caseId": f"{CASE}2"}}
+    )
+    assert (
+        first == second and first["createCase"]["initialAlert"]["id"] != other["initialAlert"]["id"]
+    )
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-@pytest.mark.parametrize(("priority", "is_urgent"), (("P0", True), ("P1", True), ("P2", False), ("NR", False)))
+@pytest.mark.parametrize(
+    ("priority", "is_urgent"), (("P0", True), ("P1", True), ("P2", False), ("NR", False))
+)
 def test_an_urgent_health_case_is_flagged_for_the_fire_service_with_or_without_a_call(
     samu: Side, priority: str, is_urgent: bool
 ) -> None:
     what = ARREST | {"details": {"priority": priority}}
     bare, _ = convert(samu, FIRE, health_case(qualification=what))
     assert bare.get("freetext") == (["Signalement du SAMU : ATTENTION"] if is_urgent else None)
-    called = {"reception": CALLED, "caller": CALLER, "notes": [{"freetext": "Signalement des pompiers : STANDARD"}]}
+    called = {
+        "reception": CALLED,
+        "caller": CALLER,
+        "notes": [{"freetext": "Signalement des pompiers : STANDARD"}],
+    }
     case, _ = convert(samu, FIRE, health_case(qualification=what, initialAlert=called))
     assert case["initialAlert"]["reporting"] == ("ATTENTION" if is_urgent else "STANDARD")
 
@@ -122,7 +181,11 @@ def test_an_urgent_health_case_is_flagged_for_the_fire_service_with_or_without_a
 @pytest.mark.parametrize("target", (V1, V2, Side("v2", FIRE_PERIMETER)), ids=str)
 @pytest.mark.parametrize(
     ("said", "refused"),
-    (({"step": "ERREUR"}, True), ({"step": "ERREUR", "refused": False}, True), ({"step": "INTEGRE"}, None)),
+    (
+        ({"step": "ERREUR"}, True),
+        ({"step": "ERREUR", "refused": False}, True),
+        ({"step": "INTEGRE"}, None),
+    ),
 )
 def test_a_failed_acknowledgement_is_converted_to_a_refusal_when_the_target_has_no_step_field(
     target: Side, said: Body, refused: Any
@@ -133,7 +196,9 @@ def test_a_failed_acknowledgement_is_converted_to_a_refusal_when_the_target_has_
 
 def test_the_vehicle_status_destination_known_becomes_assessment_in_older_schemas() -> None:
     state = {"datetime": CREATED, "status": "ORIENTAT"}
-    status, made = convert(V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}})
+    status, made = convert(
+        V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}}
+    )
     assert (status["state"]["status"], made.lost) == ("BILAN", ("state.status",))
     vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "vehicleType": "SMUR", "state": [state]}
     listed, _ = convert(V3, V1, {"resourcesInfo": {"caseId": CASE, "resource": [vehicle]}})
@@ -148,7 +213,9 @@ def test_conversion_for_the_fire_service_keeps_the_call_and_creation_times() -> 
 
 
 def test_conversion_turns_a_code_into_text_instead_of_guessing_a_more_specific_one() -> None:
-    case, _ = convert(V2, V3, health_case(interventionType="SECONDAIRE", qualification={"origin": "18"}))
+    case, _ = convert(
+        V2, V3, health_case(interventionType="SECONDAIRE", qualification={"origin": "18"})
+    )
     assert "interventionType" not in case and case["qualification"] == {}
     texts = [note["freetext"] for note in case["medicalNote"]]
     assert texts == ["Type d'intervention : SECONDAIRE", "Origine de l'appel : 18"]
@@ -158,9 +225,17 @@ def test_conversion_turns_a_code_into_text_instead_of_guessing_a_more_specific_o
 
 
 def test_a_motorway_address_reaches_the_fire_service_as_free_text() -> None:
-    address = {"complete": "Autoroute", "highway": {"name": "A40", "pk": "142.7", "direction": "vers Mâcon"}}
-    case, _ = convert(V3, FIRE, health_case(location={"detailedAddress": address, "freetext": "BAU"}))
-    assert case["location"]["freetext"] == "BAU\nAutoroute : nom A40, point kilométrique 142.7, sens vers Mâcon"
+    address = {
+        "complete": "Autoroute",
+        "highway": {"name": "A40", "pk": "142.7", "direction": "vers Mâcon"},
+    }
+    case, _ = convert(
+        V3, FIRE, health_case(location={"detailedAddress": address, "freetext": "BAU"})
+    )
+    assert (
+        case["location"]["freetext"]
+        == "BAU\nAutoroute : nom A40, point kilométrique 142.7, sens vers Mâcon"
+    )
 
 
 def test_a_location_label_and_a_foreign_country_reach_the_samu_as_free_text() -> None:
@@ -173,46 +248,70 @@ def test_further_calls_reach_the_samu_as_notes_with_coordinates_and_phone_number
     point = {"coord": {"lat": 46.2051, "lon": 5.2255, "precision": "EXACTE"}}
     place = {"locID": "L2", "country": "FR", "geometry": {"datetime": CREATED, "point": point}}
     first = alert(location={"locID": "L0", "country": "FR", "name": "Mairie"})
-    notes = notes_of(convert(FIRE, V3, fire_case(initialAlert=first, newAlert=[alert(location=place)]))[0])
+    notes = notes_of(
+        convert(FIRE, V3, fire_case(initialAlert=first, newAlert=[alert(location=place)]))[0]
+    )
     assert "\nLieu donné au premier appel : nom Mairie\nNouvel appel :\n" in notes
     assert "latitude 46.2051, longitude 5.2255" in notes and "+33199001122" in notes
 
 
 @pytest.mark.parametrize("target", (V1, V2), ids=str)
-def test_a_code_missing_from_the_target_schema_is_replaced_but_keeps_its_label(target: Side) -> None:
+def test_a_code_missing_from_the_target_schema_is_replaced_but_keeps_its_label(
+    target: Side,
+) -> None:
     motive = {"code": "M08.02.00", "label": "Personne en arrêt cardio-respiratoire"}
     risk = {"code": "R60", "label": "Fuite de gaz"}
-    case, made = convert(V3, target, health_case(qualification={"healthMotive": motive, "riskThreat": [risk]}))
+    case, made = convert(
+        V3, target, health_case(qualification={"healthMotive": motive, "riskThreat": [risk]})
+    )
     assert case["qualification"] == {
         "healthMotive": motive | {"code": "M06.04"},
         "riskThreat": [risk | {"code": "R37"}],
     }
-    assert case["medicalNote"][0]["freetext"] == "Motif de recours : Personne en arrêt cardio-respiratoire (M08.02.00)"
+    assert (
+        case["medicalNote"][0]["freetext"]
+        == "Motif de recours : Personne en arrêt cardio-respiratoire (M08.02.00)"
+    )
     assert "qualification.healthMotive.code" in made.filled
 
 
 def test_conversion_gives_a_default_type_to_an_engaged_vehicle_without_one() -> None:
-    engaged, made = convert(V2, V3, {"resourcesEngagement": {"caseId": CASE, "resource": [{"name": "VL 2"}]}})
-    assert (engaged["resource"][0]["vehicleType"], made.filled) == ("AUTREVEC", ("resource.vehicleType",))
+    engaged, made = convert(
+        V2, V3, {"resourcesEngagement": {"caseId": CASE, "resource": [{"name": "VL 2"}]}}
+    )
+    assert (engaged["resource"][0]["vehicleType"], made.filled) == (
+        "AUTREVEC",
+        ("resource.vehicleType",),
+    )
 
 
 def test_a_v1_smur_resource_without_a_vehicle_type_reaches_the_fire_service_as_smur() -> None:
     state = {"datetime": CREATED, "status": "DEPART"}
     vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "resourceType": "SMUR", "state": [state]}
-    listed, _ = convert(V1, FIRE, {"resourcesInfo": {"caseId": CASE, "mobilizedResource": [vehicle]}})
+    listed, _ = convert(
+        V1, FIRE, {"resourcesInfo": {"caseId": CASE, "mobilizedResource": [vehicle]}}
+    )
     assert listed["resource"][0]["vehicleType"] == "SMUR"
 
 
 @pytest.mark.parametrize("samu", (V1, V2), ids=str)
-@pytest.mark.parametrize("case_id", ("fr.fire.nexsis.sdis01.cta1.A17", "AF-2026-17", "fr.fire.a.b.c-_-d"))
-def test_long_case_and_request_ids_are_restored_in_the_converted_response(samu: Side, case_id: str) -> None:
+@pytest.mark.parametrize(
+    "case_id", ("fr.fire.nexsis.sdis01.cta1.A17", "AF-2026-17", "fr.fire.a.b.c-_-d")
+)
+def test_long_case_and_request_ids_are_restored_in_the_converted_response(
+    samu: Side, case_id: str
+) -> None:
     request_id = "fr.fire.nexsis.sdis01.cta1.request.R1"
     request = {"requestId": request_id, "datetime": CALLED, "purpose": "SMUR"}
     case, _ = convert(FIRE, samu, fire_case(caseId=case_id))
     asked, _ = convert(FIRE, samu, {"resourcesRequest": {"caseId": case_id, "request": request}})
     assert asked["caseId"] == case["caseId"]
     response = {"datetime": CREATED, "answer": "ACCEPTEE"}
-    answer = {"caseId": case["caseId"], "requestId": asked["request"]["requestId"], "response": response}
+    answer = {
+        "caseId": case["caseId"],
+        "requestId": asked["request"]["requestId"],
+        "response": response,
+    }
     back, _ = convert(samu, FIRE, {"resourcesResponse": answer})
     assert back == {"caseId": case_id, "requestId": request_id, "response": response}
 
@@ -221,15 +320,32 @@ def test_long_case_and_request_ids_are_restored_in_the_converted_response(samu: 
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-def test_requests_emsi_and_positions_convert_both_ways_between_health_and_fire_without_loss(samu: Side) -> None:
-    request = {"requestId": REQUEST, "datetime": CALLED, "purpose": "SMUR", "deadline": "30M", "freetext": "enfant"}
+def test_requests_emsi_and_positions_convert_both_ways_between_health_and_fire_without_loss(
+    samu: Side,
+) -> None:
+    request = {
+        "requestId": REQUEST,
+        "datetime": CALLED,
+        "purpose": "SMUR",
+        "deadline": "30M",
+        "freetext": "enfant",
+    }
     position = {"resourceId": VEHICLE, "datetime": CALLED, "coord": {"lat": 46.2, "lon": 5.2}}
     for use_case in (
         {"resourcesRequest": {"caseId": CASE, "request": request}},
-        {"emsi": {"CONTEXT": {"ID": "C1", "MODE": "ACTUAL", "MSGTYPE": "ALERT"}, "EVENT": {"ID": "E1"}}},
+        {
+            "emsi": {
+                "CONTEXT": {"ID": "C1", "MODE": "ACTUAL", "MSGTYPE": "ALERT"},
+                "EVENT": {"ID": "E1"},
+            }
+        },
         {"geoPositionsUpdate": {"position": [position]}},
         {"geoResourcesRequest": {"resourceId": [VEHICLE]}},
-        {"geoResourcesDetails": {"resource": [{"resourceId": VEHICLE, "orgId": SDIS, "resourceType": "SDIS"}]}},
+        {
+            "geoResourcesDetails": {
+                "resource": [{"resourceId": VEHICLE, "orgId": SDIS, "resourceType": "SDIS"}]
+            }
+        },
     ):
         ((root, body),) = use_case.items()
         there, _ = convert(FIRE, samu, use_case)
@@ -238,7 +354,9 @@ def test_requests_emsi_and_positions_convert_both_ways_between_health_and_fire_w
 
 
 @pytest.mark.parametrize("samu", (V1, V2, V3), ids=str)
-def test_a_partial_case_update_for_the_fire_service_is_refused_with_advice_to_send_it_whole(samu: Side) -> None:
+def test_a_partial_case_update_for_the_fire_service_is_refused_with_advice_to_send_it_whole(
+    samu: Side,
+) -> None:
     with pytest.raises(NotConvertible) as refused:
         conversion(samu, FIRE).convert(whole({"createCaseHealthUpdate": {"caseId": CASE}}))
     assert "send the whole RS-EDA, with distributionKind Update" in refused.value.cause
@@ -262,11 +380,21 @@ def test_an_error_report_to_the_fire_service_keeps_only_its_code_and_referenced_
 
 
 @pytest.mark.parametrize("samu", (V1, V2), ids=str)
-def test_a_patient_id_turned_into_free_text_is_removed_from_a_vehicle_list_for_the_fire_service(samu: Side) -> None:
+def test_a_patient_id_turned_into_free_text_is_removed_from_a_vehicle_list_for_the_fire_service(
+    samu: Side,
+) -> None:
     state = {"datetime": "2026-01-01T10:00:00+01:00", "status": "DEPART"}
-    vehicle = {"datetime": CALLED, "resourceId": VEHICLE, "vehicleType": "SMUR", "state": [state], "freetext": ["nuit"]}
+    vehicle = {
+        "datetime": CALLED,
+        "resourceId": VEHICLE,
+        "vehicleType": "SMUR",
+        "state": [state],
+        "freetext": ["nuit"],
+    }
     listed, _ = convert(
-        V3, samu, {"resourcesInfo": {"caseId": CASE, "resource": [vehicle | {"patientId": "Verdurel"}]}}
+        V3,
+        samu,
+        {"resourcesInfo": {"caseId": CASE, "resource": [vehicle | {"patientId": "Verdurel"}]}},
     )
     assert b"Verdurel" in orjson.dumps(listed)
     passed, made = convert(samu, FIRE, {"resourcesInfo": listed})

@@ -1,4 +1,5 @@
-"""A small hub for the tests of the core and the session: clients, rules, messages and deliveries, made by hand."""
+"""A small hub for the tests of the core and the session: clients, rules, messages and deliveries,
+made by hand."""
 
 from collections.abc import Sequence
 from datetime import UTC, datetime
@@ -51,7 +52,8 @@ def pack() -> Pack:
 
 
 class EasyPack:
-    """A pack that finds every content to be RS-ERROR or RC-REF: for tests of what comes behind the validation."""
+    """A pack that finds every content to be RS-ERROR or RC-REF: for tests of what comes behind the
+    validation."""
 
     def judge(self, content: bytes | msgspec.Raw) -> tuple[tuple[str, ...], tuple[Fault, ...]]:
         return ("RS-ERROR" if b'"error":' in bytes(content) else "RC-REF",), ()
@@ -77,11 +79,19 @@ def rules(pack_in_use: Any = None, clients: tuple[Client, ...] = CLIENTS, **chan
     return Rules(**{**values, **changes})
 
 
-def rules_between(here: Side, there: Side, clients: Sequence[Client], others: Sequence[Client]) -> Rules:
+def rules_between(
+    here: Side, there: Side, clients: Sequence[Client], others: Sequence[Client]
+) -> Rules:
     """The rules of the vhost "test" with `clients`, beside the vhost "there" with `others`."""
     vhosts = (Vhost("test", "v3", here.perimeter), Vhost("there", "v3", there.perimeter))
-    placed = [replace(each, vhosts=(name,)) for name, some in (("test", clients), ("there", others)) for each in some]
-    version = next_version(None, Content(tuple(placed), vhosts=vhosts), by="a test", at=datetime.now(UTC))
+    placed = [
+        replace(each, vhosts=(name,))
+        for name, some in (("test", clients), ("there", others))
+        for each in some
+    ]
+    version = next_version(
+        None, Content(tuple(placed), vhosts=vhosts), by="a test", at=datetime.now(UTC)
+    )
     directories = version.directories(names.DEFAULT_HUB_ID)
     other = OtherVhost("there", directories["there"], pack(), conversion(here, there))
     return rules(pack(), directory=directories["test"], other_vhosts={"there": other})
@@ -109,7 +119,12 @@ def reference(**fields: Any) -> dict[str, Any]:
 def error(**fields: Any) -> dict[str, Any]:
     """A content element that is a whole RS-ERROR."""
     code = {"statusCode": 300, "statusString": "INVALID_MESSAGE"}
-    said = {"errorCode": code, "errorCause": "c", "referencedDistributionID": "fr.fire.nexsis.sdis-50_1", **fields}
+    said = {
+        "errorCode": code,
+        "errorCause": "c",
+        "referencedDistributionID": "fr.fire.nexsis.sdis-50_1",
+        **fields,
+    }
     return {"jsonContent": {"embeddedJsonContent": {"message": {"error": said}}}}
 
 
@@ -118,7 +133,9 @@ def content_of(kind: str) -> list[dict[str, Any]]:
     return [error() if kind == "Error" else reference()]
 
 
-def envelope(sender: Client | str = SAMU, recipient: Client | str = SDIS, **changes: Any) -> dict[str, Any]:
+def envelope(
+    sender: Client | str = SAMU, recipient: Client | str = SDIS, **changes: Any
+) -> dict[str, Any]:
     """A whole message as a value. A change of None takes the field away."""
     sender_id = sender if isinstance(sender, str) else sender.id
     value = {
@@ -146,7 +163,8 @@ def body(sender: Client | str = SAMU, recipient: Client | str = SDIS, **changes:
 
 
 def raw_properties(**values: Any) -> bytes:
-    """A property list as in a content header; JSON and persistent unless said otherwise (None: absent)."""
+    """A property list as in a content header; JSON and persistent unless said otherwise (None:
+    absent)."""
     values = {"content_type": "application/json", "delivery_mode": 2, **values}
     return ContentHeader(0, 0, Basic.Properties(**values)).marshal()[12:]
 
@@ -154,7 +172,9 @@ def raw_properties(**values: Any) -> bytes:
 def decoded(first: bytes, last: bytes) -> Basic.Properties:
     """Both halves of an output's properties, as a recipient reads them, numbered 1."""
     read = ContentHeader()
-    read.unmarshal(b"\x00\x3c\x00\x00" + bytes(8) + first + b"\x00\x00\x00\x00\x00\x00\x00\x01" + last)
+    read.unmarshal(
+        b"\x00\x3c\x00\x00" + bytes(8) + first + b"\x00\x00\x00\x00\x00\x00\x00\x01" + last
+    )
     parse(first + b"\x00\x00\x00\x00\x00\x00\x00\x01" + last)  # both must be of one mind
     return read.properties
 
@@ -187,13 +207,15 @@ def delivery(
 
 
 def published_by(key: str = SAMU.publish_keys[0]) -> dict[str, str]:
-    """The headers by which the hub's copy of a message tells who published it, and with which kind of key."""
+    """The headers by which the hub's copy of a message tells who published it, and with which kind
+    of key."""
     client_id, kind = names.sender_of(key)
     return {names.HEADER_CLIENT: client_id, **({names.HEADER_PUBLISHED: kind} if kind else {})}
 
 
 def from_hub(payload: bytes, key: str = SAMU.publish_keys[0], **values: Any) -> Delivery:
-    """A delivery that the hub itself gave back to a dispatch queue: from a retry queue, or by replay."""
+    """A delivery that the hub itself gave back to a dispatch queue: from a retry queue, or by
+    replay."""
     headers = {**published_by(key), **values.pop("headers", {})}
     queue = names.dispatch_queue(names.sender_of(key)[0])
     values.setdefault("queue", queue)
@@ -201,7 +223,12 @@ def from_hub(payload: bytes, key: str = SAMU.publish_keys[0], **values: Any) -> 
 
 
 def report_for(given: Delivery, decision: Decision, in_force: Rules, now: float) -> Output | None:
-    """Return the error report that a decision needs, as the pipeline makes it; None if nobody gets one."""
+    """Return the error report that a decision needs, as the pipeline makes it; None if nobody gets
+    one."""
     given.decision = decision
     said = report_due(given)
-    return None if said is None or said.client is None else build_report(given, said, said.client, in_force, now)
+    return (
+        None
+        if said is None or said.client is None
+        else build_report(given, said, said.client, in_force, now)
+    )

@@ -1,5 +1,6 @@
-"""Ranks of workers: even, agreed on, and few hand-overs. The broker's side is played: a line of consumers a queue, of
-which the first is delivered to."""
+"""Ranks of workers: even, agreed on, and few hand-overs. The broker's side is played: a line of
+consumers a queue, of which the first is delivered to.
+"""
 
 from collections import Counter
 from random import Random
@@ -21,11 +22,15 @@ from router.core.assignment import (
 )
 
 QUEUES = tuple(f"dispatch.{number:02d}" for number in range(8))
-workers_strategy = st.sets(st.integers(0, 10_000).map(lambda number: f"w{number}"), min_size=1, max_size=12)
-queues_strategy = st.integers(1, 24).map(lambda count: [f"dispatch.{number:02d}" for number in range(count)])
+workers_strategy = st.sets(
+    st.integers(0, 10_000).map(lambda number: f"w{number}"), min_size=1, max_size=12
+)
+queues_strategy = st.integers(1, 24).map(
+    lambda count: [f"dispatch.{number:02d}" for number in range(count)]
+)
 
 
-# ---- who ranks where ------------------------------------------------------------------------------
+# ---- who ranks where -----------------------------------------------------------------------------
 
 
 @given(queues_strategy, workers_strategy)
@@ -73,7 +78,8 @@ def test_removing_a_worker_without_queues_does_not_change_the_assignment(workers
 
 
 def test_adding_a_worker_moves_few_queues_beyond_those_it_takes() -> None:
-    """Equal loads cost some further changes of owner: a quarter of the queues at most here, on average."""
+    """Equal loads cost some further changes of owner: a quarter of the queues at most here, on
+    average."""
     further = []
     for run in range(200):
         workers = [f"{run}-{index}" for index in range(4)]
@@ -88,19 +94,21 @@ def test_queue_assignment_differs_between_vhosts() -> None:
     assert readers(QUEUES, workers, "one") != readers(QUEUES, workers, "two")
 
 
-# ---- tags -----------------------------------------------------------------------------------------
+# ---- tags ----------------------------------------------------------------------------------------
 
 
 def test_a_consumer_tag_names_its_worker() -> None:
     assert worker_of(consumer_tag("a1b2-0", "hub.dead.inbox")) == "a1b2-0"
 
 
-@pytest.mark.parametrize("tag", ("", "hubex", "hubex.a", "ctag1.a.b", "amq.ctag-x.y.z", "hubex-x.a.b"))
+@pytest.mark.parametrize(
+    "tag", ("", "hubex", "hubex.a", "ctag1.a.b", "amq.ctag-x.y.z", "hubex-x.a.b")
+)
 def test_a_foreign_consumer_tag_is_not_attributed_to_a_worker(tag: str) -> None:
     assert worker_of(tag) is None
 
 
-# ---- what is to be done ---------------------------------------------------------------------------
+# ---- what is to be done --------------------------------------------------------------------------
 
 RANK = Readers("owner", "second")
 CASES = (
@@ -134,15 +142,21 @@ def test_a_worker_chooses_its_subscription_change_from_its_role_and_the_current_
 
 
 def test_an_unassigned_worker_leaves_a_queue_whose_owner_is_the_active_consumer() -> None:
-    assert move("me", Readers("owner", None), QueueConsumers(frozenset(("me", "owner")), "owner"), True) is Move.LEAVE
+    assert (
+        move(
+            "me", Readers("owner", None), QueueConsumers(frozenset(("me", "owner")), "owner"), True
+        )
+        is Move.LEAVE
+    )
 
 
-# ---- many workers and a broker --------------------------------------------------------------------
+# ---- many workers and a broker -------------------------------------------------------------------
 
 
 class Play:
-    """A broker's lines of consumers, and workers that read them at different times. Additions are seen a turn late,
-    removals at once: so the management API does it (measured on 3.10.8)."""
+    """A broker's lines of consumers, and workers that read them at different times. Additions are
+    seen a turn late, removals at once: so the management API does it (measured on 3.10.8).
+    """
 
     def __init__(self, chance: Random) -> None:
         self.chance = chance
@@ -180,13 +194,17 @@ class Play:
         seen = {}
         for queue, line in self.listed.items():
             there = [worker for worker in line if worker in self.lines[queue]]
-            seen[queue] = QueueConsumers(frozenset(there), there[0] if there and there[0] == line[0] else None)
+            seen[queue] = QueueConsumers(
+                frozenset(there), there[0] if there and there[0] == line[0] else None
+            )
         return seen
 
     def act(self, me: str) -> None:
         seen = self.reading()
         held = {queue for queue, line in self.lines.items() if me in line}
-        wanted = readers(QUEUES, frozenset().union(*(each.workers for each in seen.values())) | {me}, "v")
+        wanted = readers(
+            QUEUES, frozenset().union(*(each.workers for each in seen.values())) | {me}, "v"
+        )
         found = {
             queue: asked
             for queue, each in wanted.items()
@@ -215,12 +233,17 @@ class Play:
             self.turn()
         wanted = readers(QUEUES, self.pending, "v")
         assert {queue: line[:2] for queue, line in self.lines.items()} == {
-            queue: [rank.owner, rank.standby] if rank.standby else [rank.owner] for queue, rank in wanted.items()
+            queue: [rank.owner, rank.standby] if rank.standby else [rank.owner]
+            for queue, rank in wanted.items()
         }
         assert all(len(line) <= 2 for line in self.lines.values())
 
 
-@given(st.integers(1, 5), st.lists(st.booleans(), min_size=1, max_size=4), st.randoms(use_true_random=False))
+@given(
+    st.integers(1, 5),
+    st.lists(st.booleans(), min_size=1, max_size=4),
+    st.randoms(use_true_random=False),
+)
 @pytest.mark.slow
 def test_queue_assignment_converges_with_few_handovers_when_workers_join_or_leave(
     workers: int, changes: list[bool], chance: Random

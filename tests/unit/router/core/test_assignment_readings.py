@@ -1,7 +1,16 @@
-"""A worker's assignment from reading to reading: when the broker tells nothing, while the worker is young, what waits
-for a second reading, and when it is settled."""
+"""A worker's assignment from reading to reading: when the broker tells nothing, while the worker is
+young, what waits for a second reading, and when it is settled.
+"""
 
-from router.core.assignment import AWAY_SECONDS, YOUNG_SECONDS, Assignment, Move, QueueConsumers, Readers, readers
+from router.core.assignment import (
+    AWAY_SECONDS,
+    YOUNG_SECONDS,
+    Assignment,
+    Move,
+    QueueConsumers,
+    Readers,
+    readers,
+)
 
 DISPATCH_QUEUES = [f"dispatch.{number:02d}" for number in range(8)]
 OTHERS = ["dispatch.unknown", "hub.dead.inbox"]
@@ -42,11 +51,15 @@ def test_a_worker_subscribes_to_the_queues_of_a_sibling_worker_that_does_not_sta
     assert made.moves({}, mine, 101.0) == dict.fromkeys(EVERYTHING - mine, Move.STAND_IN)
 
 
-def test_a_worker_takes_ownership_of_the_queues_of_a_sibling_absent_after_the_grace_period() -> None:
+def test_a_worker_takes_ownership_of_the_queues_of_a_sibling_absent_after_the_grace_period() -> (
+    None
+):
     made, mine = share(), owned_by("a-0", *PAIR)
     seen = {queue: QueueConsumers(frozenset(("a-0",)), "a-0") for queue in mine}
     assert not made.moves(seen, mine, 100.0 + YOUNG_SECONDS - 0.1)
-    assert made.moves(seen, mine, 100.0 + YOUNG_SECONDS) == dict.fromkeys(EVERYTHING - mine, Move.OWN)
+    assert made.moves(seen, mine, 100.0 + YOUNG_SECONDS) == dict.fromkeys(
+        EVERYTHING - mine, Move.OWN
+    )
 
 
 def test_a_new_worker_subscribes_at_once_and_the_old_one_hands_over_at_the_second_poll() -> None:
@@ -62,12 +75,15 @@ def test_a_new_worker_subscribes_at_once_and_the_old_one_hands_over_at_the_secon
 
 
 def test_a_pending_queue_handover_survives_failed_polls_of_the_consumer_list() -> None:
-    """With a sick node in the cluster every other reading may fail, and the queues are to be shared all the same."""
+    """With a sick node in the cluster every other reading may fail, and the queues are to be shared
+    all the same."""
     old = share("a-0", frozenset(("a-0",)))
     seen = {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}
     for at, reading in enumerate((seen, None, None)):
         assert old.moves(reading, EVERYTHING, 200.0 + at) == {}
-    assert old.moves(seen, EVERYTHING, 203.0) == dict.fromkeys(owned_by("b-0", "a-0", "b-0"), Move.HAND_OVER)
+    assert old.moves(seen, EVERYTHING, 203.0) == dict.fromkeys(
+        owned_by("b-0", "a-0", "b-0"), Move.HAND_OVER
+    )
 
 
 def test_a_queue_handover_is_dropped_when_the_next_poll_does_not_confirm_it() -> None:
@@ -132,7 +148,8 @@ def test_a_new_broker_session_discards_pending_queue_handovers() -> None:
 
 
 def test_no_queue_is_left_to_dead_workers_that_the_broker_still_lists() -> None:
-    """Where both its owner and its stand-by were such, nobody read it for as long as they were listed."""
+    """Where both its owner and its stand-by were such, nobody read it for as long as they were
+    listed."""
     ghosts = {"hub.dead.shard": QueueConsumers(frozenset(("z-0", "z-1")), "z-0")}
     held: dict[str, set[str]] = {worker: set() for worker in PAIR}
     shares = {worker: share(worker) for worker in PAIR}
@@ -144,28 +161,43 @@ def test_no_queue_is_left_to_dead_workers_that_the_broker_still_lists() -> None:
         }
         for worker, made in shares.items():
             found = made.moves(seen | ghosts, held[worker], 100.0 + second)
-            held[worker] |= {queue for queue, move in found.items() if move in (Move.OWN, Move.STAND_BY, Move.STAND_IN)}
-            held[worker] -= {queue for queue, move in found.items() if move in (Move.GIVE_UP, Move.LEAVE)}
+            held[worker] |= {
+                queue
+                for queue, move in found.items()
+                if move in (Move.OWN, Move.STAND_BY, Move.STAND_IN)
+            }
+            held[worker] -= {
+                queue for queue, move in found.items() if move in (Move.GIVE_UP, Move.LEAVE)
+            }
         if second == 5:
             assert EVERYTHING - held["a-0"] - held["a-1"], "there is a queue of theirs alone"
     assert held["a-0"] | held["a-1"] == EVERYTHING
 
 
-def test_an_assignment_is_settled_once_the_worker_is_the_active_consumer_of_all_its_queues() -> None:
+def test_an_assignment_is_settled_once_the_worker_is_the_active_consumer_of_all_its_queues() -> (
+    None
+):
     """Before, a hand-over may be due, and what is delivered meanwhile comes again."""
     new, theirs = share("b-0", frozenset(("b-0",))), owned_by("b-0", "a-0", "b-0")
     new.moves(all_of("a-0"), set(), 100.0)
     assert not new.settled
     both = frozenset(("a-0", "b-0"))
     for active, settled in (("a-0", False), ("b-0", True)):
-        seen = {queue: QueueConsumers(both, active if queue in theirs else "a-0") for queue in EVERYTHING}
+        seen = {
+            queue: QueueConsumers(both, active if queue in theirs else "a-0")
+            for queue in EVERYTHING
+        }
         new.moves(seen, EVERYTHING, 101.0)
         assert new.settled is settled
 
 
 def test_an_assignment_is_not_settled_while_a_handover_or_takeover_is_pending() -> None:
     old = share("a-0", frozenset(("a-0",)))
-    old.moves({queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING}, EVERYTHING, 101.0)
+    old.moves(
+        {queue: QueueConsumers(frozenset(("a-0", "b-0")), "a-0") for queue in EVERYTHING},
+        EVERYTHING,
+        101.0,
+    )
     assert not old.settled
     made, mine = share(), owned_by("a-0", *PAIR)
     made.moves({queue: QueueConsumers(frozenset(("a-0",)), "a-0") for queue in mine}, mine, 101.0)

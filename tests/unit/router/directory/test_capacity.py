@@ -8,7 +8,11 @@ from tests.unit.admin.topology.support import version
 
 
 def hub_of(clients: int, after: Version | None = None, vhosts: str = "v") -> Version:
-    return version(*(Client(f"fr.health.tablet{number}") for number in range(clients)), after=after, vhosts=vhosts)
+    return version(
+        *(Client(f"fr.health.tablet{number}") for number in range(clients)),
+        after=after,
+        vhosts=vhosts,
+    )
 
 
 def test_a_hub_gets_a_warning_only_when_it_grows_beyond_the_tested_size() -> None:
@@ -33,6 +37,8 @@ def test_a_vhost_with_more_clients_than_channels_is_refused_but_may_shrink() -> 
 
 
 def test_a_directory_gets_a_warning_before_it_is_refused_for_its_size() -> None:
-    first_warned = next(n for n in range(1, 200) if list(capacity_warnings(hub_of(n), None, 10_000)))
+    first_warned = next(
+        n for n in range(1, 200) if list(capacity_warnings(hub_of(n), None, 10_000))
+    )
     first_refused = next(n for n in range(1, 200) if list(capacity_faults(hub_of(n), None, 10_000)))
     assert 0.7 < first_warned / first_refused < 0.9

@@ -23,7 +23,10 @@ VHOSTS = (
 
 def faults(*clients: Client, former: tuple[Former, ...] = (), **others: Any) -> list[str]:
     content = replace(Content(clients, vhosts=VHOSTS), **others)
-    return [str(fault).partition("; allowed")[0] for fault in directory_faults(config_in(), content, former)]
+    return [
+        str(fault).partition("; allowed")[0]
+        for fault in directory_faults(config_in(), content, former)
+    ]
 
 
 @pytest.mark.parametrize(
@@ -49,7 +52,13 @@ def test_a_client_needs_an_unambiguous_receiving_vhost_in_each_of_its_perimeters
 
 
 def test_all_vhost_and_client_errors_of_a_directory_are_reported_together() -> None:
-    vhosts = (*VHOSTS, VHOSTS[0], Vhost("x", "v3"), Vhost("y", "v3", "15-X"), Vhost(HUB_VHOST, "v3", HEALTH))
+    vhosts = (
+        *VHOSTS,
+        VHOSTS[0],
+        Vhost("x", "v3"),
+        Vhost("y", "v3", "15-X"),
+        Vhost(HUB_VHOST, "v3", HEALTH),
+    )
     *of_vhosts, of_id, of_route = faults(Client("a_", vhosts=("v", "w")), vhosts=vhosts)
     assert of_vhosts == [
         "vhost v: is listed more than once",
@@ -57,11 +66,16 @@ def test_all_vhost_and_client_errors_of_a_directory_are_reported_together() -> N
         "vhost y: has the unknown perimeter '15-X'",
         f"vhost {HUB_VHOST}: is the hub's own (hub.vhost)",
     ]
-    assert of_id.startswith("client 'a_': an id matches") and of_route.startswith("client a_: may connect to v and w")
+    assert of_id.startswith("client 'a_': an id matches") and of_route.startswith(
+        "client a_: may connect to v and w"
+    )
 
 
 def test_a_routing_key_used_now_or_recently_by_another_client_is_refused() -> None:
-    keyed, other = replace(A, key="fr.fire.sga", vhosts=("v",)), Client("fr.health.b", vhosts=("v",))
+    keyed, other = (
+        replace(A, key="fr.fire.sga", vhosts=("v",)),
+        Client("fr.health.b", vhosts=("v",)),
+    )
     assert faults(keyed, other) == []
     assert "is also the id or key of client" in faults(keyed, replace(other, key="fr.fire.sga"))[0]
     assert "is also the id or key of client" in faults(keyed, replace(other, key=A.id))[0]
@@ -79,17 +93,24 @@ def test_the_directory_rejects_an_unknown_use_case_in_the_declines_list_of_a_cli
 
 def test_a_directory_must_have_a_vhost_and_may_define_custom_perimeters() -> None:
     assert faults(vhosts=()) == ["vhost: the directory has none"]
-    assert faults(vhosts=(Vhost("y", "v3", "15-X"),), perimeters=(Perimeter("15-X", ("RS-EDA",)),)) == []
+    assert (
+        faults(vhosts=(Vhost("y", "v3", "15-X"),), perimeters=(Perimeter("15-X", ("RS-EDA",)),))
+        == []
+    )
 
 
 def test_a_link_must_be_unique_and_name_a_known_vhost_and_a_partner_hub_client() -> None:
     partner, place = replace(FIRE, vhosts=("v",)), "link fr.fire.hub (v)"
     assert faults(partner, links=(LINK,)) == []
     assert faults(partner, links=(LINK, LINK)) == [f"{place}: is listed more than once"]
-    assert faults(partner, links=(replace(LINK, vhost="x"),)) == ["link fr.fire.hub (x): names an unknown vhost"]
+    assert faults(partner, links=(replace(LINK, vhost="x"),)) == [
+        "link fr.fire.hub (x): names an unknown vhost"
+    ]
     for clients in ((), (replace(partner, vhosts=("w",)),)):
         assert faults(*clients, links=(LINK,)) == [f"{place}: no such client is on this vhost"]
-    assert faults(replace(partner, speaks_for=()), links=(LINK,)) == [f"{place}: its client speaks for nobody"]
+    assert faults(replace(partner, speaks_for=()), links=(LINK,)) == [
+        f"{place}: its client speaks for nobody"
+    ]
 
 
 @pytest.mark.parametrize(
@@ -110,7 +131,9 @@ def test_the_remote_queues_and_key_of_a_link_must_match_its_direction_and_client
     assert [fault in each for each in found] == [True] * bool(fault)
 
 
-def test_inbox_names_of_a_removed_partner_hub_stay_reserved_but_its_id_prefixes_can_be_reused() -> None:
+def test_inbox_names_of_a_removed_partner_hub_stay_reserved_but_its_id_prefixes_can_be_reused() -> (
+    None
+):
     former = (Former(replace(FIRE, vhosts=("v",)), AT),)
     (fault,) = faults(Client(f"{FIRE.id}.in", vhosts=("v",)), former=former)[:1]
     assert "is also that of client" in fault
@@ -120,14 +143,22 @@ def test_inbox_names_of_a_removed_partner_hub_stay_reserved_but_its_id_prefixes_
 def test_a_client_whose_removal_from_a_vhost_is_pending_does_not_block_other_changes() -> None:
     kept = replace(A, vhosts=("gps", "v"), receives=("v",))
     in_force = Content((kept,), vhosts=VHOSTS)
-    for other, count in ((Client("fr.health.b", vhosts=("v",)), 0), (replace(kept, id="fr.health.b"), 1)):
+    for other, count in (
+        (Client("fr.health.b", vhosts=("v",)), 0),
+        (replace(kept, id="fr.health.b"), 1),
+    ):
         wanted = replace(in_force, clients=(replace(kept, blocked=True), other))
         assert len(list(directory_faults(config_in(), wanted, (), in_force))) == count
 
 
 @pytest.mark.parametrize("party", (A.id, "group:out"))
-def test_a_client_whose_removal_is_pending_must_keep_the_sharing_rules_that_restrict_it(party: str) -> None:
-    client, rule = replace(A, groups=("out",)), SharingRule("no-patients", False, recipients=(party,))
+def test_a_client_whose_removal_is_pending_must_keep_the_sharing_rules_that_restrict_it(
+    party: str,
+) -> None:
+    client, rule = (
+        replace(A, groups=("out",)),
+        SharingRule("no-patients", False, recipients=(party,)),
+    )
     in_force = Content((client,), Policy(rule=(rule,)))
     (fault,) = kept_faults(in_force, Content(), [client, client])
     assert "without the rule no-patients" in str(fault)

@@ -60,7 +60,9 @@ def test_writing_the_directory_file_omits_default_values(tmp_path: Path) -> None
     assert path.read_text() == '[[client]]\nid = "a"\n\n[[client]]\nid = "b"\ntest = true\n'
 
 
-def test_rewriting_the_directory_file_keeps_its_header_comments_permissions_and_symlink(tmp_path: Path) -> None:
+def test_rewriting_the_directory_file_keeps_its_header_comments_permissions_and_symlink(
+    tmp_path: Path,
+) -> None:
     path = write(tmp_path, "# ours\n# really\n\n[[client]]\nid = 'a' # gone\n")
     path.chmod(0o640)
     link = tmp_path / "link.toml"
@@ -71,7 +73,9 @@ def test_rewriting_the_directory_file_keeps_its_header_comments_permissions_and_
     assert sorted(os.listdir(tmp_path)) == ["clients.toml", "link.toml"]
 
 
-def test_a_failed_write_leaves_the_old_directory_file_intact(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_failed_write_leaves_the_old_directory_file_intact(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     path = write(tmp_path, "[[client]]\nid = 'a'\n")
 
     def full(*_: object) -> None:
@@ -91,7 +95,8 @@ def test_all_invalid_keys_and_values_of_the_directory_file_are_listed(tmp_path: 
     assert faults(path) == [
         "client[0].naming: is text; allowed: in-out, flat",
         "client[0].editr: unknown key; allowed: "
-        "id, editor, naming, format, test, ordering, vhosts, receives, groups, blocked, max_message_bytes, speaks_for, "
+        "id, editor, naming, format, test, ordering, vhosts, receives, groups, blocked, "
+        "max_message_bytes, speaks_for, "
         "phone, notices, acknowledges, real_peers, logins, key, force, reports, declines",
         "client[1].format: is text; allowed: json, xml",
         "client[1].id: is missing; allowed: text",
@@ -99,7 +104,9 @@ def test_all_invalid_keys_and_values_of_the_directory_file_are_listed(tmp_path: 
     ]
 
 
-def test_the_directory_file_rejects_invalid_client_ids_unless_explicitly_allowed(tmp_path: Path) -> None:
+def test_the_directory_file_rejects_invalid_client_ids_unless_explicitly_allowed(
+    tmp_path: Path,
+) -> None:
     path = write(tmp_path, "[[client]]\nid='Fr_A'\n[[client]]\nid='b'\n[[client]]\nid='b'")
     first, second = faults(path)
     assert "'Fr_A'" in first and "'b'" in second
@@ -112,7 +119,7 @@ def test_a_missing_or_malformed_directory_file_is_rejected_with_the_reason(tmp_p
     assert "client: is a table" in faults(write(tmp_path, "[client]\nid='a'"))[0]
 
 
-# ---- the sharing policy, and what is written by hand ----------------------------------------------
+# ---- the sharing policy, and what is written by hand ---------------------------------------------
 
 POLICY = """
 [sharing]
@@ -130,13 +137,19 @@ use_cases = ["RC-EDA"]
 def test_the_sharing_policy_survives_a_rewrite_of_the_directory_file(tmp_path: Path) -> None:
     path = write(tmp_path, "[[client]]\nid='a'\ngroups=['north']\n" + POLICY)
     file = read_directory_file(path)
-    assert file.content.sharing == Policy(("group:north",), (SharingRule("r", False, ("a",), None, ("RC-EDA",)),))
+    assert file.content.sharing == Policy(
+        ("group:north",), (SharingRule("r", False, ("a",), None, ("RC-EDA",)),)
+    )
     write_directory(path, (*file.content.clients, Client("b")))
-    assert read_directory_file(path).content == replace(file.content, clients=(*file.content.clients, Client("b")))
+    assert read_directory_file(path).content == replace(
+        file.content, clients=(*file.content.clients, Client("b"))
+    )
     assert path.read_text().endswith(POLICY)
 
 
-def test_an_invalid_sharing_policy_in_the_directory_file_is_rejected_with_its_path(tmp_path: Path) -> None:
+def test_an_invalid_sharing_policy_in_the_directory_file_is_rejected_with_its_path(
+    tmp_path: Path,
+) -> None:
     text = "[[client]]\nid='a'\n[sharing]\nexercice=[]\n[[sharing.rule]]\nname='R'\nallow='no'\nform=['a']\n"
     assert [fault.partition(";")[0] for fault in faults(write(tmp_path, text))] == [
         "sharing.exercice: unknown key",
@@ -148,7 +161,9 @@ def test_an_invalid_sharing_policy_in_the_directory_file_is_rejected_with_its_pa
     assert faults(write(tmp_path, text)) == ["sharing.rule[0].to[0]: no client is in the group 'b'"]
 
 
-def test_a_client_named_by_a_sharing_rule_cannot_be_removed_from_the_directory_file(tmp_path: Path) -> None:
+def test_a_client_named_by_a_sharing_rule_cannot_be_removed_from_the_directory_file(
+    tmp_path: Path,
+) -> None:
     rule = "[[sharing.rule]]\nname='r'\nallow=false\nfrom=['fr.health.a']\n"
     path = write(tmp_path, "[[client]]\nid='fr.health.a'\n[[client]]\nid='b'\n" + rule)
     before = path.read_bytes()
@@ -187,9 +202,18 @@ def test_editing_the_directory_file_keeps_comments_with_their_client(tmp_path: P
         '\n[[client]]\nid = "d"\nformat = "xml"\n'
     )
     write_directory(path, (a, b, c))
-    write_directory(path, (replace(a, editor="Y", max_message_bytes=4096), replace(c, editor="Z"), b))
-    assert read_directory(path) == (replace(a, editor="Y", max_message_bytes=4096), replace(c, editor="Z"), b)
-    assert '# Rouen\n[[client]]\nid = "a"\neditor = "Y"\nmax_message_bytes = 4096\n' in path.read_text()
+    write_directory(
+        path, (replace(a, editor="Y", max_message_bytes=4096), replace(c, editor="Z"), b)
+    )
+    assert read_directory(path) == (
+        replace(a, editor="Y", max_message_bytes=4096),
+        replace(c, editor="Z"),
+        b,
+    )
+    assert (
+        '# Rouen\n[[client]]\nid = "a"\neditor = "Y"\nmax_message_bytes = 4096\n'
+        in path.read_text()
+    )
 
 
 def test_rewriting_the_directory_file_with_the_same_clients_changes_no_byte(tmp_path: Path) -> None:
@@ -237,7 +261,7 @@ def test_a_directory_file_whose_layout_cannot_be_edited_is_left_unchanged_with_a
     assert path.read_text() == text
 
 
-# ---- vhosts, perimeters and links -----------------------------------------------------------------
+# ---- vhosts, perimeters and links ----------------------------------------------------------------
 
 TABLES = """# ours
 
@@ -289,7 +313,9 @@ def test_changing_one_table_of_the_directory_file_keeps_all_other_lines(
     assert path.read_text() == TABLES.replace(old, new)
 
 
-def test_a_directory_file_with_all_kinds_of_tables_survives_a_write_and_read(tmp_path: Path) -> None:
+def test_a_directory_file_with_all_kinds_of_tables_survives_a_write_and_read(
+    tmp_path: Path,
+) -> None:
     content = read_directory_file(write(tmp_path, TABLES)).content
     file = DirectoryFile(7, replace(content, links=(LINK, replace(LINK, vhost="w"))))
     write_directory_file(tmp_path / "new.toml", file)
@@ -299,7 +325,10 @@ def test_a_directory_file_with_all_kinds_of_tables_survives_a_write_and_read(tmp
 @pytest.mark.parametrize(
     ("text", "fault"),
     [
-        ("vhost = 1", "vhost: is a number; allowed: a list of tables with the keys name, pack, perimeter"),
+        (
+            "vhost = 1",
+            "vhost: is a number; allowed: a list of tables with the keys name, pack, perimeter",
+        ),
         ("[[vhost]]\nname = 'a'", "vhost[0].pack: is missing"),
         ("[[vhost]]\nname = 'a'\npack = '../x'", "vhost[0].pack: is text; allowed: text like"),
         (TABLES.replace("mq.fire.example", "mq/x?y"), "link[0].host: is text"),
@@ -313,9 +342,14 @@ def test_an_invalid_table_in_the_directory_file_is_rejected_with_its_path(
     assert found.startswith(fault)
 
 
-def test_a_directory_file_of_release_2_0_is_read_and_loses_only_its_removed_keys_when_written(tmp_path: Path) -> None:
+def test_a_directory_file_of_release_2_0_is_read_and_loses_only_its_removed_keys_when_written(
+    tmp_path: Path,
+) -> None:
     expected = read_directory_file(write(tmp_path, TABLES))
-    old_text = TABLES.replace("# ours\n", "# ours\nshards = 4 # one for each core\n") + "budget_bytes = 1_000\n"
+    old_text = (
+        TABLES.replace("# ours\n", "# ours\nshards = 4 # one for each core\n")
+        + "budget_bytes = 1_000\n"
+    )
     path = write(tmp_path, old_text)
     assert read_directory_file(path) == expected
 

@@ -37,7 +37,9 @@ def test_a_directory_merge_conflict_shows_the_field_both_values_the_author_and_t
 
 
 @pytest.mark.parametrize("is_mine", (True, False), ids=["I remove it", "they remove it"])
-def test_a_directory_merge_conflicts_when_one_side_removes_a_client_that_the_other_changed(is_mine: bool) -> None:
+def test_a_directory_merge_conflicts_when_one_side_removes_a_client_that_the_other_changed(
+    is_mine: bool,
+) -> None:
     removed, changed = (B,), (replace(A, blocked=True), B)
     mine, theirs = (removed, changed) if is_mine else (changed, removed)
     assert places(merge(BASE, content(*mine), version(*theirs, after=BASE))) == [(A.id, "")]
@@ -50,7 +52,9 @@ def test_a_directory_merge_conflicts_when_both_sides_add_a_client_differently() 
 
 
 def test_a_directory_merge_does_not_treat_omitted_vhosts_as_an_edit() -> None:
-    theirs = version(replace(A, vhosts=(VHOST, "w"), receives=("w",)), B, after=BASE, vhosts=(VHOST, "w"))
+    theirs = version(
+        replace(A, vhosts=(VHOST, "w"), receives=("w",)), B, after=BASE, vhosts=(VHOST, "w")
+    )
     mine = replace(BASE.content, clients=(Client(A.id), Client(B.id)))
     assert merge(BASE, mine, theirs) == Merged(theirs.content, ())
 
@@ -60,7 +64,9 @@ def test_a_directory_merge_without_a_base_version_treats_each_difference_as_a_co
     assert places(merged) == [(A.id, "editor"), (C.id, ""), (B.id, "")]
 
 
-def test_merging_a_never_applied_clients_file_keeps_existing_clients_and_restores_no_removed_one() -> None:
+def test_merging_a_never_applied_clients_file_keeps_existing_clients_and_restores_no_removed_one() -> (
+    None
+):
     theirs = version(A, after=BASE, sharing=policy("a"))
     assert merge_new(Content(), theirs) == Merged(theirs.content, ())
     assert merge_new(content(C), theirs).content.clients == (C, A)
@@ -68,7 +74,7 @@ def test_merging_a_never_applied_clients_file_keeps_existing_clients_and_restore
     assert places(merged) == [(B.id, ""), ("the sharing policy", "rule")]
 
 
-# ---- rules ----------------------------------------------------------------------------------------
+# ---- rules ---------------------------------------------------------------------------------------
 
 
 def policy(letters: str) -> Policy:
@@ -78,8 +84,12 @@ def policy(letters: str) -> Policy:
 
 def merged_rules(base: str, mine: str, theirs: str) -> str | None:
     first = version(A, sharing=policy(base))
-    merged = merge(first, content(A, sharing=policy(mine)), version(A, after=first, sharing=policy(theirs)))
-    letters = (rule.name.upper() if rule.allow else rule.name for rule in merged.content.sharing.rule)
+    merged = merge(
+        first, content(A, sharing=policy(mine)), version(A, after=first, sharing=policy(theirs))
+    )
+    letters = (
+        rule.name.upper() if rule.allow else rule.name for rule in merged.content.sharing.rule
+    )
     return None if merged.conflicts else "".join(letters)
 
 
@@ -121,11 +131,17 @@ letters = st.lists(st.sampled_from("aAbcDE"), unique_by=str.lower, max_size=4).m
 
 
 @given(letters, letters, letters)
-def test_merging_sharing_rules_keeps_every_edit_of_both_sides(base: str, mine: str, theirs: str) -> None:
+def test_merging_sharing_rules_keeps_every_edit_of_both_sides(
+    base: str, mine: str, theirs: str
+) -> None:
     assert merged_rules(base, base, theirs) == theirs and merged_rules(base, mine, base) == mine
     merged = merged_rules(base, mine, theirs)
     assert (merged is None) == (merged_rules(base, theirs, mine) is None)
     for side in (mine, theirs) if merged is not None else ():
-        assert merged is not None and {*side} - {*base} <= {*merged} and not ({*base} - {*side}) & {*merged}
+        assert (
+            merged is not None
+            and {*side} - {*base} <= {*merged}
+            and not ({*base} - {*side}) & {*merged}
+        )
         moved = set(combinations(side.lower(), 2)) - set(combinations(base.lower(), 2))
         assert not {pair[::-1] for pair in moved} & set(combinations(merged.lower(), 2))

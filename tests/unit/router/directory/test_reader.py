@@ -1,4 +1,5 @@
-"""What a worker makes of what the directory's stream brings. (The stream itself is for the tests on a broker.)"""
+"""What a worker makes of what the directory's stream brings. (The stream itself is for the tests on
+a broker.)"""
 
 from datetime import UTC, datetime
 from typing import Any
@@ -25,7 +26,9 @@ VERSION = Version(number=7, by="me", at=NOW, content=Content((Client("a"),)))
     ),
     ids=("empty", "another thing", "a client with a key that is not known here", "another type"),
 )
-def test_an_unreadable_directory_version_is_reported_and_the_previous_one_stays_in_use(newer: bytes) -> None:
+def test_an_unreadable_directory_version_is_reported_and_the_previous_one_stays_in_use(
+    newer: bytes,
+) -> None:
     taken: list[Version] = []
     failures: list[str] = []
     link = DirectoryLink(URL("amqp://nowhere"), lambda: None, taken.append, failures.append)
@@ -35,7 +38,8 @@ def test_an_unreadable_directory_version_is_reported_and_the_previous_one_stays_
 
 
 def of_release_2_0(**content: Any) -> bytes:
-    """Return a version as release 2.0 wrote it, with a current and a former client that have budgets."""
+    """Return a version as release 2.0 wrote it, with a current and a former client that have
+    budgets."""
     vhosts = [{"name": name, "pack": "v3", "perimeter": "15-15"} for name in "vw"]
     return msgspec.json.encode(
         {
@@ -64,8 +68,12 @@ def test_a_version_of_this_release_is_not_mistaken_for_one_of_release_2_0() -> N
     assert decode(msgspec.json.encode(VERSION)).has_client_queues
 
 
-@pytest.mark.parametrize("content", [{"shards": "4"}, {"vhost": [1]}, {"client": 1}, {"client": [1]}, {"other": 1}])
-def test_a_malformed_version_of_release_2_0_is_reported_as_unreadable(content: dict[str, Any]) -> None:
+@pytest.mark.parametrize(
+    "content", [{"shards": "4"}, {"vhost": [1]}, {"client": 1}, {"client": [1]}, {"other": 1}]
+)
+def test_a_malformed_version_of_release_2_0_is_reported_as_unreadable(
+    content: dict[str, Any],
+) -> None:
     failures: list[str] = []
     link = DirectoryLink(URL("amqp://nowhere"), lambda: None, pytest.fail, failures.append)  # type: ignore[arg-type]
     link._received(of_release_2_0(**content))

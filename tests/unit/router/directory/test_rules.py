@@ -21,7 +21,9 @@ def test_group_sharing_rules_still_apply_to_queued_messages_of_a_removed_client(
     made = rules_of(Config(), now, {"v": pack()})["v"]
     assert made.directory.removed == {SENDER.id}
     for sender in (SENDER.id, other.id):
-        assert made.sharing.refused(sender, sender, A.id, A.id, ("RC-EDA",), False) == Refused("no", "RC-EDA")
+        assert made.sharing.refused(sender, sender, A.id, A.id, ("RC-EDA",), False) == Refused(
+            "no", "RC-EDA"
+        )
 
 
 @pytest.mark.parametrize(("were", "are"), [((), ("g",)), (("g",), ())])
@@ -34,17 +36,26 @@ def test_sharing_rules_use_the_current_groups_of_a_client_that_left_the_vhost(
     assert bool(sharing.refused(SENDER.id, SENDER.id, A.id, A.id, ("RS-EDA",), False)) is bool(are)
 
 
-def test_a_vhost_with_a_missing_schema_pack_gets_no_rules_but_its_clients_keep_their_routes() -> None:
+def test_a_vhost_with_a_missing_schema_pack_gets_no_rules_but_its_clients_keep_their_routes() -> (
+    None
+):
     now = version(replace(A, vhosts=("x",)), vhosts="vwx")
     made = rules_of(Config(), now, {"v": pack("v2"), "w": pack("v3"), "dropped": pack()})
-    assert {name: list(each.other_vhosts) for name, each in made.items()} == {"v": ["w"], "w": ["v"]}
+    assert {name: list(each.other_vhosts) for name, each in made.items()} == {
+        "v": ["w"],
+        "w": ["v"],
+    }
     assert made["v"].other_vhosts["w"].pack is made["w"].pack is pack("v3")
     route = made["v"].directory.route(A.id)
-    assert route is not None and route.vhost == "x", "else its messages would be refused, not retried"
+    assert route is not None and route.vhost == "x", (
+        "else its messages would be refused, not retried"
+    )
 
 
 def test_the_rules_of_each_vhost_name_its_own_undrained_shared_queues() -> None:
-    now = replace(version(A, vhosts="vw"), has_client_queues=False, shared_queues={"v": ("dispatch.00",)})
+    now = replace(
+        version(A, vhosts="vw"), has_client_queues=False, shared_queues={"v": ("dispatch.00",)}
+    )
     made = rules_of(Config(), now, {"v": pack(), "w": pack()})
     assert (made["v"].shared_queues, made["w"].shared_queues) == (("dispatch.00",), ())
     assert not made["v"].has_client_queues

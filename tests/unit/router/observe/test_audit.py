@@ -64,7 +64,12 @@ NO_LOGIN, MARIE, HUBEX = 2**32 - 1, 1000, 10001
 @pytest.mark.parametrize(
     ("login", "uid", "environ", "expected"),
     [
-        (MARIE, 0, {"SUDO_USER": "jo", "HUBEX_OPERATOR": "paul"}, Person("marie", NameOrigin.LOGIN, "paul")),
+        (
+            MARIE,
+            0,
+            {"SUDO_USER": "jo", "HUBEX_OPERATOR": "paul"},
+            Person("marie", NameOrigin.LOGIN, "paul"),
+        ),
         (NO_LOGIN, 0, {"SUDO_USER": "jo"}, Person("jo", NameOrigin.SUDO)),
         (0, 0, {"SUDO_USER": "root", "HUBEX_OPERATOR": "paul"}, Person("paul", NameOrigin.STATED)),
         (NO_LOGIN, HUBEX, {"HUBEX_OPERATOR": "paul\udcff"}, Person("paul?", NameOrigin.STATED)),
@@ -75,10 +80,22 @@ NO_LOGIN, MARIE, HUBEX = 2**32 - 1, 1000, 10001
     ],
 )
 def test_the_audit_log_identifies_the_operator_from_the_most_reliable_source(
-    login: int, uid: int, environ: dict[str, str], expected: Person, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    login: int,
+    uid: int,
+    environ: dict[str, str],
+    expected: Person,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    accounts = {0: ("root", "/bin/sh"), MARIE: ("marie", "/bin/sh"), HUBEX: ("hubex", "/usr/sbin/nologin")}
-    entries = {uid: pwd.struct_passwd((name, "", uid, 0, "", "", shell)) for uid, (name, shell) in accounts.items()}
+    accounts = {
+        0: ("root", "/bin/sh"),
+        MARIE: ("marie", "/bin/sh"),
+        HUBEX: ("hubex", "/usr/sbin/nologin"),
+    }
+    entries = {
+        uid: pwd.struct_passwd((name, "", uid, 0, "", "", shell))
+        for uid, (name, shell) in accounts.items()
+    }
     (tmp_path / "loginuid").write_text(str(login))
     monkeypatch.setattr(person, "LOGIN_UID", tmp_path / "loginuid")
     monkeypatch.setattr(pwd, "getpwuid", entries.__getitem__)
@@ -86,18 +103,26 @@ def test_the_audit_log_identifies_the_operator_from_the_most_reliable_source(
     assert command_person(environ) == expected
 
 
-def test_an_audit_entry_is_copied_as_a_log_line_to_the_pipe_of_another_process(tmp_path: Path) -> None:
+def test_an_audit_entry_is_copied_as_a_log_line_to_the_pipe_of_another_process(
+    tmp_path: Path,
+) -> None:
     """As a command of `kubectl exec` reaches the container's log."""
     reader, writer = os.pipe()
     log = LogConfig(audit_target=f"/proc/{os.getpid()}/fd/{writer}")
     config = Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"), log=log)
-    Audit.of(config, Person("marie", NameOrigin.LOGIN, "paul")).note("clients block", client=["a"], changes=[])
+    Audit.of(config, Person("marie", NameOrigin.LOGIN, "paul")).note(
+        "clients block", client=["a"], changes=[]
+    )
     os.close(writer)
     with open(reader, "rb") as pipe:
         (text,) = pipe.readlines()
     line = json.loads(text)
     assert text.startswith(b'{"@timestamp":"'), "rsyslog looks for it"
-    assert (line["event.dataset"], line["event.action"], line["user.name"]) == ("hubex.audit", "clients block", "marie")
+    assert (line["event.dataset"], line["event.action"], line["user.name"]) == (
+        "hubex.audit",
+        "clients block",
+        "marie",
+    )
     known = {"user_source": "login", "account": account(), "stated_user": "paul"}
     assert line["labels"] == known | {"client": ["a"], "changes": []}
 

@@ -13,7 +13,9 @@ START = "from router.observe.crash_output import hide_values, report_unawaited\n
 
 def words(program: str) -> str:
     """Standard error of a program that begins with `hide_values`."""
-    done = subprocess.run([sys.executable, "-c", START + program], capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [sys.executable, "-c", START + program], capture_output=True, text=True, timeout=60
+    )
     assert SECRET not in done.stderr + done.stdout
     return done.stderr
 
@@ -24,16 +26,23 @@ def test_an_uncaught_exception_prints_its_class_and_traceback_but_not_its_text()
 
 
 def test_exceptions_in_threads_and_destructors_are_printed_without_their_text() -> None:
-    thread = f"import threading\ndef work(): raise ValueError({SECRET!r})\nt = threading.Thread(target=work)\n"
+    thread = (
+        "import threading\ndef work(): "
+        f"raise ValueError({SECRET!r})\nt = threading.Thread(target=work)\n"
+    )
     assert "ValueError at work:4" in words(thread + "t.start(); t.join()")
-    assert "ValueError at __del__:4" in words(f"class A:\n    def __del__(self): raise ValueError({SECRET!r})\nA()")
+    assert "ValueError at __del__:4" in words(
+        f"class A:\n    def __del__(self): raise ValueError({SECRET!r})\nA()"
+    )
 
 
 def test_a_normal_exit_prints_no_crash_output() -> None:
     assert words("raise SystemExit(0)") == ""
 
 
-@pytest.mark.parametrize("loop", ["asyncio.new_event_loop()", "__import__('uvloop').new_event_loop()"])
+@pytest.mark.parametrize(
+    "loop", ["asyncio.new_event_loop()", "__import__('uvloop').new_event_loop()"]
+)
 def test_an_unhandled_asyncio_exception_is_reported_without_its_text(loop: str) -> None:
     program = f"""
 import asyncio
@@ -49,14 +58,18 @@ async def main():
 loop = {loop}
 loop.run_until_complete(main())
 """
-    done = subprocess.run([sys.executable, "-c", START + program], capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [sys.executable, "-c", START + program], capture_output=True, text=True, timeout=60
+    )
     assert done.stderr == "" and SECRET not in done.stdout
     lines = done.stdout.splitlines()
     assert lines[0].startswith("ValueError fails:") and lines[1].startswith("KeyError unheard:")
 
 
 def test_hub_processes_disable_core_dumps() -> None:
-    program = "import resource, sys; print(resource.getrlimit(resource.RLIMIT_CORE), file=sys.stderr)"
+    program = (
+        "import resource, sys; print(resource.getrlimit(resource.RLIMIT_CORE), file=sys.stderr)"
+    )
     assert words(program) in ("(1, 1)\n", "(0, 0)\n")
 
 

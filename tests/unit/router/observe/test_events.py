@@ -31,28 +31,49 @@ def written(folder: Path, event: Event) -> bytes:
 
 def test_a_message_log_line_contains_only_the_fields_that_are_set(tmp_path: Path) -> None:
     event = message_event(
-        "forwarded", at=AT, worker=1, vhost="v", distribution_id="a_1", body_bytes=3300, duration_ns=2_500_000
+        "forwarded",
+        at=AT,
+        worker=1,
+        vhost="v",
+        distribution_id="a_1",
+        body_bytes=3300,
+        duration_ns=2_500_000,
     )
     line = written(tmp_path, event)
     assert line.endswith(b"}\n") and line.count(b"\n") == 1
-    assert msgspec.json.decode(line) == {
-        "@timestamp": "2026-01-02T03:04:05.000678Z", "log.level": "info", "message": "message confirmed in its inbox",
-        "event.action": "forwarded", "event.dataset": "hubex.message", "event.outcome": "success",
-        "event.duration": 2_500_000, "hubex.worker": 1, "hubex.vhost": "v", "hubex.distribution_id": "a_1",
-        "hubex.body_bytes": 3300,
-    } | ENDS  # fmt: skip
+    assert (
+        msgspec.json.decode(line)
+        == {
+            "@timestamp": "2026-01-02T03:04:05.000678Z",
+            "log.level": "info",
+            "message": "message confirmed in its inbox",
+            "event.action": "forwarded",
+            "event.dataset": "hubex.message",
+            "event.outcome": "success",
+            "event.duration": 2_500_000,
+            "hubex.worker": 1,
+            "hubex.vhost": "v",
+            "hubex.distribution_id": "a_1",
+            "hubex.body_bytes": 3300,
+        }
+        | ENDS
+    )
     assert read_line(line) == msgspec.structs.replace(event, host=HOST)
 
 
 @pytest.mark.parametrize("action", ACTIONS)
-def test_each_log_line_starts_with_the_required_ecs_fields_in_order(action: str, tmp_path: Path) -> None:
+def test_each_log_line_starts_with_the_required_ecs_fields_in_order(
+    action: str, tmp_path: Path
+) -> None:
     line = msgspec.json.decode(written(tmp_path, message_event(action, at=AT)))
     assert list(line)[:3] == ["@timestamp", "log.level", "message"] and line["message"]
     assert line["event.action"] == action and line["ecs.version"] == "8.11.0"
 
 
 def test_a_logged_notice_has_its_details_as_ecs_labels(tmp_path: Path) -> None:
-    notice = Notice(at=AT, level="error", action="worker_ended", text="died", facts={"exit_code": 3})
+    notice = Notice(
+        at=AT, level="error", action="worker_ended", text="died", facts={"exit_code": 3}
+    )
     line = msgspec.json.decode(written(tmp_path, notice))
     assert line == {
         "@timestamp": "2026-01-02T03:04:05.000678Z", "log.level": "error", "message": "died",

@@ -38,7 +38,9 @@ def test_closing_the_log_writes_all_lines_in_order(tmp_path: Path) -> None:
         if number % 7 == 0:
             log.flush()
     assert log.close() and log.lost_lines == 0
-    assert [line["distribution_id"] for line in read(tmp_path / "log")] == [f"a_{n}" for n in range(5000)]
+    assert [line["distribution_id"] for line in read(tmp_path / "log")] == [
+        f"a_{n}" for n in range(5000)
+    ]
 
 
 def test_an_event_logged_by_another_thread_during_a_flush_is_not_lost(
@@ -103,7 +105,11 @@ def test_the_log_resumes_after_a_write_failure_and_reports_how_many_lines_were_l
     wait_until("the gap in the log", back)
     log.close()
     gap = next(line for line in read(target) if line["event"] == "notice")
-    assert (gap["name"], gap["worker"], gap["facts"]) == ("log_lines_lost", 3, {"lines": log.lost_lines})
+    assert (gap["name"], gap["worker"], gap["facts"]) == (
+        "log_lines_lost",
+        3,
+        {"lines": log.lost_lines},
+    )
     assert complaints[0].endswith("No such file or directory; lines are being lost")
     assert complaints[1:] == [f"log {target}: writing again, {log.lost_lines} lines were lost"]
 
@@ -131,7 +137,9 @@ def test_a_blocked_log_pipe_drops_lines_instead_of_blocking_the_worker(tmp_path:
     assert ids == [f"a_{n}" for n in range(len(ids))], "what was kept is whole and in order"
 
 
-def test_a_lone_surrogate_in_an_event_is_escaped_and_other_log_lines_are_kept(tmp_path: Path) -> None:
+def test_a_lone_surrogate_in_an_event_is_escaped_and_other_log_lines_are_kept(
+    tmp_path: Path,
+) -> None:
     log = EventLog(str(tmp_path / "log"))
     for event in (received(1), received(2, "bad \ud800 text"), received(3)):
         log.event(event)
@@ -141,7 +149,9 @@ def test_a_lone_surrogate_in_an_event_is_escaped_and_other_log_lines_are_kept(tm
     assert lines[1]["event"] == "received" and lines[1]["client"] == "bad \\ud800 text"
 
 
-def test_a_log_event_that_cannot_be_encoded_is_counted_as_lost_without_raising(tmp_path: Path) -> None:
+def test_a_log_event_that_cannot_be_encoded_is_counted_as_lost_without_raising(
+    tmp_path: Path,
+) -> None:
     log = EventLog(str(tmp_path / "log"))
     broken: Event = Notice(at=AT, facts={"x": object()})  # type: ignore[dict-item]
     for event in (received(1), broken, received(2)):
@@ -182,7 +192,8 @@ def test_log_lines_of_several_processes_are_never_interleaved(tmp_path: Path, ta
     name = str(path) if target == "file" else "-"
     with out:
         writers = [
-            subprocess.Popen([sys.executable, "-c", WRITER, name, str(n)], stdout=out, cwd=ROOT) for n in range(3)
+            subprocess.Popen([sys.executable, "-c", WRITER, name, str(n)], stdout=out, cwd=ROOT)
+            for n in range(3)
         ]
     if target == "redirected":
         os.close(writing)
@@ -191,10 +202,14 @@ def test_log_lines_of_several_processes_are_never_interleaved(tmp_path: Path, ta
     assert [writer.wait() for writer in writers] == [0, 0, 0]
     lines = log_lines.read(piped if target == "pipe" else path.read_bytes())
     for worker in range(3):
-        assert [line["distribution_id"] for line in lines if line["worker"] == worker] == [str(n) for n in range(4000)]
+        assert [line["distribution_id"] for line in lines if line["worker"] == worker] == [
+            str(n) for n in range(4000)
+        ]
 
 
-def test_the_log_reopens_its_file_after_rotation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_log_reopens_its_file_after_rotation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(logs, "ROTATION_CHECK_SECONDS", 0.0)
     path = tmp_path / "log"
     log = EventLog(str(path))
@@ -235,13 +250,17 @@ print(lines, lost, log.lost_lines, file=sys.stderr)
 
 @pytest.mark.parametrize("target", ["/dev/null", "-"])
 def test_a_busy_event_loop_does_not_starve_the_log_writer_thread(target: str) -> None:
-    run = subprocess.run([sys.executable, "-c", BUSY_LOOP, target], capture_output=True, cwd=ROOT, check=True)
+    run = subprocess.run(
+        [sys.executable, "-c", BUSY_LOOP, target], capture_output=True, cwd=ROOT, check=True
+    )
     lines, lost_before, lost = map(int, run.stderr.split())
     assert lost_before == lost == 0
     assert target != "-" or run.stdout.count(b"\n") == lines
 
 
-def test_a_synchronous_log_write_returns_only_when_the_lines_are_in_the_file(tmp_path: Path) -> None:
+def test_a_synchronous_log_write_returns_only_when_the_lines_are_in_the_file(
+    tmp_path: Path,
+) -> None:
     log = EventLog(str(tmp_path / "log"), backlog_bytes=1000, gather_seconds=60.0)
     for number in range(200):
         log.event(received(number))
@@ -267,7 +286,9 @@ def test_a_synchronous_log_write_waits_only_once_for_a_blocked_pipe_until_it_rec
         assert log.close() and log.lost_lines == 0
 
 
-def test_a_synchronous_log_write_does_not_wait_for_retries_on_a_full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_synchronous_log_write_does_not_wait_for_retries_on_a_full_disk(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     for name in ("WRITE_NOW_SECONDS", "FIRST_BACKOFF_SECONDS"):
         monkeypatch.setattr(logs, name, 3600.0)
     log = EventLog("/dev/full", complain=Complaints())

@@ -1,4 +1,5 @@
-"""Messages by sender, use case and inbox, and how long they took: labels from the directory and the pack only."""
+"""Messages by sender, use case and inbox, and how long they took: labels from the directory and the
+pack only."""
 
 import time
 from datetime import UTC, datetime
@@ -56,7 +57,9 @@ def test_a_forwarded_message_is_counted_by_sender_and_by_use_case() -> None:
     assert counted.series("hubex_sender_messages_total") == {
         '{editor="X",outcome="forwarded",sender="fr.health.a"}': 3.0
     }
-    assert counted.series("hubex_use_case_messages_total") == {'{outcome="forwarded",use_case="RC-EDA"}': 3.0}
+    assert counted.series("hubex_use_case_messages_total") == {
+        '{outcome="forwarded",use_case="RC-EDA"}': 3.0
+    }
 
 
 ENDS: dict[str, Decision] = {
@@ -75,7 +78,9 @@ def test_a_message_that_is_not_forwarded_is_counted_with_its_outcome_label() -> 
         assert outcome_of(decision) == outcome
         counted.tallies.ended(decision)
     senders = counted.series("hubex_sender_messages_total")
-    assert senders == {f'{{editor="X",outcome="{outcome}",sender="fr.health.a"}}': 1.0 for outcome in ENDS}
+    assert senders == {
+        f'{{editor="X",outcome="{outcome}",sender="fr.health.a"}}': 1.0 for outcome in ENDS
+    }
     use_cases = counted.series("hubex_use_case_messages_total")
     assert use_cases['{outcome="discarded",use_case="other"}'] == 1.0
 
@@ -83,7 +88,9 @@ def test_a_message_that_is_not_forwarded_is_counted_with_its_outcome_label() -> 
 def test_a_refusal_without_a_known_client_is_counted_under_sender_other() -> None:
     counted = Counted()
     counted.tallies.ended(Refuse(Code.INVALID_MESSAGE, "", "", None, "made.up.key", FACTS))
-    assert counted.series("hubex_sender_messages_total") == {'{editor="other",outcome="refused",sender="other"}': 1.0}
+    assert counted.series("hubex_sender_messages_total") == {
+        '{editor="other",outcome="refused",sender="other"}': 1.0
+    }
     assert "made.up" not in counted.text()
 
 
@@ -93,7 +100,9 @@ def test_an_unknown_client_in_a_routing_key_creates_no_metric_series() -> None:
     for number in range(3):
         stranger = Client(f"made.up.{number}")
         counted.tallies.ended(Park(names.REASON_UNKNOWN_KEY, "", stranger, stranger.id, Facts()))
-    assert counted.series("hubex_sender_messages_total") == {'{editor="other",outcome="parked",sender="other"}': 3.0}
+    assert counted.series("hubex_sender_messages_total") == {
+        '{editor="other",outcome="parked",sender="other"}': 3.0
+    }
     assert "made.up" not in counted.text()
 
 
@@ -101,7 +110,10 @@ def test_a_dead_letter_is_counted_under_the_inbox_it_came_from() -> None:
     counted = Counted()
     for inbox in (INBOX, INBOX, "made.up"):
         counted.tallies.dead_letter(inbox)
-    assert counted.series("hubex_dead_letters_total") == {f'{{queue="{INBOX}"}}': 2.0, '{queue="other"}': 1.0}
+    assert counted.series("hubex_dead_letters_total") == {
+        f'{{queue="{INBOX}"}}': 2.0,
+        '{queue="other"}': 1.0,
+    }
 
 
 def test_a_client_added_by_a_reload_gets_its_own_metric_series() -> None:
@@ -128,11 +140,16 @@ def test_per_client_counters_are_exported_as_zero_from_the_start() -> None:
 def test_alerts_are_muted_for_test_and_blocked_clients_but_not_for_logins_of_real_clients() -> None:
     counted = Counted()
     trial = Client("fr.health.trial", test=True, logins=("own", "shared"))
-    blocked, real = Client("fr.health.blocked", blocked=True), Client("fr.health.real", logins=("shared",))
+    blocked, real = (
+        Client("fr.health.blocked", blocked=True),
+        Client("fr.health.real", logins=("shared",)),
+    )
     counted.tallies.know((trial, blocked, real))
     names_of = {trial.id: ("own", *trial.inboxes), blocked.id: (blocked.id, *blocked.inboxes)}
     assert counted.series("hubex_muted") == {
-        f'{{name="{name}",sender="{client}"}}': 1.0 for client in names_of for name in names_of[client]
+        f'{{name="{name}",sender="{client}"}}': 1.0
+        for client in names_of
+        for name in names_of[client]
     }
     counted.tallies.know((Client(trial.id), Client(blocked.id)))
     assert counted.series("hubex_muted") == {}
@@ -147,7 +164,9 @@ def test_a_client_of_another_vhost_is_counted_under_its_own_id() -> None:
     }
 
 
-def test_the_metric_label_cache_is_bounded_and_loses_no_count(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_metric_label_cache_is_bounded_and_loses_no_count(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(tallies_module, "CACHE_ENTRIES", 4)
     counted = Counted()
     for number in range(100):
@@ -167,7 +186,13 @@ def test_the_queue_wait_metric_is_computed_from_the_amqp_timestamp_of_the_client
         (None, names.ENTRANCE),
         (1_799_999_997, names.SHARD_EXCHANGE),  # from a retry queue
     ):
-        taken = delivery(b"{}", KEY, exchange=exchange, timestamp=at(timestamp), received_at=time.monotonic() - 0.003)
+        taken = delivery(
+            b"{}",
+            KEY,
+            exchange=exchange,
+            timestamp=at(timestamp),
+            received_at=time.monotonic() - 0.003,
+        )
         counted.tallies.received(taken, wall)
     text = counted.text()
     assert 'hubex_queue_wait_seconds_count{vhost="v"} 2.0' in text
@@ -181,6 +206,8 @@ def test_the_series_that_alerts_select_keep_their_labels_with_thousands_of_clien
     counts = Counts()
     *_, metrics = [MessageMetrics(counts, vhost, clients) for vhost in vhosts]
     last = clients[-1]
-    metrics.ended(Refuse(Code.UNROUTABLE_MESSAGE, "", "", last, last.id, Facts(), is_over_quota=True))
+    metrics.ended(
+        Refuse(Code.UNROUTABLE_MESSAGE, "", "", last, last.id, Facts(), is_over_quota=True)
+    )
     rose = [change.series for part in counts.changes() for change in part if change.values[0]]
     assert ("hubex_sender_messages_total", "c", last.id, "other", "over_quota") in rose

@@ -22,7 +22,10 @@ def changes(counts: Counts) -> list[Change]:
 
 def test_a_worker_sends_only_changed_metrics_and_sends_counters_as_deltas() -> None:
     counts = Counts()
-    refused, unsettled = ("hubex_messages_refused_total", "v", "300"), ("hubex_unsettled_inputs", "v")
+    refused, unsettled = (
+        ("hubex_messages_refused_total", "v", "300"),
+        ("hubex_unsettled_inputs", "v"),
+    )
     cell, gauge = counts.cell(*refused), counts.cell(*unsettled)
     assert counts.cell(*refused) is cell
     cell.n, gauge.n = 3, 5
@@ -36,7 +39,10 @@ def test_a_worker_sends_only_changed_metrics_and_sends_counters_as_deltas() -> N
 
 def test_unsent_metric_changes_accumulate_without_using_more_memory() -> None:
     counts = Counts()
-    cells = [counts.cell("hubex_dead_letters_total", "v", f"{number}") for number in range(2 * MOST_CHANGES)]
+    cells = [
+        counts.cell("hubex_dead_letters_total", "v", f"{number}")
+        for number in range(2 * MOST_CHANGES)
+    ]
     latencies = counts.latency("hubex_delivery_seconds", "v")
     for _ in range(100):
         for cell in cells:
@@ -70,7 +76,9 @@ def test_an_exported_gauge_follows_its_value_up_and_down() -> None:
     cell = counts.cell("hubex_connections", "v", "consume", "open")
     for value in (2, 5, 1):
         cell.n = value
-        assert f'hubex_connections{{role="consume",state="open",vhost="v"}} {value}.0' in text(counts, totals)
+        assert f'hubex_connections{{role="consume",state="open",vhost="v"}} {value}.0' in text(
+            counts, totals
+        )
 
 
 def test_a_histogram_filled_in_bulk_exports_the_same_text_as_the_prometheus_client() -> None:
@@ -112,4 +120,6 @@ def test_metric_names_are_unique_and_carry_their_unit() -> None:
         assert metric.kind is not MetricType.HISTOGRAM or metric.name.endswith("_seconds")
         assert not set(metric.labels) & {"recipient", "distribution_id", "inbox"}
         # Pairs are no labels. The exception has a series only for a pair with much unread.
-        assert ({"sender", "queue"} <= set(metric.labels)) is (metric.name == "hubex_quota_used_ratio")
+        assert ({"sender", "queue"} <= set(metric.labels)) is (
+            metric.name == "hubex_quota_used_ratio"
+        )

@@ -46,12 +46,16 @@ def test_counters_used_by_alerts_are_exported_as_zero_from_the_start(tmp_path: P
         assert f"\n{series} 0.0\n" in text, series
 
 
-def test_the_refused_flag_and_step_of_an_acknowledgement_are_in_its_log_line_and_event(tmp_path: Path) -> None:
+def test_the_refused_flag_and_step_of_an_acknowledgement_are_in_its_log_line_and_event(
+    tmp_path: Path,
+) -> None:
     told: list[MessageEvent] = []
     log = EventLog(str(tmp_path / "log"), tee=lambda events: told.extend(map(decode_event, events)))
     recorder = Recorder(log, Counts(), 0, "v")
     for says in ({"refused": True, "step": "ERREUR"}, {}):
-        taken = delivery(body(distributionKind="Ack", content=[reference(**says)]), SAMU.publish_keys[1])
+        taken = delivery(
+            body(distributionKind="Ack", content=[reference(**says)]), SAMU.publish_keys[1]
+        )
         taken.decision = decide(taken, rules(EasyPack()), NOW)
         recorder.settled(taken, 0.001)
     recorder.notice("info", "x", "not for the watch")
@@ -66,8 +70,11 @@ def test_the_refused_flag_and_step_of_an_acknowledgement_are_in_its_log_line_and
 
 
 @pytest.mark.parametrize("target", (Side("v2"), Side("v3", "15-18")))
-def test_a_negative_acknowledgement_is_still_logged_as_refused_after_conversion(tmp_path: Path, target: Side) -> None:
-    """Without it, `hubex trace` and the watch take a case that its recipient refused for one that it accepted."""
+def test_a_negative_acknowledgement_is_still_logged_as_refused_after_conversion(
+    tmp_path: Path, target: Side
+) -> None:
+    """Without it, `hubex trace` and the watch take a case that its recipient refused for one that
+    it accepted."""
     in_force = rules_between(Side("v3"), target, (SAMU,), (SAMU2,))
     refusal = {"reference": {"distributionID": f"{SAMU2.id}_1", "refused": True, "step": "ERREUR"}}
     text = whole(refusal, SAMU.id, SAMU2.id, f"{SAMU.id}_2").replace(b'"Report"', b'"Ack"')

@@ -22,16 +22,30 @@ from router.observe.logs import EventLog
 from router.observe.metrics import Counts
 from router.observe.recorder import Recorder
 from tests.support.messages import encoded, message
-from tests.unit.router.core.making import NOW, SAMU, SDIS, EasyPack, body, delivery, error, rules, when
+from tests.unit.router.core.making import (
+    NOW,
+    SAMU,
+    SDIS,
+    EasyPack,
+    body,
+    delivery,
+    error,
+    rules,
+    when,
+)
 from validators import Fault
 
 
-def routes_of(tmp_path: Path, tell: Callable[[Recorder], None]) -> tuple[list[dict[str, Any]], Counts]:
+def routes_of(
+    tmp_path: Path, tell: Callable[[Recorder], None]
+) -> tuple[list[dict[str, Any]], Counts]:
     """The log lines and the counts of what a recorder was told."""
     log, counts = EventLog(str(tmp_path / "log")), Counts()
     tell(Recorder(log, counts, 0, "v"))
     assert log.close()
-    return [msgspec.json.decode(line) for line in (tmp_path / "log").read_bytes().splitlines()], counts
+    return [
+        msgspec.json.decode(line) for line in (tmp_path / "log").read_bytes().splitlines()
+    ], counts
 
 
 def test_a_refused_error_report_is_logged_as_parked_with_its_cause(tmp_path: Path) -> None:
@@ -44,20 +58,29 @@ def test_a_refused_error_report_is_logged_as_parked_with_its_cause(tmp_path: Pat
         recorder.settled(taken, 0.001)
 
     (line,), counts = routes_of(tmp_path, tell)
-    assert (line["event.action"], line["event.reason"], line["hubex.status_code"]) == ("parked", "report_refused", 400)
+    assert (line["event.action"], line["event.reason"], line["hubex.status_code"]) == (
+        "parked",
+        "report_refused",
+        400,
+    )
     assert "dateTimeExpires is past" in line["hubex.cause"] and line["hubex.client"] == SAMU.id
     assert counts.cell("hubex_messages_parked_total", "v", "report_refused").n == 1
 
 
 FACTS = Facts(f"{SAMU.id}_1", SAMU.id, SDIS.id)
-REPORT = Refuse(Code.DEAD_LETTER_QUEUED, Cause("Dupont", "why"), FACTS.distribution_id, SAMU, SAMU.id, FACTS)
+REPORT = Refuse(
+    Code.DEAD_LETTER_QUEUED, Cause("Dupont", "why"), FACTS.distribution_id, SAMU, SAMU.id, FACTS
+)
 WITH_REPORT: dict[str, tuple[Role, Decision]] = {
     "refused": (Role.DISPATCH, REPORT),
     "parked": (Role.DISPATCH, Park("poison", FACTS.distribution_id, SAMU, SAMU.id, FACTS)),
     "expired": (Role.DEAD_PARKED, Discard("parked_expired", SAMU.id, FACTS, REPORT)),
     "unreported": (Role.OVERDUE, Discard("not_reading", SAMU.id, FACTS, REPORT)),
     "lost": (Role.OVERDUE, Discard("lost", SAMU.id, FACTS, REPORT)),
-    "forwarded": (Role.DISPATCH, Relay("w", "q", None, (), Format.JSON, "", (), SAMU, SAMU.id, FACTS, left_out=REPORT)),
+    "forwarded": (
+        Role.DISPATCH,
+        Relay("w", "q", None, (), Format.JSON, "", (), SAMU, SAMU.id, FACTS, left_out=REPORT),
+    ),
 }
 """Each action of an input that has a report, with its queue's role and its decision."""
 
@@ -68,7 +91,9 @@ def settle(recorder: Recorder, action: str, unreported: UndeliverableReport | No
     recorder.settled(taken, 0.001)
 
 
-@pytest.mark.parametrize("why", (None, UndeliverableReason.INBOX_FULL, UndeliverableReason.READS_NO_REPORTS))
+@pytest.mark.parametrize(
+    "why", (None, UndeliverableReason.INBOX_FULL, UndeliverableReason.READS_NO_REPORTS)
+)
 @pytest.mark.parametrize("action", WITH_REPORT)
 def test_an_undeliverable_error_report_is_logged_with_its_cause_and_counted_as_unreported(
     tmp_path: Path, action: str, why: UndeliverableReason | None
@@ -82,18 +107,25 @@ def test_an_undeliverable_error_report_is_logged_with_its_cause_and_counted_as_u
     assert counts.cell("hubex_unreported_total", "v", SAMU.id).n == is_recorded
     assert ("not told" in line["message"], line.get("hubex.unreported")) == (is_recorded, why)
     if is_recorded:
-        assert (line["event.action"], line["hubex.distribution_id"]) == (action, FACTS.distribution_id)
+        assert (line["event.action"], line["hubex.distribution_id"]) == (
+            action,
+            FACTS.distribution_id,
+        )
         assert (line["hubex.unreported_to"], line["hubex.status_code"]) == (SAMU.id, 500)
         assert line["hubex.cause"] and "Dupont" not in str(line)
         assert line["log.level"] != "info" and line.get("hubex.queue") != SAMU.inbox("info")
 
 
-@pytest.mark.parametrize(("asked", "said"), (("unreported", ("noticed", "not_reading")), ("lost", ("lost", "lost"))))
+@pytest.mark.parametrize(
+    ("asked", "said"), (("unreported", ("noticed", "not_reading")), ("lost", ("lost", "lost")))
+)
 def test_an_overdue_notice_is_logged_as_an_event_of_the_overdue_message(
     tmp_path: Path, asked: str, said: tuple[str, str]
 ) -> None:
     (line,), _ = routes_of(tmp_path, lambda recorder: settle(recorder, asked, None))
-    assert (line["event.action"], line["event.reason"]) == said and line["event.dataset"] == "hubex.message"
+    assert (line["event.action"], line["event.reason"]) == said and line[
+        "event.dataset"
+    ] == "hubex.message"
     ids = [line[f"hubex.{key}"] for key in ("distribution_id", "client", "sender", "recipient")]
     assert ids == [FACTS.distribution_id, SAMU.id, SAMU.id, SDIS.id]
 
@@ -105,12 +137,20 @@ def test_a_retried_overdue_request_logs_no_message_event() -> None:
     log.event.assert_not_called()
 
 
-def test_a_partly_delivered_message_is_logged_as_a_success_with_its_error_report(tmp_path: Path) -> None:
+def test_a_partly_delivered_message_is_logged_as_a_success_with_its_error_report(
+    tmp_path: Path,
+) -> None:
     (line,), _ = routes_of(tmp_path, lambda recorder: settle(recorder, "forwarded", None))
-    assert (line["event.outcome"], line["hubex.status_code"], line["hubex.cause"]) == ("success", 500, "why")
+    assert (line["event.outcome"], line["hubex.status_code"], line["hubex.cause"]) == (
+        "success",
+        500,
+        "why",
+    )
 
 
-def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipient(tmp_path: Path) -> None:
+def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipient(
+    tmp_path: Path,
+) -> None:
     deaf = replace(SDIS, reports=False)
 
     def tell(recorder: Recorder) -> None:
@@ -126,7 +166,9 @@ def test_an_undelivered_client_error_report_is_counted_under_its_intended_recipi
     assert counts.cell("hubex_unreported_total", "v", SDIS.id).n == 1
 
 
-def test_a_refusal_for_an_exhausted_quota_is_flagged_in_the_log_and_counted_per_client(tmp_path: Path) -> None:
+def test_a_refusal_for_an_exhausted_quota_is_flagged_in_the_log_and_counted_per_client(
+    tmp_path: Path,
+) -> None:
     def tell(recorder: Recorder) -> None:
         recorder.know((SAMU,))
         taken = delivery(body())
@@ -136,7 +178,12 @@ def test_a_refusal_for_an_exhausted_quota_is_flagged_in_the_log_and_counted_per_
 
     (_, line), counts = routes_of(tmp_path, tell)
     assert line["hubex.over_quota"] is True
-    assert counts.cell("hubex_sender_messages_total", "v", SAMU.id, SAMU.editor or "other", "over_quota").n == 1
+    assert (
+        counts.cell(
+            "hubex_sender_messages_total", "v", SAMU.id, SAMU.editor or "other", "over_quota"
+        ).n
+        == 1
+    )
 
 
 def test_undelivered_reports_force_one_log_write_per_batch_and_other_messages_none(
@@ -148,10 +195,16 @@ def test_undelivered_reports_force_one_log_write_per_batch_and_other_messages_no
     done = []
     for client in (None, SAMU, SAMU, None, SDIS):
         for _ in range(100):
-            settle(recorder, "refused", client and UndeliverableReport(client.id, UndeliverableReason.INBOX_FULL))
+            settle(
+                recorder,
+                "refused",
+                client and UndeliverableReport(client.id, UndeliverableReason.INBOX_FULL),
+            )
         recorder.write_records()
         done.append((log.write_now.call_count, send_counts.call_count))
-    assert done == [(0, 0), (1, 1), (2, 1), (2, 1), (3, 2)], "a count goes at once only when its client begins"
+    assert done == [(0, 0), (1, 1), (2, 1), (2, 1), (3, 2)], (
+        "a count goes at once only when its client begins"
+    )
 
 
 def test_a_held_message_is_logged_with_its_client_and_reason(tmp_path: Path) -> None:
@@ -162,12 +215,20 @@ def test_a_held_message_is_logged_with_its_client_and_reason(tmp_path: Path) -> 
 
     ((line,), _) = routes_of(tmp_path, tell)
     assert (line["event.action"], line["log.level"]) == ("held", "warning")
-    assert (line["labels"]["client"], line["labels"]["reason"]) == ("fr.health.new", REASON_UNKNOWN_KEY)
+    assert (line["labels"]["client"], line["labels"]["reason"]) == (
+        "fr.health.new",
+        REASON_UNKNOWN_KEY,
+    )
 
 
-def test_a_refusal_is_logged_with_its_delivery_time_and_a_cause_without_payload_values(tmp_path: Path) -> None:
+def test_a_refusal_is_logged_with_its_delivery_time_and_a_cause_without_payload_values(
+    tmp_path: Path,
+) -> None:
     def tell(recorder: Recorder) -> None:
-        first, later = (delivery(body(Dupont="Jean", distributionStatus="Durand"), SAMU.publish_keys[0]) for _ in "12")
+        first, later = (
+            delivery(body(Dupont="Jean", distributionStatus="Durand"), SAMU.publish_keys[0])
+            for _ in "12"
+        )
         for seconds, taken in enumerate((first, later)):
             taken.decision = decide(taken, rules(), NOW)
             recorder.received(taken, NOW + seconds)
@@ -176,7 +237,10 @@ def test_a_refusal_is_logged_with_its_delivery_time_and_a_cause_without_payload_
 
     (received, _, refused), _ = routes_of(tmp_path, tell)
     assert refused["@timestamp"] == received["@timestamp"]
-    assert "$.distributionStatus: code outside" in refused["hubex.cause"] and "$.…: unknown" in refused["hubex.cause"]
+    assert (
+        "$.distributionStatus: code outside" in refused["hubex.cause"]
+        and "$.…: unknown" in refused["hubex.cause"]
+    )
     assert not [word for word in ("Dupont", "Jean", "Durand") if word in str(refused)]
 
 
@@ -195,7 +259,9 @@ def test_a_refusal_is_logged_with_its_delivery_time_and_a_cause_without_payload_
         ("$", "doctype", "$"),
     ],
 )
-def test_a_logged_error_path_omits_field_names_invented_by_the_sender(path: str, rule: str, logged: str) -> None:
+def test_a_logged_error_path_omits_field_names_invented_by_the_sender(
+    path: str, rule: str, logged: str
+) -> None:
     found = cause_of([Fault(path, rule, "", "")] * 12)
     assert found.startswith(f"{path} : ") and found.logged.startswith(f"{logged} : ")
     assert "Dupont" not in found.logged and found.logged.endswith("Further faults not listed: 2.")
@@ -207,7 +273,10 @@ def test_a_logged_refusal_omits_xml_element_names_invented_by_the_sender(changed
     xml = pack.xml.write_message(encoded(message(SAMU.id, SAMU.id)))
     found = read_xml(xml.replace(b"<language>", changed), pack)
     assert isinstance(found, Unread) and isinstance(found.cause, Cause)
-    assert found.cause.logged.startswith("/edxlDistribution/descriptor/") and "Dupont" not in found.cause.logged
+    assert (
+        found.cause.logged.startswith("/edxlDistribution/descriptor/")
+        and "Dupont" not in found.cause.logged
+    )
 
 
 def test_only_a_well_formed_trace_context_is_logged(tmp_path: Path) -> None:
@@ -224,5 +293,7 @@ def test_only_a_well_formed_trace_context_is_logged(tmp_path: Path) -> None:
 
 
 def test_a_logged_sharing_refusal_omits_party_names_written_by_the_sender() -> None:
-    found = cause("sharing", rule="r1", use_case="RC-EDA", sender="M. Dupont", recipient="Mme Dupont")
+    found = cause(
+        "sharing", rule="r1", use_case="RC-EDA", sender="M. Dupont", recipient="Mme Dupont"
+    )
     assert "Dupont" in found and "Dupont" not in found.logged and "rule r1" in found.logged

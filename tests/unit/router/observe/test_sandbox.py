@@ -19,7 +19,9 @@ from router.observe.sandbox import (
 from tests.unit.router.core.making import NOW, SAMU, EasyPack, body, delivery, rules
 
 
-def test_the_recorder_copies_a_clients_messages_only_while_it_is_a_test_client(tmp_path: Path) -> None:
+def test_the_recorder_copies_a_clients_messages_only_while_it_is_a_test_client(
+    tmp_path: Path,
+) -> None:
     copies: list[SandboxCopy] = []
     log = EventLog(str(tmp_path / "log"))
     recorder = Recorder(log, Counts(), 0, "v", offer_copy=copies.append)
@@ -32,7 +34,9 @@ def test_the_recorder_copies_a_clients_messages_only_while_it_is_a_test_client(t
     assert copies == [SandboxCopy("v", SAMU.id, NOW, taken.body)]
 
 
-def test_the_buffer_limits_a_flood_until_the_next_window_and_keeps_the_copies_of_other_clients() -> None:
+def test_the_buffer_limits_a_flood_until_the_next_window_and_keeps_the_copies_of_other_clients() -> (
+    None
+):
     buffer = CopyBuffer()
     for _ in range(5000):
         buffer.add(SandboxCopy("v", "flooder", NOW, b"{}"))

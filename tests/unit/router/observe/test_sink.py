@@ -8,7 +8,9 @@ import pytest
 from router.observe.sink import Sink, check_target
 
 
-def test_the_log_sink_appends_lines_and_creates_files_that_are_not_world_readable(tmp_path: Path) -> None:
+def test_the_log_sink_appends_lines_and_creates_files_that_are_not_world_readable(
+    tmp_path: Path,
+) -> None:
     target = tmp_path / "log"
     target.write_bytes(b"old\n")
     sink = Sink(str(target))
@@ -39,7 +41,9 @@ def test_the_log_sink_counts_lines_as_lost_until_its_folder_exists(tmp_path: Pat
     sink.close()
 
 
-def test_the_startup_check_rejects_a_log_path_that_is_a_folder_or_has_no_parent(tmp_path: Path) -> None:
+def test_the_startup_check_rejects_a_log_path_that_is_a_folder_or_has_no_parent(
+    tmp_path: Path,
+) -> None:
     check_target("-")
     check_target(str(tmp_path / "log"))
     with pytest.raises(OSError, match="No such file"):
@@ -50,7 +54,8 @@ def test_the_startup_check_rejects_a_log_path_that_is_a_folder_or_has_no_parent(
 
 def test_the_startup_check_accepts_a_log_pipe_without_a_reader(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
-    check_target(str(tmp_path / "pipe"))  # that nobody reads: an open that waits would wait for ever
+    # That nobody reads: an open that waits would wait for ever.
+    check_target(str(tmp_path / "pipe"))
 
 
 def test_the_log_sink_writes_to_a_new_file_after_rotation(tmp_path: Path) -> None:
@@ -81,7 +86,11 @@ print(*sink.write(b"x" * 98 + b"\\n"))
 def test_a_disk_that_fills_during_a_log_write_leaves_no_partial_line(tmp_path: Path) -> None:
     target = tmp_path / "log"
     told = subprocess.run(
-        [sys.executable, "-c", FILLING_DISK, str(target)], capture_output=True, text=True, check=True, cwd=Path.cwd()
+        [sys.executable, "-c", FILLING_DISK, str(target)],
+        capture_output=True,
+        text=True,
+        check=True,
+        cwd=Path.cwd(),
     ).stdout.splitlines()
     assert told[0] == "5 OSError"
     assert told[1].startswith("1 ")
@@ -96,7 +105,9 @@ import sys
 from router.observe.sink import Sink
 print(Sink("-").write(b"".join(b"%0999d\\n" % n for n in range(500))), file=sys.stderr)
 """
-    writer = subprocess.Popen([sys.executable, "-c", script], stdout=writing, stderr=subprocess.PIPE)
+    writer = subprocess.Popen(
+        [sys.executable, "-c", script], stdout=writing, stderr=subprocess.PIPE
+    )
     os.close(writing)
     with os.fdopen(reading, "rb") as pipe:
         data = pipe.read()
@@ -104,8 +115,11 @@ print(Sink("-").write(b"".join(b"%0999d\\n" % n for n in range(500))), file=sys.
     assert data == b"".join(b"%0999d\n" % n for n in range(500))
 
 
-def test_a_full_disk_leaves_no_null_bytes_in_a_log_redirected_without_append_mode(tmp_path: Path) -> None:
-    """Standard output redirected without O_APPEND has an offset of its own: cutting it would leave a hole."""
+def test_a_full_disk_leaves_no_null_bytes_in_a_log_redirected_without_append_mode(
+    tmp_path: Path,
+) -> None:
+    """Standard output redirected without O_APPEND has an offset of its own: cutting it would leave
+    a hole."""
     with (tmp_path / "out").open("wb") as out:
         subprocess.run(
             [sys.executable, "-c", FILLING_DISK, "-"],

@@ -22,7 +22,9 @@ def opened(stream: EventStream) -> Written:
     return written
 
 
-def test_the_event_stream_keeps_one_batch_in_flight_and_buffers_the_next(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_event_stream_keeps_one_batch_in_flight_and_buffers_the_next(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(stream_module, "BATCH_MAX_BYTES", 2)
     stream = EventStream()
     stream.offer([b"a"])
@@ -33,7 +35,11 @@ def test_the_event_stream_keeps_one_batch_in_flight_and_buffers_the_next(monkeyp
     for _ in range(4):  # one confirm too many
         stream.answered(True)
     stream.offer([])
-    assert written == [(1, b"a"), (2, b"bc"), (3, b"d")] and stream.published == 4 and not stream.is_sending
+    assert (
+        written == [(1, b"a"), (2, b"bc"), (3, b"d")]
+        and stream.published == 4
+        and not stream.is_sending
+    )
 
 
 def test_an_event_batch_is_resent_after_a_nack_or_a_lost_connection() -> None:
@@ -53,7 +59,9 @@ def test_an_event_batch_is_resent_after_a_nack_or_a_lost_connection() -> None:
     assert written == [(1, b"a"), (2, b"b")] and (stream.published, stream.dropped) == (1, 0)
 
 
-def test_a_full_event_buffer_drops_the_oldest_events_and_skips_a_batch_number(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_event_buffer_drops_the_oldest_events_and_skips_a_batch_number(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(stream_module, "BUFFER_MAX_BYTES", 2)
     stream = EventStream()
     written = opened(stream)
@@ -62,7 +70,9 @@ def test_a_full_event_buffer_drops_the_oldest_events_and_skips_a_batch_number(mo
     assert written == [(1, b""), (3, b"de")] and stream.dropped == 3
 
 
-def test_an_event_batch_carries_the_time_up_to_which_events_are_complete(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_event_batch_carries_the_time_up_to_which_events_are_complete(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(stream_module, "BATCH_MAX_BYTES", 2)
     stream, written = EventStream(), []
     for at, lines in ((10, b"abc"), (11, b"d"), (12, b"efg"), (13, b"hi"), (14, b"")):
@@ -99,7 +109,9 @@ def advanced(progress: Progress, first: float, last: float, *are_ready: bool) ->
 
 
 @pytest.mark.parametrize("is_stalled", (False, True))
-def test_the_event_watermark_does_not_advance_until_the_worker_has_caught_up(is_stalled: bool) -> None:
+def test_the_event_watermark_does_not_advance_until_the_worker_has_caught_up(
+    is_stalled: bool,
+) -> None:
     progress = Progress()
     assert advanced(progress, 90, 100, True) == 100
     assert is_stalled or advanced(progress, 101, 300, False) == 100

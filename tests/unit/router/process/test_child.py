@@ -41,7 +41,8 @@ def test_supervisor_settings_are_taken_from_the_configuration() -> None:
 
 
 @pytest.mark.parametrize(
-    ("quota", "workers"), [("max", 4), ("50000", 1), ("199000", 1), ("200000", 2), ("390000", 3), ("800000", 4)]
+    ("quota", "workers"),
+    [("max", 4), ("50000", 1), ("199000", 1), ("200000", 2), ("390000", 3), ("800000", 4)],
 )
 def test_the_default_worker_count_is_one_per_core_within_the_cpu_quota(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, quota: str, workers: int

@@ -25,7 +25,9 @@ def lines(ours: socket.socket) -> list[dict[str, object]]:
     return [json.loads(line) for line in ours.recv(65536).splitlines()]
 
 
-def test_worker_heartbeats_stop_while_the_event_loop_is_blocked(ends: tuple[socket.socket, int]) -> None:
+def test_worker_heartbeats_stop_while_the_event_loop_is_blocked(
+    ends: tuple[socket.socket, int],
+) -> None:
     ours, fd = ends
     link = SupervisorLink(fd)
 
@@ -33,7 +35,9 @@ def test_worker_heartbeats_stop_while_the_event_loop_is_blocked(ends: tuple[sock
         link.start(lambda: None, beat_seconds=0.05)
         await asyncio.sleep(0.3)
         before = lines(ours)
-        assert [line["beat"] for line in before] == list(range(1, len(before) + 1)) and len(before) >= 3
+        assert [line["beat"] for line in before] == list(range(1, len(before) + 1)) and len(
+            before
+        ) >= 3
         time.sleep(0.3)  # noqa: ASYNC251 (a loop that hangs is what is tested)
         ours.setblocking(False)
         with pytest.raises(BlockingIOError):
@@ -46,7 +50,9 @@ def test_worker_heartbeats_stop_while_the_event_loop_is_blocked(ends: tuple[sock
     asyncio.run(live())
 
 
-def test_a_worker_reports_each_readiness_change_to_its_supervisor_once(ends: tuple[socket.socket, int]) -> None:
+def test_a_worker_reports_each_readiness_change_to_its_supervisor_once(
+    ends: tuple[socket.socket, int],
+) -> None:
     ours, fd = ends
     link = SupervisorLink(fd)
     link.ready(False, "no broker")
@@ -56,7 +62,9 @@ def test_a_worker_reports_each_readiness_change_to_its_supervisor_once(ends: tup
     link.close()
 
 
-def test_a_worker_is_notified_once_when_its_supervisor_exits(ends: tuple[socket.socket, int]) -> None:
+def test_a_worker_is_notified_once_when_its_supervisor_exits(
+    ends: tuple[socket.socket, int],
+) -> None:
     ours, fd = ends
 
     async def live() -> list[str]:
@@ -72,7 +80,9 @@ def test_a_worker_is_notified_once_when_its_supervisor_exits(ends: tuple[socket.
     assert asyncio.run(live()) == ["gone"]
 
 
-def test_a_worker_closing_its_own_link_does_not_treat_the_supervisor_as_dead(ends: tuple[socket.socket, int]) -> None:
+def test_a_worker_closing_its_own_link_does_not_treat_the_supervisor_as_dead(
+    ends: tuple[socket.socket, int],
+) -> None:
     async def live() -> None:
         link = SupervisorLink(ends[1])
         link.start(lambda: pytest.fail("on_gone was called"), beat_seconds=0.02)
@@ -146,7 +156,9 @@ def test_metric_updates_neither_block_nor_get_lost_while_the_supervisor_is_stall
     assert ours.recv(1) == b""
 
 
-def test_a_worker_heartbeat_is_not_queued_behind_a_backlog_of_metric_updates(ends: tuple[socket.socket, int]) -> None:
+def test_a_worker_heartbeat_is_not_queued_behind_a_backlog_of_metric_updates(
+    ends: tuple[socket.socket, int],
+) -> None:
     ours, fd = ends
     link, counts = SupervisorLink(fd), counted(8000)
     link.count(counts.changes())
@@ -161,7 +173,9 @@ def test_a_worker_heartbeat_is_not_queued_behind_a_backlog_of_metric_updates(end
     assert json.loads(said.splitlines()[-1]) == {"beat": 1} and told(said) < 4000
 
 
-def test_an_exiting_worker_sends_all_its_remaining_metrics_to_the_supervisor(ends: tuple[socket.socket, int]) -> None:
+def test_an_exiting_worker_sends_all_its_remaining_metrics_to_the_supervisor(
+    ends: tuple[socket.socket, int],
+) -> None:
     ours, fd = ends
     said = bytearray()
 

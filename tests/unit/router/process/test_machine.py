@@ -36,7 +36,9 @@ def test_available_memory_is_that_of_the_machine_when_no_cgroup_limits_it(machin
 
 
 @pytest.mark.parametrize("file", ["memory.max", "a/memory.max", "a/b/memory.max"])
-def test_available_memory_respects_the_limit_of_the_cgroup_or_its_ancestors(machine: Machine, file: str) -> None:
+def test_available_memory_respects_the_limit_of_the_cgroup_or_its_ancestors(
+    machine: Machine, file: str
+) -> None:
     machine.version_2("/a/b")
     machine.limit("a/b/c/memory.max", "1")
     machine.limit(file, "5000")
@@ -98,7 +100,9 @@ def test_memory_limits_are_read_for_a_nested_cgroup_inside_a_container(machine: 
 @pytest.fixture
 def limited() -> Iterator[Path]:
     """A real control group below this process's own, with one and a half CPUs."""
-    parent = next((group for group in _groups("cpu", Path("/proc")) if (group / "cpu.stat").exists()), None)
+    parent = next(
+        (group for group in _groups("cpu", Path("/proc")) if (group / "cpu.stat").exists()), None
+    )
     if parent is None:
         pytest.skip("no control group for CPU time is mounted here")
     group = parent / f"hubex-test-{os.getpid()}"

@@ -23,7 +23,12 @@ class Api(Management):
         if self.stuck is None:
             raise Unreachable("away")
         assert path == ("queues", "15-18")
-        queues: list[dict[str, Any]] = [{"messages_dlx": self.stuck}, {"messages_dlx": 1}, {"messages_dlx": None}, {}]
+        queues: list[dict[str, Any]] = [
+            {"messages_dlx": self.stuck},
+            {"messages_dlx": 1},
+            {"messages_dlx": None},
+            {},
+        ]
         return [{"name": "a", "vhost": "15-18"} | each for each in queues]
 
 
@@ -64,5 +69,9 @@ def test_a_failing_periodic_check_is_logged_without_values_and_runs_again() -> N
     finally:
         lookout.stop()
     facts = told[0].facts
-    assert (told[0].level, told[0].action, facts["error"]) == ("error", "internal_error", "KeyError")
+    assert (told[0].level, told[0].action, facts["error"]) == (
+        "error",
+        "internal_error",
+        "KeyError",
+    )
     assert str(facts["place"]).startswith("fails:") and "somebody" not in repr(told)

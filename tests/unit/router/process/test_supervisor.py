@@ -18,7 +18,9 @@ from tests.support.running_hub import RunningHub, lives, wait_until
 FAKE = "tests.support.fake_worker"
 
 
-def test_the_supervisor_becomes_ready_and_drains_its_workers_cleanly_on_sigterm(tmp_path: Path) -> None:
+def test_the_supervisor_becomes_ready_and_drains_its_workers_cleanly_on_sigterm(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "steady") as hub:
         hub.wait_ready()
         assert hub.get("/livez")[0] == 200
@@ -62,13 +64,17 @@ def test_the_supervisor_exits_with_the_reason_when_its_first_workers_reject_the_
 ) -> None:
     monkeypatch.setenv("FAKE_WORKER", "refuses")
     monkeypatch.setenv("FAKE_JOURNAL", str(tmp_path / "journal"))
-    supervisor = Supervisor(Supervision(workers=2, worker_module=FAKE), EventLog(str(tmp_path / "log")))
+    supervisor = Supervisor(
+        Supervision(workers=2, worker_module=FAKE), EventLog(str(tmp_path / "log"))
+    )
     supervisor.run()
     assert supervisor.refused == WHY_REFUSED
     assert (tmp_path / "journal").read_text().count("born") <= 2, "none is started again"
 
 
-def test_the_hub_keeps_running_when_a_restarted_worker_rejects_the_configuration(tmp_path: Path) -> None:
+def test_the_hub_keeps_running_when_a_restarted_worker_rejects_the_configuration(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "steady,refuses_later") as hub:
         hub.wait_ready()
         os.kill(hub.pids(1)[0], signal.SIGKILL)
@@ -87,7 +93,9 @@ def test_a_hung_worker_is_killed_and_restarted_with_its_stack_on_stderr(tmp_path
         assert "Current thread" in (tmp_path / "stderr").read_text()
 
 
-def test_a_worker_that_sends_no_heartbeat_is_killed_after_the_startup_timeout(tmp_path: Path) -> None:
+def test_a_worker_that_sends_no_heartbeat_is_killed_after_the_startup_timeout(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "silent", workers=1, startup_seconds=1.5) as hub:
         wait_until("the restart", lambda: len(hub.pids(0)) >= 2)
         assert hub.notices("worker_ended")[0]["facts"]["alive_seconds"] >= 1.5
@@ -131,7 +139,9 @@ def test_sigterm_during_startup_makes_the_supervisor_exit_with_0(tmp_path: Path)
         assert hub.wait() == 0
 
 
-def test_the_supervisor_forwards_an_early_sighup_once_the_workers_can_handle_it(tmp_path: Path) -> None:
+def test_the_supervisor_forwards_an_early_sighup_once_the_workers_can_handle_it(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "steady") as hub:
         wait_until("started", lambda: len(hub.notices("worker_started")) == 2)
         hub.signal(signal.SIGHUP)  # while they still import: it must not end them
@@ -176,7 +186,9 @@ def test_the_metrics_endpoint_sums_the_metrics_of_all_workers(tmp_path: Path) ->
         assert hub.metric('hubex_cpu_seconds_total{process="supervisor"}') is not None
 
 
-def test_the_final_counts_of_a_worker_are_exported_before_its_exit_is_logged(tmp_path: Path) -> None:
+def test_the_final_counts_of_a_worker_are_exported_before_its_exit_is_logged(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "steady,stubborn", drain_seconds=5.0) as hub:
         hub.wait_ready()
         assert hub.metric('hubex_messages_forwarded_total{vhost="v"}') is None
@@ -185,7 +197,9 @@ def test_the_final_counts_of_a_worker_are_exported_before_its_exit_is_logged(tmp
         assert hub.metric('hubex_messages_forwarded_total{vhost="v"}') == 1
 
 
-def test_the_metrics_endpoint_keeps_the_counters_of_a_dead_worker_but_drops_its_gauges(tmp_path: Path) -> None:
+def test_the_metrics_endpoint_keeps_the_counters_of_a_dead_worker_but_drops_its_gauges(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "steady", first_backoff_seconds=30.0) as hub:
         hub.wait_ready()
         os.kill(hub.pids(1)[0], signal.SIGKILL)
@@ -198,7 +212,9 @@ def test_the_metrics_endpoint_keeps_the_counters_of_a_dead_worker_but_drops_its_
         assert hub.metric('hubex_unsettled_inputs{vhost="v"}') == 10
 
 
-def test_a_supervisor_resumed_after_a_pause_does_not_kill_its_workers_as_hung(tmp_path: Path) -> None:
+def test_a_supervisor_resumed_after_a_pause_does_not_kill_its_workers_as_hung(
+    tmp_path: Path,
+) -> None:
     with RunningHub(tmp_path, "steady", workers=1, heartbeat_timeout_seconds=1.0) as hub:
         hub.wait_ready()
         pid = hub.pids(0)[0]

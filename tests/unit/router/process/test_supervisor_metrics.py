@@ -70,7 +70,9 @@ def test_memory_and_cpu_usage_are_read_for_a_live_process_and_are_none_for_a_dea
 
 
 def shown(totals: WorkerMetrics) -> set[str]:
-    return {line for line in generate_latest(totals).decode().splitlines() if not line.startswith("#")}
+    return {
+        line for line in generate_latest(totals).decode().splitlines() if not line.startswith("#")
+    }
 
 
 @pytest.fixture
@@ -92,7 +94,9 @@ def counted(times: int) -> Counts:
     return counts
 
 
-def test_worker_metrics_are_summed_except_for_gauges_that_take_the_maximum(totals: WorkerMetrics) -> None:
+def test_worker_metrics_are_summed_except_for_gauges_that_take_the_maximum(
+    totals: WorkerMetrics,
+) -> None:
     assert {
         'hubex_messages_received_total{vhost="v"} 3.0',
         'hubex_unsettled_inputs{vhost="v"} 30.0',
@@ -105,7 +109,9 @@ def test_worker_metrics_are_summed_except_for_gauges_that_take_the_maximum(total
     } <= shown(totals)
 
 
-def test_metric_totals_keep_the_counters_of_an_exited_worker_and_drop_its_gauges(totals: WorkerMetrics) -> None:
+def test_metric_totals_keep_the_counters_of_an_exited_worker_and_drop_its_gauges(
+    totals: WorkerMetrics,
+) -> None:
     totals.ended(1)
     assert {
         'hubex_messages_received_total{vhost="v"} 3.0',
@@ -113,7 +119,8 @@ def test_metric_totals_keep_the_counters_of_an_exited_worker_and_drop_its_gauges
         "hubex_loop_lag_seconds 0.1",
         'hubex_delivery_seconds_count{vhost="v"} 3.0',
     } <= shown(totals)
-    added_up(counted(1), totals, 1)  # the next one in its place begins at zero, and the totals go on
+    # The next one in its place begins at zero, and the totals go on.
+    added_up(counted(1), totals, 1)
     assert {
         'hubex_messages_received_total{vhost="v"} 4.0',
         'hubex_unsettled_inputs{vhost="v"} 20.0',

@@ -1,5 +1,6 @@
-"""What a worker makes of the versions of the directory, without a broker: new rules are taken whole, or the old
-ones stay and the log says why."""
+"""What a worker makes of the versions of the directory, without a broker: new rules are taken
+whole, or the old ones stay and the log says why.
+"""
 
 import asyncio
 import gc
@@ -36,7 +37,8 @@ Play = Callable[[], Awaitable[None]]
 
 
 class Stage:
-    """A worker of a hub with two vhosts and an imported model pack, `next`. Its sessions find no broker."""
+    """A worker of a hub with two vhosts and an imported model pack, `next`. Its sessions find no
+    broker."""
 
     def __init__(self, folder: Path, **environment: str) -> None:
         self.folder, self.log = folder, folder / "log.jsonl"
@@ -44,7 +46,9 @@ class Stage:
             shutil.copytree(shipped_packs() / "v3", folder / "packs" / "next")
             self.manifest(pack="next")
         path = folder / "hubex.toml"
-        path.write_text(f'[broker]\nport = 1\n[log]\ntarget = "{self.log}"\n[packs]\nfolder = "packs"\n')
+        path.write_text(
+            f'[broker]\nport = 1\n[log]\ntarget = "{self.log}"\n[packs]\nfolder = "packs"\n'
+        )
         self.worker = Worker(load_config(path, environment), 0)
         self.follower = self.worker._directory
         self.told: tuple[bool, str, Layout, tuple[str, ...]] = False, "", Layout(), ()
@@ -69,9 +73,14 @@ class Stage:
         asyncio.run(whole())
 
     def applied(self, now: Version, **packs: str) -> Version:
-        """Return the version as `topology apply` writes it here. `packs` are by vhost; all others have `next`."""
-        vhosts = tuple(replace(each, pack=packs.get(each.name, "next")) for each in now.content.vhosts)
-        digests = {each.pack: pack_digest(pack_folder(each.pack, self.folder / "packs")) for each in vhosts}
+        """Return the version as `topology apply` writes it here. `packs` are by vhost; all others
+        have `next`."""
+        vhosts = tuple(
+            replace(each, pack=packs.get(each.name, "next")) for each in now.content.vhosts
+        )
+        digests = {
+            each.pack: pack_digest(pack_folder(each.pack, self.folder / "packs")) for each in vhosts
+        }
         return replace(now, content=replace(now.content, vhosts=vhosts), pack_digests=digests)
 
     async def comes(self, now: Version, **packs: str) -> None:
@@ -96,7 +105,9 @@ class Stage:
             await self.follower.run()
 
     def clients(self) -> dict[str, list[str]]:
-        return {name: list(each.rules.directory.by_id) for name, each in self.worker._sessions.items()}
+        return {
+            name: list(each.rules.directory.by_id) for name, each in self.worker._sessions.items()
+        }
 
     def packs(self) -> dict[str, str]:
         return {name: each.rules.pack.name for name, each in self.worker._sessions.items()}
@@ -123,7 +134,9 @@ def stage(tmp_path: Path) -> Iterator[Stage]:
     made.worker._log.close()
 
 
-def test_the_first_directory_version_starts_the_vhosts_and_later_ones_replace_their_rules(stage: Stage) -> None:
+def test_the_first_directory_version_starts_the_vhosts_and_later_ones_replace_their_rules(
+    stage: Stage,
+) -> None:
     first = version(A, replace(B, vhosts=("one",)))
     second = version(replace(A, editor="X"), Client("fr.health.c"), after=first)
 
@@ -135,20 +148,28 @@ def test_the_first_directory_version_starts_the_vhosts_and_later_ones_replace_th
         session = stage.worker._sessions["one"]
         stage.follower.take(stage.applied(second))
         assert stage.clients() == dict.fromkeys(VHOSTS, [A.id, "fr.health.c"]), "at once"
-        assert stage.worker._sessions["one"] is session and session.rules.directory.removed == {B.id}
+        assert stage.worker._sessions["one"] is session and session.rules.directory.removed == {
+            B.id
+        }
         await stage.comes(second)  # again, as after a lost connection
-        vhosts, dispatch_queues = stage.applied(second).content.vhosts, (("one", 3), ("two", 2))  # with removed B
-        assert stage.told[2] == Layout(2, vhosts, (), needs_watch=True, dispatch_queues=dispatch_queues)
+        # With removed B.
+        vhosts, dispatch_queues = stage.applied(second).content.vhosts, (("one", 3), ("two", 2))
+        assert stage.told[2] == Layout(
+            2, vhosts, (), needs_watch=True, dispatch_queues=dispatch_queues
+        )
 
     stage.play(play)
     told = f"~ client {A.id} (editor), - client {B.id}, + client fr.health.c"
     assert stage.notices("directory_used") == [
-        f"version 1 of the directory, by somebody@here: + vhost one, + vhost two, + client {A.id}, + client {B.id}",
+        "version 1 of the directory, by somebody@here: + vhost one, + vhost two, "
+        f"+ client {A.id}, + client {B.id}",
         f"version 2 of the directory, by somebody@here: {told}",
     ]
 
 
-def test_a_worker_applies_only_the_latest_directory_version_received_while_loading_schemas(stage: Stage) -> None:
+def test_a_worker_applies_only_the_latest_directory_version_received_while_loading_schemas(
+    stage: Stage,
+) -> None:
     async def play() -> None:
         for number in range(2, 7):
             stage.follower.take(stage.applied(version(*(Client(f"c{n}") for n in range(number)))))
@@ -187,7 +208,9 @@ def test_a_directory_version_that_removes_a_vhost_stops_the_worker(stage: Stage)
     stage.play(play)
 
 
-def test_an_unreadable_directory_version_keeps_the_old_rules_and_is_reported_as_a_fault(stage: Stage) -> None:
+def test_an_unreadable_directory_version_keeps_the_old_rules_and_is_reported_as_a_fault(
+    stage: Stage,
+) -> None:
     async def play() -> None:
         stage.follower.failed(UNREADABLE)
         assert stage.told[:2] == (False, UNREADABLE)
@@ -198,14 +221,17 @@ def test_an_unreadable_directory_version_keeps_the_old_rules_and_is_reported_as_
         assert stage.clients()["one"] == [A.id] and stage.told[3] == (UNREADABLE,)
 
     stage.play(play)
-    assert stage.notices("directory_unread") == [UNREADABLE, f"{UNREADABLE}; the last version stays in force"]
+    assert stage.notices("directory_unread") == [
+        UNREADABLE,
+        f"{UNREADABLE}; the last version stays in force",
+    ]
 
 
 def test_a_worker_without_a_session_drains_without_an_error(stage: Stage) -> None:
     stage.play(lambda: stage.worker._drained([], []))
 
 
-# ---- model packs ----------------------------------------------------------------------------------
+# ---- model packs ---------------------------------------------------------------------------------
 
 
 def test_a_vhost_uses_the_schema_pack_named_in_the_directory(stage: Stage) -> None:
@@ -217,7 +243,9 @@ def test_a_vhost_uses_the_schema_pack_named_in_the_directory(stage: Stage) -> No
     stage.play(play)
 
 
-def test_changed_schema_pack_files_are_reloaded_on_sighup_or_a_new_directory_version(stage: Stage) -> None:
+def test_changed_schema_pack_files_are_reloaded_on_sighup_or_a_new_directory_version(
+    stage: Stage,
+) -> None:
     def versions() -> set[str]:
         return {session.rules.pack.version for session in stage.worker._sessions.values()}
 
@@ -232,7 +260,9 @@ def test_changed_schema_pack_files_are_reloaded_on_sighup_or_a_new_directory_ver
         assert versions() == {"7.1"}
 
     stage.play(play)
-    assert len(stage.notices("pack_differs")) == 1, "the version in force was written with other files"
+    assert len(stage.notices("pack_differs")) == 1, (
+        "the version in force was written with other files"
+    )
 
 
 def test_a_vhost_with_a_missing_schema_pack_does_not_start_and_reports_why(stage: Stage) -> None:
@@ -241,7 +271,9 @@ def test_a_vhost_with_a_missing_schema_pack_does_not_start_and_reports_why(stage
         assert not stage.clients() and not stage.told[0] and "'gone'" in stage.told[1]
         await stage.comes(version(A), two="gone")
         (fault,) = stage.told[3]
-        assert stage.packs() == {"one": "next"} and fault.startswith("vhost two lacks its pack: model pack 'gone'")
+        assert stage.packs() == {"one": "next"} and fault.startswith(
+            "vhost two lacks its pack: model pack 'gone'"
+        )
         shutil.copytree(stage.folder / "packs" / "next", stage.folder / "packs" / "gone")
         await stage.hangup()
         assert list(stage.packs()) == ["one", "two"] and not list(stage.follower.faults())
@@ -257,13 +289,21 @@ def test_a_broken_schema_pack_is_rejected_while_client_changes_still_apply(stage
         pack = stage.worker._sessions["one"].rules.pack
         await stage.comes(version(A, B), one="gone")
         # Each refusal would fail on its way back to its sender.
-        stage.manifest(use_cases=[case for case in manifest["use_cases"] if case["root"] != "error"])
+        stage.manifest(
+            use_cases=[case for case in manifest["use_cases"] if case["root"] != "error"]
+        )
         await stage.hangup()
-        assert stage.clients()["one"] == [A.id, B.id] and stage.worker._sessions["one"].rules.pack is pack
+        assert (
+            stage.clients()["one"] == [A.id, B.id]
+            and stage.worker._sessions["one"].rules.pack is pack
+        )
 
     stage.play(play)
     gone, *broken = stage.notices("directory_refused")
-    assert "'gone'" in gone and "model pack 'next': cannot hold the hub's error reports: $.content[0]" in broken[-1]
+    assert (
+        "'gone'" in gone
+        and "model pack 'next': cannot hold the hub's error reports: $.content[0]" in broken[-1]
+    )
 
 
 def test_an_internal_error_in_a_directory_update_is_logged_and_the_old_rules_stay(

@@ -44,7 +44,10 @@ def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
     worker._log.close()
     messages = [json.loads(line)["message"] for line in log.read_text().splitlines()]
     assert "a callback failed" in messages
-    assert [message for message in messages if message != "a callback failed"] == ["first", "second"]
+    assert [message for message in messages if message != "a callback failed"] == [
+        "first",
+        "second",
+    ]
 
 
 def test_a_worker_logs_a_message_whose_confirm_does_not_come(tmp_path: Path) -> None:

@@ -1,4 +1,5 @@
-"""Simulated time and simulated inboxes, in which the real `Measuring` runs without an event loop."""
+"""Simulated time and simulated inboxes, in which the real `Measuring` runs without an event
+loop."""
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Coroutine, Generator
@@ -34,7 +35,8 @@ def _finish_at_once(task: Task) -> SimpleNamespace:
 
 
 class Tasks:
-    """Runs coroutines by a simulated clock. While one runs, `measuring` and `connections` use it too."""
+    """Runs coroutines by a simulated clock. While one runs, `measuring` and `connections` use it
+    too."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -70,7 +72,8 @@ class Tasks:
 
 
 class Inbox:
-    """A first-in, first-out queue. While `keeps_up` is true, its recipient reads each message at once."""
+    """A first-in, first-out queue. While `keeps_up` is true, its recipient reads each message at
+    once."""
 
     def __init__(self) -> None:
         self.keeps_up = True
@@ -115,11 +118,17 @@ class Broker:
         self.depth_questions = 0
         self.size_questions = 0
 
-    async def depth(self, vhost: str, queue: str, timeout_seconds: float) -> QueueMeasurement | None:
+    async def depth(
+        self, vhost: str, queue: str, timeout_seconds: float
+    ) -> QueueMeasurement | None:
         self.depth_questions += 1
         if self.answer_seconds:
             await Sleep(min(self.answer_seconds, timeout_seconds))
-        return None if self.answer_seconds > timeout_seconds else self.distort(self.queues[vhost, queue].depth)
+        return (
+            None
+            if self.answer_seconds > timeout_seconds
+            else self.distort(self.queues[vhost, queue].depth)
+        )
 
     async def ready_bytes(self, vhost: str, queue: str) -> int:
         self.size_questions += 1

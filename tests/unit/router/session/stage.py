@@ -1,4 +1,5 @@
-"""A flow on a stage, without loop and socket. The test is the broker: it delivers, confirms, returns, reads along."""
+"""A flow on a stage, without loop and socket. The test is the broker: it delivers, confirms,
+returns, reads along."""
 
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -69,7 +70,9 @@ class Channel:
 class Publish:
     """One publish as the broker reads it."""
 
-    def __init__(self, channel: int, method: Basic.Publish, properties: Basic.Properties, payload: bytes) -> None:
+    def __init__(
+        self, channel: int, method: Basic.Publish, properties: Basic.Properties, payload: bytes
+    ) -> None:
         self.channel, self.exchange, self.key = channel, method.exchange, method.routing_key
         self.mandatory = method.mandatory
         self.properties, self.body = properties, payload
@@ -94,7 +97,9 @@ class Publish:
     @property
     def error(self) -> dict[str, Any]:
         """What an error report says."""
-        message = orjson.loads(self.body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
+        message = orjson.loads(self.body)["content"][0]["jsonContent"]["embeddedJsonContent"][
+            "message"
+        ]
         found: dict[str, Any] = message["error"]
         return found
 
@@ -144,7 +149,8 @@ class Wire:
 
 
 class Unplugged(Connections):
-    """The connections of a stage: what they do with a flow and its outbox is real, their sockets are not."""
+    """The connections of a stage: what they do with a flow and its outbox is real, their sockets
+    are not."""
 
     def __init__(self, stage: "Stage") -> None:
         self.flow, self.scope, self._loop, self._resumes = stage.flow, stage, stage, False  # type: ignore[assignment]
@@ -154,8 +160,10 @@ class Unplugged(Connections):
 
 
 class Stage:
-    """A flow with its connections unplugged; requests and observations are only noted. Pipelines have the channels
-    1, 2, … for both ways. Inboxes are measured at once, and their recipients keep up unless a test says otherwise."""
+    """A flow with its connections unplugged; requests and observations are only noted. Pipelines
+    have the channels 1, 2, … for both ways. Inboxes are measured at once, and their recipients keep
+    up unless a test says otherwise.
+    """
 
     def __init__(
         self,
@@ -199,7 +207,8 @@ class Stage:
         self.warnings: list[tuple[str, str, float]] = []
         """Sender, queue and used ratio of each warning about a quota."""
         self.awaits_confirms = False
-        """Whether a measurement first waits for the confirms of its inbox, as it does in a real session."""
+        """Whether a measurement first waits for the confirms of its inbox, as it does in a real
+        session."""
         self.measures: list[Measure] = []
         self.rests: list[Rest] = []
         self.shared = SessionState(
@@ -217,7 +226,11 @@ class Stage:
         self.flow = Flow(self.shared, unsettled_max_bytes)
         self.broker, self.tasks = Broker(), Tasks(self.shared.clock)
         self.measuring = Measuring(
-            self.shared.quotas, lambda: self.shared.rules, self.broker.depth, self.broker.ready_bytes, observer or self
+            self.shared.quotas,
+            lambda: self.shared.rules,
+            self.broker.depth,
+            self.broker.ready_bytes,
+            observer or self,
         )
         self.tasks.run(self.measuring.refresh_often())
         self._unconfirmed: dict[tuple[int, int], Publish] = {}
@@ -244,8 +257,12 @@ class Stage:
             data = data[length:]
             if isinstance(method, Basic.Nack):
                 assert not method.multiple
-                covered = [tag for number, tag, multiple in self.acked if number == channel and multiple]
-                assert method.requeue and method.delivery_tag > max(covered, default=0), "it is acknowledged: lost"
+                covered = [
+                    tag for number, tag, multiple in self.acked if number == channel and multiple
+                ]
+                assert method.requeue and method.delivery_tag > max(covered, default=0), (
+                    "it is acknowledged: lost"
+                )
                 self.requeued.append((channel, method.delivery_tag))
             else:
                 assert isinstance(method, Basic.Ack)
@@ -263,12 +280,17 @@ class Stage:
                 self.probes.append(output)
             case AskInboxes(nacked):
                 for output in nacked:
-                    self.finish(output, Outcome.FAILED if output.queue in self.not_running else Outcome.NACKED)
+                    self.finish(
+                        output,
+                        Outcome.FAILED if output.queue in self.not_running else Outcome.NACKED,
+                    )
             case CatchUp(queue):
                 self.behind.append(self.flow.pipelines[queue])
             case Measure():
                 self.measures.append(request)
-                measure = self.connections._measure if self.awaits_confirms else self._measure_at_once
+                measure = (
+                    self.connections._measure if self.awaits_confirms else self._measure_at_once
+                )
                 self.tasks.run(measure(request))
             case Rest():
                 self.rests.append(request)
@@ -378,13 +400,19 @@ class Stage:
         return self.broker.queues[vhost or self.shared.rules.vhost, queue]
 
     def pipeline(
-        self, queue: str = QUEUE, role: Role = Role.DISPATCH, prefetch: int = 256, alone: bool = False
+        self,
+        queue: str = QUEUE,
+        role: Role = Role.DISPATCH,
+        prefetch: int = 256,
+        alone: bool = False,
     ) -> Pipeline:
         """An open pipeline on a fresh channel of each connection."""
         made = Pipeline(SourceQueue(queue, role), self.shared, prefetch, DuplicateWindow(), alone)
         self.pipelines.append(made)
         key = made.source.queue
-        self.flow.pipelines[key if key not in self.flow.pipelines else f"{key} {len(self.pipelines)}"] = made
+        self.flow.pipelines[
+            key if key not in self.flow.pipelines else f"{key} {len(self.pipelines)}"
+        ] = made
         return self.reopen(made)
 
     def reopen(self, pipeline: Pipeline) -> Pipeline:
@@ -411,36 +439,57 @@ class Stage:
         channel = pipeline.consume_number
         tag = self._tags[channel] = self._tags.get(channel, 0) + 1
         raw = raw_properties(**values)
-        return Content(channel, tag, redelivered, 0, exchange, key, raw, body() if payload is None else payload)
+        return Content(
+            channel, tag, redelivered, 0, exchange, key, raw, body() if payload is None else payload
+        )
 
     def from_hub(self, pipeline: Pipeline, payload: bytes | None = None, **values: Any) -> Content:
         """As `content`, given back by the hub itself."""
         headers = {**published_by(KEY), **values.pop("headers", {})}
         queue = pipeline.source.queue
-        return self.content(pipeline, payload, queue, exchange=names.SHARD_EXCHANGE, headers=headers, **values)
+        return self.content(
+            pipeline, payload, queue, exchange=names.SHARD_EXCHANGE, headers=headers, **values
+        )
 
     def deliver(self, pipeline: Pipeline, *payloads: bytes, **values: Any) -> None:
         """A batch of deliveries."""
-        self.consumed([self.content(pipeline, payload, **values) for payload in payloads or (body(),)])
+        self.consumed(
+            [self.content(pipeline, payload, **values) for payload in payloads or (body(),)]
+        )
 
     def confirm(
-        self, number: int, *, pipeline: Pipeline | None = None, multiple: bool = False, stored: bool = True
+        self,
+        number: int,
+        *,
+        pipeline: Pipeline | None = None,
+        multiple: bool = False,
+        stored: bool = True,
     ) -> None:
         channel = (pipeline or self.pipelines[0]).outputs.channel
-        covered = [key for key in self._unconfirmed if key[0] == channel and key[1] <= number] if multiple else []
+        covered = (
+            [key for key in self._unconfirmed if key[0] == channel and key[1] <= number]
+            if multiple
+            else []
+        )
         for key in covered or [(channel, number)]:
             publish = self._unconfirmed.pop(key, None)
             if stored and publish is not None:
                 is_for_inbox = publish.exchange == names.INBOX_EXCHANGE
-                self.inbox(publish.key if is_for_inbox else publish.exchange).store(len(publish.body))
+                self.inbox(publish.key if is_for_inbox else publish.exchange).store(
+                    len(publish.body)
+                )
         self.answered([Confirm(channel, number, multiple, stored)])
 
     def give_back(self, publish: Publish) -> None:
         """A mandatory publish without a queue: the return comes before its confirm."""
-        self.answered([self.return_of(publish), Confirm(publish.channel, publish.number, False, True)])
+        self.answered(
+            [self.return_of(publish), Confirm(publish.channel, publish.number, False, True)]
+        )
 
     def return_of(self, publish: Publish) -> Content:
-        return Content(publish.channel, 0, False, 312, publish.exchange, publish.key, publish.raw, publish.body)
+        return Content(
+            publish.channel, 0, False, 312, publish.exchange, publish.key, publish.raw, publish.body
+        )
 
     def block(self, blocked: bool = True) -> None:
         self.answered([Blocked(blocked)])

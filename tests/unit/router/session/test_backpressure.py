@@ -3,8 +3,21 @@
 import pytest
 
 from router import names
-from router.core.limits.backpressure import AHEAD_BYTES, AHEAD_MESSAGES, FLOOR_BYTES, FLOOR_MESSAGES, Backpressure
-from router.core.limits.quota import BATCH_MAX_BYTES, BATCH_MESSAGES, Admission, InboxAccount, QueueLimits, Traffic
+from router.core.limits.backpressure import (
+    AHEAD_BYTES,
+    AHEAD_MESSAGES,
+    FLOOR_BYTES,
+    FLOOR_MESSAGES,
+    Backpressure,
+)
+from router.core.limits.quota import (
+    BATCH_MAX_BYTES,
+    BATCH_MESSAGES,
+    Admission,
+    InboxAccount,
+    QueueLimits,
+    Traffic,
+)
 from router.core.routing.delivery import Role
 from tests.unit.router.core.making import SAMU, SDIS, body
 from tests.unit.router.session.stage import QUEUE, SHARED_QUEUE, Stage, message
@@ -16,7 +29,8 @@ TICKS = 100
 
 
 class Flood:
-    """A sender that offers messages at a steady rate, through the stage's `Measuring` but without a pipeline."""
+    """A sender that offers messages at a steady rate, through the stage's `Measuring` but without a
+    pipeline."""
 
     def __init__(self, size_bytes: int = 1000, inbox: str = INBOX) -> None:
         self.stage = Stage()
@@ -30,7 +44,8 @@ class Flood:
         self._is_paused = False
 
     def rate(self, seconds: int, offered: int, read: int) -> float:
-        """Let time pass with so many messages offered and read each second. Return how many passed each second."""
+        """Let time pass with so many messages offered and read each second. Return how many passed
+        each second."""
         passed = 0
         for tick in range(seconds * TICKS):
             passed += sum(self._send() for _ in range(_due(offered, tick)))
@@ -43,7 +58,10 @@ class Flood:
     def _send(self) -> bool:
         if self._is_paused:
             return False
-        if self.account.admit(Traffic.CASE, self._size_bytes, self.stage.now, False) is Admission.MEASURE:
+        if (
+            self.account.admit(Traffic.CASE, self._size_bytes, self.stage.now, False)
+            is Admission.MEASURE
+        ):
             self.stage.tasks.run(self._measure())
             return self._send()
         self.account.confirmed(Traffic.CASE, self._size_bytes)
@@ -61,7 +79,9 @@ def _due(rate: int, tick: int) -> int:
 
 
 @pytest.mark.parametrize("read", [150, 400, 1000])
-def test_a_flood_is_slowed_to_the_pace_of_its_recipient_and_leaves_a_short_backlog(read: int) -> None:
+def test_a_flood_is_slowed_to_the_pace_of_its_recipient_and_leaves_a_short_backlog(
+    read: int,
+) -> None:
     flood = Flood()
     assert flood.rate(30, offered=3000, read=read) == pytest.approx(read, rel=0.2)
     assert flood.deepest <= AHEAD_MESSAGES + BATCH_MESSAGES
@@ -78,7 +98,9 @@ def test_a_fast_sender_is_never_paused_while_its_recipient_keeps_up() -> None:
     assert flood.rate(5, offered=3000, read=3000) == 3000
 
 
-@pytest.mark.parametrize(("size_bytes", "offered"), [(1000, FLOOR_MESSAGES - 5), (MIB, FLOOR_BYTES // MIB - 1)])
+@pytest.mark.parametrize(
+    ("size_bytes", "offered"), [(1000, FLOOR_MESSAGES - 5), (MIB, FLOOR_BYTES // MIB - 1)]
+)
 @pytest.mark.parametrize("read", [0, 1])
 def test_a_sender_below_the_floor_is_never_paused(size_bytes: int, offered: int, read: int) -> None:
     flood = Flood(size_bytes)
@@ -106,7 +128,9 @@ def test_a_recipient_that_reads_nothing_does_not_hold_its_sender_back() -> None:
     assert Flood().rate(5, offered=1000, read=0) == 1000
 
 
-def test_a_recipient_that_reads_very_slowly_holds_its_sender_back_for_a_small_part_of_the_time() -> None:
+def test_a_recipient_that_reads_very_slowly_holds_its_sender_back_for_a_small_part_of_the_time() -> (
+    None
+):
     flood = Flood()
     assert flood.rate(60, offered=1000, read=5) > 700
 
@@ -126,8 +150,12 @@ def test_a_backlog_from_an_outage_shrinks_while_the_flood_goes_on() -> None:
     assert len(flood.inbox) <= AHEAD_MESSAGES + BATCH_MESSAGES
 
 
-@pytest.mark.parametrize("queue", [names.DEAD_INBOX, SDIS.dispatch_queue], ids=("dead letters", "answers"))
-def test_a_backlog_of_what_comes_back_slows_a_flood_to_the_floor_until_it_is_gone(queue: str) -> None:
+@pytest.mark.parametrize(
+    "queue", [names.DEAD_INBOX, SDIS.dispatch_queue], ids=("dead letters", "answers")
+)
+def test_a_backlog_of_what_comes_back_slows_a_flood_to_the_floor_until_it_is_gone(
+    queue: str,
+) -> None:
     flood = Flood()
     returned = flood.stage.inbox(queue)
     returned.lose_reader()
@@ -143,9 +171,14 @@ def test_a_broker_that_does_not_answer_measurements_pauses_nobody() -> None:
     assert flood.rate(5, offered=1000, read=200) == 1000
 
 
-def test_a_pause_ends_without_an_error_if_another_queue_of_the_sender_has_begun_a_new_batch() -> None:
+def test_a_pause_ends_without_an_error_if_another_queue_of_the_sender_has_begun_a_new_batch() -> (
+    None
+):
     """`dispatch.unknown` uses the same account as the client's own queue."""
-    account, backpressure = InboxAccount(SAMU.id, "test", INBOX, QueueLimits().inbox_bytes, 0.0), Backpressure()
+    account, backpressure = (
+        InboxAccount(SAMU.id, "test", INBOX, QueueLimits().inbox_bytes, 0.0),
+        Backpressure(),
+    )
     account.admit(Traffic.CASE, 8 * MIB, 0.0, was_measured=False)
     assert backpressure.begin(account, 0.1)
     account.begin_batch(0.2)
@@ -180,7 +213,9 @@ def test_the_backlog_that_waited_at_the_subscription_is_not_slowed_but_what_foll
     assert len(stage.published) == 2 * BATCH_MESSAGES and pipeline.is_paused
 
 
-@pytest.mark.parametrize(("queue", "role"), [(SHARED_QUEUE, Role.DISPATCH), (names.UNKNOWN_QUEUE, Role.UNKNOWN)])
+@pytest.mark.parametrize(
+    ("queue", "role"), [(SHARED_QUEUE, Role.DISPATCH), (names.UNKNOWN_QUEUE, Role.UNKNOWN)]
+)
 def test_a_queue_that_clients_share_is_never_slowed(queue: str, role: Role) -> None:
     stage = stage_with_dead_letters()
     stage.deliver(stage.pipeline(queue, role), *[message("a")] * (BATCH_MESSAGES + 1))

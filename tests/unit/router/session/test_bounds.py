@@ -57,7 +57,9 @@ def test_a_blocked_connection_stops_routing_but_still_handles_confirms(stage: St
     assert identifiers(stage.published) == ["a", "b"]
 
 
-def test_the_last_blocked_or_unblocked_event_of_a_batch_decides_whether_routing_resumes(stage: Stage) -> None:
+def test_the_last_blocked_or_unblocked_event_of_a_batch_decides_whether_routing_resumes(
+    stage: Stage,
+) -> None:
     stage.block()
     stage.deliver(stage.pipelines[0], message("a"))
     stage.answered([Blocked(False), Blocked(True)])
@@ -114,14 +116,19 @@ def test_routing_pauses_while_unconfirmed_bytes_exceed_their_limit() -> None:
     assert len(stage.published) == 3 and stage.shared.sizes.unsettled_bytes == 3 * size
     assert stage.pauses == [True]
     stage.confirm(1)
-    assert stage.shared.sizes.pending_bytes + stage.shared.sizes.unsettled_bytes <= 17 * size + SLICE_DELIVERIES * size
+    assert (
+        stage.shared.sizes.pending_bytes + stage.shared.sizes.unsettled_bytes
+        <= 17 * size + SLICE_DELIVERIES * size
+    )
     stage.confirm_all()
     assert stage.shared.sizes.unsettled_bytes == stage.shared.sizes.pending_bytes == 0
     assert len(stage.published) == 20 and stage.pauses[-1] is False
     assert stage.acked_tags()[-1] == 20
 
 
-def test_each_message_and_report_counts_once_in_unsettled_bytes_until_it_is_settled(stage: Stage) -> None:
+def test_each_message_and_report_counts_once_in_unsettled_bytes_until_it_is_settled(
+    stage: Stage,
+) -> None:
     """Inputs, whatever becomes of them, and the reports, which have bodies of their own."""
     pipeline = stage.pipelines[0]
     inputs = message("a"), message("b", dateTimeExpires=when(-1)), message("c"), message("d")
@@ -129,7 +136,9 @@ def test_each_message_and_report_counts_once_in_unsettled_bytes_until_it_is_sett
     stage.deliver(pipeline, inputs[3], redelivered=True, headers={"x-delivery-count": 8})
     stage.confirm(3, stored=False)
     assert stage.kinds == ["forward", "report", "forward", "park", "retry"]
-    assert stage.shared.sizes.unsettled_bytes == sum(map(len, inputs)) + len(stage.published[1].body)
+    assert stage.shared.sizes.unsettled_bytes == sum(map(len, inputs)) + len(
+        stage.published[1].body
+    )
     stage.confirm(1, stored=False)
     assert stage.last.kind == "retry"
     stage.give_back(stage.published[1])
@@ -139,14 +148,20 @@ def test_each_message_and_report_counts_once_in_unsettled_bytes_until_it_is_sett
 
 def in_hand(stage: Stage) -> int:
     """Bytes of all the different bodies that the flow still refers to."""
-    deliveries = [one for pipeline in stage.pipelines for one in (*pipeline.inputs.pending, *pipeline.inputs._taken)]
+    deliveries = [
+        one
+        for pipeline in stage.pipelines
+        for one in (*pipeline.inputs.pending, *pipeline.inputs._taken)
+    ]
     outputs_of = [one for each in stage.pipelines for one in each.outputs._open.values()]
     decided = [one.decision.body for one in deliveries if isinstance(one.decision, Forward)]
     bodies = [one.body for one in (*deliveries, *outputs_of)] + decided
     return sum(len(body) for body in {id(body): body for body in bodies}.values())
 
 
-def test_refused_messages_count_against_the_memory_limit_until_their_reports_are_confirmed() -> None:
+def test_refused_messages_count_against_the_memory_limit_until_their_reports_are_confirmed() -> (
+    None
+):
     """The reports are small; the messages are what fills the memory."""
     size = 60_000
     stage = Stage(pending_max_bytes=10 * size, unsettled_max_bytes=10 * size)
@@ -155,16 +170,31 @@ def test_refused_messages_count_against_the_memory_limit_until_their_reports_are
         stage.deliver(pipeline, b"x" * size)
         if stage.pauses[-1:] == [True]:
             break
-    assert in_hand(stage) == stage.shared.sizes.pending_bytes + stage.shared.sizes.unsettled_bytes <= 22 * size
+    assert (
+        in_hand(stage)
+        == stage.shared.sizes.pending_bytes + stage.shared.sizes.unsettled_bytes
+        <= 22 * size
+    )
     stage.confirm_all()
-    assert in_hand(stage) == stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
+    assert (
+        in_hand(stage)
+        == stage.shared.sizes.pending_bytes
+        == stage.shared.sizes.unsettled_bytes
+        == 0
+    )
     assert stage.pauses == [True, False]
 
 
-def test_a_confirmed_message_frees_its_body_even_while_its_ack_waits_for_an_earlier_one(stage: Stage) -> None:
+def test_a_confirmed_message_frees_its_body_even_while_its_ack_waits_for_an_earlier_one(
+    stage: Stage,
+) -> None:
     """It cannot be acknowledged yet; its body is not needed for that."""
     head = message("0")
-    stage.deliver(stage.pipelines[0], head, *(message(str(at), dateTimeExpires=when(-at % 2)) for at in range(1, 256)))
+    stage.deliver(
+        stage.pipelines[0],
+        head,
+        *(message(str(at), dateTimeExpires=when(-at % 2)) for at in range(1, 256)),
+    )
     for number in range(2, 257):
         stage.confirm(number)
     assert stage.acked == [] and len(stage.pipelines[0].inputs) == 256
@@ -181,12 +211,18 @@ def test_raw_message_properties_are_freed_after_parsing(stage: Stage) -> None:
 
 @pytest.mark.parametrize("how", ("abandon", "isolate"))
 def test_socket_reading_resumes_when_the_channel_whose_backlog_paused_it_closes(how: str) -> None:
-    """Nothing is left to decide, so no decision will ever resume it; unread, not even the channel's close-ok comes."""
+    """Nothing is left to decide, so no decision will ever resume it; unread, not even the channel's
+    close-ok comes."""
     size = len(message("0"))
     stage = Stage(pending_max_bytes=2 * size)
     pipeline = stage.pipeline()
     stage.block()
-    stage.deliver(pipeline, *(message(str(at)) for at in range(4)), redelivered=True, headers={"x-delivery-count": 3})
+    stage.deliver(
+        pipeline,
+        *(message(str(at)) for at in range(4)),
+        redelivered=True,
+        headers={"x-delivery-count": 3},
+    )
     assert stage.pauses == [True]
     if how == "abandon":
         stage.abandon(pipeline)

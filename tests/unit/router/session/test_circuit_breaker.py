@@ -12,7 +12,9 @@ INBOX = SDIS.inboxes[0]
 INFO = SAMU.inbox("info")
 
 
-def test_an_open_circuit_breaker_sends_one_message_as_a_probe_and_retries_the_others(stage: Stage) -> None:
+def test_an_open_circuit_breaker_sends_one_message_as_a_probe_and_retries_the_others(
+    stage: Stage,
+) -> None:
     stage.breaker.open.add(INBOX)
     stage.deliver(stage.pipelines[0], message("a"), message("b"), message("c", recipient=SAMU2))
     (probe,) = stage.probes
@@ -36,7 +38,9 @@ def test_the_confirm_latency_of_a_half_open_probe_is_measured_from_its_start(sta
     assert stage.outcomes == [(OutputKind.FORWARD, Outcome.CONFIRMED, 3.0)]
 
 
-def test_a_confirmed_probe_acknowledges_nothing_if_its_consumer_channel_was_replaced(stage: Stage) -> None:
+def test_a_confirmed_probe_acknowledges_nothing_if_its_consumer_channel_was_replaced(
+    stage: Stage,
+) -> None:
     stage.breaker.open.add(INBOX)
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"))
@@ -46,17 +50,29 @@ def test_a_confirmed_probe_acknowledges_nothing_if_its_consumer_channel_was_repl
     assert stage.acked == []
 
 
-def test_a_report_for_an_inbox_with_an_open_breaker_avoids_the_shared_publish_channel(stage: Stage) -> None:
-    """The outputs of an inbox with an open breaker count as nacked until a probe is confirmed; reports are outputs. A
-    silent info inbox would otherwise end the connection every 30 s for as long as its client sends bad messages."""
+def test_a_report_for_an_inbox_with_an_open_breaker_avoids_the_shared_publish_channel(
+    stage: Stage,
+) -> None:
+    """The outputs of an inbox with an open breaker count as nacked until a probe is confirmed;
+    reports are outputs. A silent info inbox would otherwise end the connection every 30 s for as
+    long as its client sends bad messages.
+    """
     stage.breaker.open.add(INFO)
-    stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("b", dateTimeExpires=when(-1)))
+    stage.deliver(
+        stage.pipelines[0],
+        message("a", dateTimeExpires=when(-1)),
+        message("b", dateTimeExpires=when(-1)),
+    )
     assert INFO not in [publish.key for publish in stage.published]
 
 
-def test_a_parking_report_for_an_inbox_with_an_open_breaker_avoids_the_shared_publish_channel(stage: Stage) -> None:
+def test_a_parking_report_for_an_inbox_with_an_open_breaker_avoids_the_shared_publish_channel(
+    stage: Stage,
+) -> None:
     stage.breaker.open.add(INFO)
-    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
+    stage.deliver(
+        stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8}
+    )
     assert "park" in stage.kinds
     assert INFO not in [publish.key for publish in stage.published]
 
@@ -76,7 +92,9 @@ def test_an_info_inbox_with_an_open_breaker_gets_one_report_as_a_probe_and_other
 
 
 @pytest.mark.parametrize("outcome", (Outcome.NACKED, Outcome.SILENT, Outcome.FAILED))
-def test_a_refused_message_is_retried_when_the_probe_carrying_its_report_fails(stage: Stage, outcome: Outcome) -> None:
+def test_a_refused_message_is_retried_when_the_probe_carrying_its_report_fails(
+    stage: Stage, outcome: Outcome
+) -> None:
     stage.breaker.open.add(INFO)
     stage.not_running.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
@@ -86,7 +104,9 @@ def test_a_refused_message_is_retried_when_the_probe_carrying_its_report_fails(s
     assert stage.acked == [(1, 1, True)]
 
 
-def test_a_report_returned_during_a_half_open_probe_is_logged_as_undeliverable(stage: Stage) -> None:
+def test_a_report_returned_during_a_half_open_probe_is_logged_as_undeliverable(
+    stage: Stage,
+) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
     stage.end_probe(stage.probes[0], Outcome.RETURNED)
@@ -109,7 +129,9 @@ def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:
     pipeline = stage.pipelines[0]
     clients = [f"fr.health.s{at}" for at in range(30)]
     stage.replace_rules(rules(EasyPack(), (SAMU, *map(Client, clients))))
-    stage.deliver(pipeline, *(message(str(at), recipient=client) for at, client in enumerate(clients)))
+    stage.deliver(
+        pipeline, *(message(str(at), recipient=client) for at, client in enumerate(clients))
+    )
     stage.now += 31
     for output in stage.late():
         stage.finish(output, Outcome.SILENT)
@@ -118,9 +140,13 @@ def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:
     stage.reopen(pipeline)
     before = len(stage.published)
     stage.deliver(
-        pipeline, *(message(str(at), recipient=client) for at, client in enumerate(clients)), redelivered=True
+        pipeline,
+        *(message(str(at), recipient=client) for at, client in enumerate(clients)),
+        redelivered=True,
     )
-    assert {publish.kind for publish in stage.published[before:]} == {"retry"} and len(stage.probes) == 1
+    assert {publish.kind for publish in stage.published[before:]} == {"retry"} and len(
+        stage.probes
+    ) == 1
     for publish in stage.published[before:]:
         stage.confirm(publish.number)
     assert stage.late(-1000) == []

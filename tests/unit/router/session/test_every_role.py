@@ -1,7 +1,8 @@
-"""Nothing is stuck, settled without proof or tried without a pause, on any path and in any interleaving.
+"""Nothing is stuck, settled without proof or tried without a pause, on any path and in any
+interleaving.
 
-`test_settlement` reads the wire of one vhost. This machine reads the outputs, so it can have relays, cases, quotas,
-dead letters, overdue requests and hand-overs.
+`test_settlement` reads the wire of one vhost. This machine reads the outputs, so it can have
+relays, cases, quotas, dead letters, overdue requests and hand-overs.
 """
 
 from collections import Counter
@@ -54,7 +55,14 @@ OTHER_QUEUES = {
 }
 SMALL_LIMITS = QueueLimits(inbox_bytes=40_000, retry_bytes=40_000, parked_bytes=40_000)
 """A few messages use up each quota."""
-ANSWERS = (Outcome.CONFIRMED, Outcome.CONFIRMED, Outcome.NACKED, Outcome.NACKED, Outcome.FAILED, Outcome.RETURNED)
+ANSWERS = (
+    Outcome.CONFIRMED,
+    Outcome.CONFIRMED,
+    Outcome.NACKED,
+    Outcome.NACKED,
+    Outcome.FAILED,
+    Outcome.RETURNED,
+)
 
 
 class Witness(Stage):
@@ -65,14 +73,19 @@ class Witness(Stage):
         self.stored: set[Delivery] = set()
 
     def open_outputs(self) -> list[Output]:
-        here = [output for pipeline in self.pipelines for output in pipeline.outputs.older_than(inf)]
+        here = [
+            output for pipeline in self.pipelines for output in pipeline.outputs.older_than(inf)
+        ]
         return [*here, *self.relayed, *self.probes]
 
     def settled(self, delivery: Delivery, latency_seconds: float) -> None:
         assert delivery.place is DeliveryState.UNSETTLED
         assert delivery in self.stored or delivery.unreported is not None
         assert all(output.delivery is not delivery for output in self.open_outputs())
-        assert delivery.unreported != (SAMU.id, UndeliverableReason.INBOX_FULL) or INFO not in self.not_running
+        assert (
+            delivery.unreported != (SAMU.id, UndeliverableReason.INBOX_FULL)
+            or INFO not in self.not_running
+        )
         super().settled(delivery, latency_seconds)
 
 
@@ -95,13 +108,20 @@ class EveryRole(RuleBasedStateMachine):
     def another_queue_delivers(self, queue: str, count: int) -> None:
         pipeline, (_, key, payload) = self.stage.flow.pipelines[queue], OTHER_QUEUES[queue]
         content = self.stage.content
-        self.deliver([content(pipeline, payload, key, exchange=queue, headers=published_by()) for _ in range(count)])
+        self.deliver(
+            [
+                content(pipeline, payload, key, exchange=queue, headers=published_by())
+                for _ in range(count)
+            ]
+        )
 
     def deliver(self, contents: list[Content]) -> None:
         self.unacknowledged |= {(content.channel, content.tag): content for content in contents}
         self.stage.consumed(list(contents))
 
-    @initialize(ordering=st.sampled_from(Ordering), limits=st.sampled_from((QueueLimits(), SMALL_LIMITS)))
+    @initialize(
+        ordering=st.sampled_from(Ordering), limits=st.sampled_from((QueueLimits(), SMALL_LIMITS))
+    )
     def the_client_has_an_ordering(self, ordering: Ordering, limits: QueueLimits) -> None:
         self.ordering, self.limits = ordering, limits
         self.the_directory_changes(reports=True)
@@ -109,7 +129,9 @@ class EveryRole(RuleBasedStateMachine):
     @rule(reports=st.sampled_from((True, True, False)))
     def the_directory_changes(self, reports: bool) -> None:
         client = replace(SAMU, ordering=self.ordering, reports=reports)
-        self.stage.replace_rules(replace(rules_between(HERE, THERE, client, SAMU2), limits=self.limits))
+        self.stage.replace_rules(
+            replace(rules_between(HERE, THERE, client, SAMU2), limits=self.limits)
+        )
 
     @rule(is_read=st.booleans(), answer_seconds=st.sampled_from((0.0, 0.5, 2.0)))
     def the_recipients_inbox_changes(self, is_read: bool, answer_seconds: float) -> None:
@@ -138,19 +160,25 @@ class EveryRole(RuleBasedStateMachine):
     # ---- the broker's answers --------------------------------------------------------------------
 
     @precondition(lambda self: self.stage.open_outputs())
-    @rule(at=st.integers(0, 30), outcomes=st.lists(st.sampled_from(ANSWERS), min_size=1, max_size=4))
+    @rule(
+        at=st.integers(0, 30), outcomes=st.lists(st.sampled_from(ANSWERS), min_size=1, max_size=4)
+    )
     def the_broker_answers(self, at: int, outcomes: list[Outcome]) -> None:
         for outcome in outcomes:
             if outputs := self.stage.open_outputs():
                 self.answer(outputs[at % len(outputs)], outcome)
 
     @rule(failing=st.sets(st.sampled_from(OutputKind)))
-    def the_broker_answers_everything_while_the_clock_stands(self, failing: set[OutputKind]) -> None:
+    def the_broker_answers_everything_while_the_clock_stands(
+        self, failing: set[OutputKind]
+    ) -> None:
         for _ in range(20 * len(self.unacknowledged) + 20):
             self.stage.catch_up()
             if not (outputs := self.stage.open_outputs()):
                 return
-            self.answer(outputs[0], Outcome.NACKED if outputs[0].kind in failing else Outcome.CONFIRMED)
+            self.answer(
+                outputs[0], Outcome.NACKED if outputs[0].kind in failing else Outcome.CONFIRMED
+            )
         raise AssertionError("a loop without a pause")
 
     def answer(self, output: Output, outcome: Outcome) -> None:
@@ -167,7 +195,9 @@ class EveryRole(RuleBasedStateMachine):
         else:
             ledger = stage.flow.pipelines[output.delivery.queue].outputs
             number = next(number for number, each in ledger._open.items() if each is output)
-            output.returned = outcome is Outcome.RETURNED and output.exchange == names.INBOX_EXCHANGE
+            output.returned = (
+                outcome is Outcome.RETURNED and output.exchange == names.INBOX_EXCHANGE
+            )
             is_stored = output.returned or outcome is Outcome.CONFIRMED
             stage.answered([Confirm(ledger.channel, number, False, is_stored)])
 
@@ -190,8 +220,16 @@ class EveryRole(RuleBasedStateMachine):
         places = [place for place in self.unacknowledged if place[0] == pipeline.consume_number]
         self.stage.abandon(pipeline)
         self.stage.reopen(pipeline)
-        contents, channel = [self.unacknowledged.pop(place) for place in places], pipeline.consume_number
-        self.deliver([replace(each, channel=channel, tag=self.stage.content(pipeline).tag) for each in contents])
+        contents, channel = (
+            [self.unacknowledged.pop(place) for place in places],
+            pipeline.consume_number,
+        )
+        self.deliver(
+            [
+                replace(each, channel=channel, tag=self.stage.content(pipeline).tag)
+                for each in contents
+            ]
+        )
 
     # ---- the laws --------------------------------------------------------------------------------
 
@@ -201,7 +239,11 @@ class EveryRole(RuleBasedStateMachine):
         assert (stage.bugs, stage.broken, stage.failures) == ([], [], [])
         for channel, tag, multiple in stage.acked:
             del self.unacknowledged[channel, tag]  # a second acknowledgement would cost the channel
-            earlier = [place for place in self.unacknowledged if multiple and place[0] == channel and place[1] < tag]
+            earlier = [
+                place
+                for place in self.unacknowledged
+                if multiple and place[0] == channel and place[1] < tag
+            ]
             for place in earlier:
                 del self.unacknowledged[place]
         stage.acked.clear()
@@ -213,7 +255,9 @@ class EveryRole(RuleBasedStateMachine):
         by_place: Counter[DeliveryState] = Counter()
         for pipeline in self.stage.pipelines:
             deliveries = in_hand(pipeline)
-            assert pipeline.inputs.held == sum(each.place is DeliveryState.HELD for each in deliveries)
+            assert pipeline.inputs.held == sum(
+                each.place is DeliveryState.HELD for each in deliveries
+            )
             for each in deliveries:
                 assert each.counted_bytes == len(each.body) or each.place is DeliveryState.UNSETTLED
                 by_place[each.place] += each.counted_bytes
@@ -223,16 +267,23 @@ class EveryRole(RuleBasedStateMachine):
     def what_is_unsettled_waits_for_an_answer(self) -> None:
         awaited = {output.delivery for output in self.stage.open_outputs()}
         for pipeline in self.stage.pipelines:
-            assert {each for each in in_hand(pipeline) if each.place is DeliveryState.UNSETTLED} <= awaited
+            assert {
+                each for each in in_hand(pipeline) if each.place is DeliveryState.UNSETTLED
+            } <= awaited
 
     @invariant()
     def vehicles_keep_their_order(self) -> None:
-        """No message about the case goes out while an earlier one waits to be converted or stored."""
+        """No message about the case goes out while an earlier one waits to be converted or
+        stored."""
         pipeline = self.stage.pipelines[0]
         for output in self.stage.relayed:
             delivery = output.delivery
             if delivery.ledger is pipeline.inputs and delivery.body in SENT[:4]:
-                earlier = [each for each in in_hand(pipeline) if each.tag < delivery.tag and each.body in SENT[:4]]
+                earlier = [
+                    each
+                    for each in in_hand(pipeline)
+                    if each.tag < delivery.tag and each.body in SENT[:4]
+                ]
                 assert not [each for each in earlier if isinstance(each.decision, Convert)]
 
     def teardown(self) -> None:
@@ -252,4 +303,5 @@ def in_hand(pipeline: Pipeline) -> list[Delivery]:
 
 
 TestEveryRole = EveryRole.TestCase
-TestEveryRole.settings = settings(stateful_step_count=30, phases=(Phase.generate,))  # shrinking takes minutes
+# Shrinking takes minutes.
+TestEveryRole.settings = settings(stateful_step_count=30, phases=(Phase.generate,))

@@ -1,4 +1,5 @@
-"""The data path without a loop: what is decided is written, what is confirmed is settled, and nothing else."""
+"""The data path without a loop: what is decided is written, what is confirmed is settled, and
+nothing else."""
 
 from typing import Any
 
@@ -41,7 +42,9 @@ def test_a_delivery_is_acked_only_after_its_forwarded_copy_is_confirmed(stage: S
     assert stage.outcomes == [(OutputKind.FORWARD, Outcome.CONFIRMED, 0.25)]
 
 
-def test_a_batch_of_deliveries_takes_one_socket_write_to_publish_and_one_to_ack(stage: Stage) -> None:
+def test_a_batch_of_deliveries_takes_one_socket_write_to_publish_and_one_to_ack(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(10)))
     assert [what for what, _ in stage.writes] == ["publish"]
     stage.confirm(10, multiple=True)
@@ -49,13 +52,19 @@ def test_a_batch_of_deliveries_takes_one_socket_write_to_publish_and_one_to_ack(
     assert stage.acked == [(1, 10, True)]
 
 
-def test_publishes_keep_delivery_order_and_are_numbered_consecutively_per_channel(stage: Stage) -> None:
+def test_publishes_keep_delivery_order_and_are_numbered_consecutively_per_channel(
+    stage: Stage,
+) -> None:
     other = stage.pipeline(SDIS.dispatch_queue)
     for at in range(5):
-        stage.deliver(stage.pipelines[0], message(f"a{at}"), message(f"b{at}", dateTimeExpires=when(-1)))
+        stage.deliver(
+            stage.pipelines[0], message(f"a{at}"), message(f"b{at}", dateTimeExpires=when(-1))
+        )
         stage.deliver(other, body(SDIS, SAMU, distributionID=f"x_{at}"), key=SDIS.publish_keys[0])
     for pipeline in (stage.pipelines[0], other):
-        mine = [publish for publish in stage.published if publish.channel == pipeline.outputs.channel]
+        mine = [
+            publish for publish in stage.published if publish.channel == pipeline.outputs.channel
+        ]
         assert [publish.number for publish in mine] == list(range(1, len(mine) + 1))
     mine = [publish for publish in stage.published if publish.channel == 1]
     assert identifiers(mine) == [name for at in range(5) for name in (f"a{at}", f"b{at}")]
@@ -71,7 +80,9 @@ def test_a_body_larger_than_frame_max_is_published_intact(stage: Stage) -> None:
 # ---- cumulative acknowledgements -----------------------------------------------------------------
 
 
-def test_a_multiple_ack_covers_only_the_contiguous_run_of_confirmed_deliveries(stage: Stage) -> None:
+def test_a_multiple_ack_covers_only_the_contiguous_run_of_confirmed_deliveries(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(6)))
     stage.confirm(2)
     stage.confirm(3)
@@ -93,7 +104,9 @@ def test_deliveries_of_each_queue_are_acknowledged_on_their_own_channel(stage: S
     assert [what for what, _ in stage.writes].count("ack") == 1
 
 
-def test_a_delivery_that_needs_no_publish_is_acked_once_all_earlier_ones_are_confirmed(stage: Stage) -> None:
+def test_a_delivery_that_needs_no_publish_is_acked_once_all_earlier_ones_are_confirmed(
+    stage: Stage,
+) -> None:
     stage.replace_rules(rules(EasyPack(), (replace(SAMU, reports=False), SDIS)))
     pipeline, late = stage.pipelines[0], message("r", dateTimeExpires=when(-1))
     stage.deliver(pipeline, late)
@@ -133,7 +146,13 @@ def test_an_undeliverable_error_report_is_parked_without_a_further_report(stage:
     stage.deliver(pipeline, message("returned", recipient="fr.health.nowhere", **report), key=key)
     stage.give_back(stage.last)
     stage.deliver(pipeline, message("late", dateTimeExpires=when(-1), **report), key=key)
-    stage.deliver(pipeline, message("poison", **report), key=key, redelivered=True, headers={"x-delivery-count": 8})
+    stage.deliver(
+        pipeline,
+        message("poison", **report),
+        key=key,
+        redelivered=True,
+        headers={"x-delivery-count": 8},
+    )
     stage.confirm_all()
     assert stage.kinds == ["forward", "park", "park", "park"] and stage.acked_tags()[-1] == 3
 
@@ -143,7 +162,9 @@ def test_a_refused_error_report_is_parked_for_a_day_before_it_is_acknowledged(st
     stage.deliver(stage.pipelines[0], late, key=SAMU.publish_keys[2])
     parked = stage.last
     assert (parked.kind, parked.body, stage.acked) == ("park", late, [])
-    assert parked.headers[names.HEADER_REASON] == "report_refused" and not parked.properties.expiration
+    assert (
+        parked.headers[names.HEADER_REASON] == "report_refused" and not parked.properties.expiration
+    )
     stage.confirm(1)
     assert stage.kinds == ["park"] and stage.acked_tags() == [1]
 
@@ -160,8 +181,12 @@ def test_a_return_is_matched_to_the_right_publish_when_two_share_a_message_id(st
     pipeline = stage.pipelines[0]
     stage.consumed(
         [
-            stage.content(pipeline, message("there", recipient="fr.health.samu76"), message_id="the-same"),
-            stage.content(pipeline, message("nowhere", recipient="fr.health.nowhere"), message_id="the-same"),
+            stage.content(
+                pipeline, message("there", recipient="fr.health.samu76"), message_id="the-same"
+            ),
+            stage.content(
+                pipeline, message("nowhere", recipient="fr.health.nowhere"), message_id="the-same"
+            ),
         ]
     )
     there, nowhere = stage.published
@@ -175,9 +200,14 @@ def test_a_return_is_matched_to_the_right_publish_when_two_share_a_message_id(st
     assert stage.failures == []
 
 
-def test_several_returns_before_one_multiple_confirm_each_get_their_own_report(stage: Stage) -> None:
+def test_several_returns_before_one_multiple_confirm_each_get_their_own_report(
+    stage: Stage,
+) -> None:
     recipients = [SDIS.id if at % 3 else "fr.health.nowhere" for at in range(12)]
-    stage.deliver(stage.pipelines[0], *(message(str(at), recipient=name) for at, name in enumerate(recipients)))
+    stage.deliver(
+        stage.pipelines[0],
+        *(message(str(at), recipient=name) for at, name in enumerate(recipients)),
+    )
     lost = [publish for publish in stage.published if "nowhere" in publish.key]
     stage.answered([*(stage.return_of(publish) for publish in lost), Confirm(1, 12, True, True)])
     reports = [publish for publish in stage.published if publish.kind == "report"]
@@ -192,7 +222,9 @@ def test_several_returns_before_one_multiple_confirm_each_get_their_own_report(s
         [Confirm(1, 1, False, True), Confirm(1, 1, False, True)],
     ),
 )
-def test_inconsistent_publisher_confirms_close_the_connection(stage: Stage, events: list[Any]) -> None:
+def test_inconsistent_publisher_confirms_close_the_connection(
+    stage: Stage, events: list[Any]
+) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     stage.answered(events)
     assert len(stage.failures) == 1
@@ -238,7 +270,9 @@ def finish(stage: Stage, output: Output, outcome: Outcome) -> None:
         stage.confirm(number, stored=outcome is Outcome.CONFIRMED)
 
 
-@pytest.mark.parametrize("kind, outcome", [cell for cell in TABLE if cell[0] not in OF_OTHER_VHOSTS])
+@pytest.mark.parametrize(
+    "kind, outcome", [cell for cell in TABLE if cell[0] not in OF_OTHER_VHOSTS]
+)
 def test_each_publish_outcome_triggers_the_action_listed_in_the_outcome_table(
     stage: Stage, kind: OutputKind, outcome: Outcome
 ) -> None:
@@ -249,10 +283,16 @@ def test_each_publish_outcome_triggers_the_action_listed_in_the_outcome_table(
     step = TABLE[kind, outcome]
     new = stage.published[before:]
     assert (kind, outcome, 2.0) in stage.outcomes
-    recorded = {Step.RECORD_FULL: UndeliverableReason.INBOX_FULL, Step.RECORD_MISSING: UndeliverableReason.NO_INBOX}
+    recorded = {
+        Step.RECORD_FULL: UndeliverableReason.INBOX_FULL,
+        Step.RECORD_MISSING: UndeliverableReason.NO_INBOX,
+    }
     assert stage.acked == ([(1, 1, True)] if step is Step.DONE or step in recorded else [])
     assert stage.unreported == ([(SAMU.id, recorded[step])] if step in recorded else [])
-    assert (len(stage.held_up), len(stage.without_parking)) == (step is Step.HOLD, step is Step.RETURN_TO_SENDER)
+    assert (len(stage.held_up), len(stage.without_parking)) == (
+        step is Step.HOLD,
+        step is Step.RETURN_TO_SENDER,
+    )
     expected = {Step.RETRY: "retry", Step.PARK: "park"} | dict.fromkeys(
         (Step.REFUSE, Step.PUBLISH_NEXT, Step.RETURN_TO_SENDER), "report"
     )
@@ -268,7 +308,9 @@ def test_each_publish_outcome_triggers_the_action_listed_in_the_outcome_table(
 # ---- the mark ------------------------------------------------------------------------------------
 
 
-def test_the_possible_duplicate_header_is_set_only_on_messages_that_may_be_copies(stage: Stage) -> None:
+def test_the_possible_duplicate_header_is_set_only_on_messages_that_may_be_copies(
+    stage: Stage,
+) -> None:
     pipeline = stage.pipelines[0]
     forged = {"x-hub-possible-duplicate": True, "x-hub-origin": "replay"}
     stage.consumed(
@@ -281,10 +323,19 @@ def test_the_possible_duplicate_header_is_set_only_on_messages_that_may_be_copie
             stage.content(pipeline, message("fresh")),
         ]
     )
-    assert [publish.possible_duplicate for publish in stage.published] == [False, False, True, True, True, True]
+    assert [publish.possible_duplicate for publish in stage.published] == [
+        False,
+        False,
+        True,
+        True,
+        True,
+        True,
+    ]
 
 
-def test_a_repeated_message_id_is_marked_as_a_possible_duplicate_for_ten_minutes(stage: Stage) -> None:
+def test_a_repeated_message_id_is_marked_as_a_possible_duplicate_for_ten_minutes(
+    stage: Stage,
+) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"))
     stage.now += 599
@@ -294,10 +345,26 @@ def test_a_repeated_message_id_is_marked_as_a_possible_duplicate_for_ten_minutes
     assert [publish.possible_duplicate for publish in stage.published] == [False, True, False]
 
 
-def test_an_out_of_order_message_is_marked_as_a_possible_duplicate_in_any_time_zone(stage: Stage) -> None:
-    dates = ("12:00:40+02:00", "12:00:01+02:00", "13:00:02+03:00", "10:00:40+00:00", "09:00:41-01:00")
-    stage.deliver(stage.pipelines[0], *(message(date, dateTimeSent=f"2025-01-01T{date}") for date in dates))
-    assert [publish.possible_duplicate for publish in stage.published] == [False, True, True, False, False]
+def test_an_out_of_order_message_is_marked_as_a_possible_duplicate_in_any_time_zone(
+    stage: Stage,
+) -> None:
+    dates = (
+        "12:00:40+02:00",
+        "12:00:01+02:00",
+        "13:00:02+03:00",
+        "10:00:40+00:00",
+        "09:00:41-01:00",
+    )
+    stage.deliver(
+        stage.pipelines[0], *(message(date, dateTimeSent=f"2025-01-01T{date}") for date in dates)
+    )
+    assert [publish.possible_duplicate for publish in stage.published] == [
+        False,
+        True,
+        True,
+        False,
+        False,
+    ]
 
 
 def test_a_message_resent_after_a_refusal_is_not_marked_as_a_duplicate(stage: Stage) -> None:
@@ -305,7 +372,9 @@ def test_a_message_resent_after_a_refusal_is_not_marked_as_a_duplicate(stage: St
     assert stage.kinds == ["report", "forward"] and not stage.last.possible_duplicate
 
 
-def test_the_report_about_a_refused_redelivery_is_marked_as_a_possible_duplicate(stage: Stage) -> None:
+def test_the_report_about_a_refused_redelivery_is_marked_as_a_possible_duplicate(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), redelivered=True)
     assert stage.last.possible_duplicate
 
@@ -366,7 +435,8 @@ def test_a_deeply_nested_body_is_refused_or_parked_without_stopping_the_worker(l
 def test_an_exception_while_building_a_publish_does_not_skip_a_sequence_number(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A number that is taken and not written would shift every later confirm to the wrong message."""
+    """A number that is taken and not written would shift every later confirm to the wrong
+    message."""
     pipeline = stage.pipelines[0]
     usual = UnconfirmedOutputs._new_method
 
@@ -379,7 +449,9 @@ def test_an_exception_while_building_a_publish_does_not_skip_a_sequence_number(
     stage.deliver(pipeline, message("a"), message("b", recipient=XML), message("c"))
     assert identifiers(stage.published) == ["a", "b", "c"]
     assert [publish.number for publish in stage.published] == [1, 2, 3]
-    assert stage.shared.sizes.unsettled_bytes >= sum(len(publish.body) for publish in stage.published)
+    assert stage.shared.sizes.unsettled_bytes >= sum(
+        len(publish.body) for publish in stage.published
+    )
     stage.confirm_all()
     assert stage.shared.sizes.unsettled_bytes == 0
     assert stage.acked_tags() == [1, 3] and stage.failures == []
@@ -388,23 +460,35 @@ def test_an_exception_while_building_a_publish_does_not_skip_a_sequence_number(
 # ---- the hub's own queues ------------------------------------------------------------------------
 
 
-def test_a_dead_letter_whose_report_fails_is_retried_through_the_dead_letter_queue(stage: Stage) -> None:
+def test_a_dead_letter_whose_report_fails_is_retried_through_the_dead_letter_queue(
+    stage: Stage,
+) -> None:
     pipeline = stage.pipeline(names.DEAD_INBOX, Role.DEAD_INBOX)
     headers = {"x-hub-client": SAMU.id, "x-death": [{"reason": "expired", "queue": INBOX}]}
     stage.deliver(pipeline, message("a"), key=INBOX, exchange=names.DEAD_INBOX, headers=headers)
     assert (stage.last.kind, stage.last.key, stage.last.code) == ("report", INFO, 500)
     stage.not_running.add(INFO)
     stage.confirm(1, pipeline=pipeline, stored=False)
-    assert (stage.last.kind, stage.last.exchange, stage.last.key) == ("retry", "hub.retry.1s", names.DEAD_INBOX)
+    assert (stage.last.kind, stage.last.exchange, stage.last.key) == (
+        "retry",
+        "hub.retry.1s",
+        names.DEAD_INBOX,
+    )
     stage.confirm(2, pipeline=pipeline)
     assert stage.acked_tags(pipeline) == [1]
 
 
-def test_the_expiry_report_of_a_parked_message_is_retried_until_the_inbox_accepts_it(stage: Stage) -> None:
+def test_the_expiry_report_of_a_parked_message_is_retried_until_the_inbox_accepts_it(
+    stage: Stage,
+) -> None:
     stage.not_running.add(INFO)
     pipeline = stage.pipeline(names.DEAD_PARKED, Role.DEAD_PARKED)
     stage.deliver(
-        pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers={"x-hub-client": SAMU.id}
+        pipeline,
+        message("a"),
+        key=names.PARKED,
+        exchange=names.DEAD_PARKED,
+        headers={"x-hub-client": SAMU.id},
     )
     for delay in (*names.RETRY_QUEUES, names.RETRY_QUEUES[-1]):
         assert (stage.last.key, stage.last.code, stage.last.about) == (INFO, 500, f"{SAMU.id}_a")
@@ -423,7 +507,11 @@ def test_an_expired_parked_message_is_acked_when_building_its_report_raises(
     monkeypatch.setattr(outputs, "report", lambda *_: 1 / 0)
     pipeline = stage.pipeline(names.DEAD_PARKED, Role.DEAD_PARKED)
     stage.deliver(
-        pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers={"x-hub-client": SAMU.id}
+        pipeline,
+        message("a"),
+        key=names.PARKED,
+        exchange=names.DEAD_PARKED,
+        headers={"x-hub-client": SAMU.id},
     )
     assert len(stage.bugs) == 1 and stage.published == [] and stage.acked_tags(pipeline) == [1]
 
@@ -434,8 +522,12 @@ def test_a_message_with_an_unknown_routing_key_is_parked(stage: Stage) -> None:
     assert stage.kinds == ["park"] and stage.last.headers["x-hub-reason"] == "unknown_key"
 
 
-def test_the_log_recorder_is_notified_when_each_delivery_is_received_and_settled(stage: Stage) -> None:
-    stage.deliver(stage.pipelines[0], message("a"), message("b", dateTimeExpires=when(-1)), b"", message("c"))
+def test_the_log_recorder_is_notified_when_each_delivery_is_received_and_settled(
+    stage: Stage,
+) -> None:
+    stage.deliver(
+        stage.pipelines[0], message("a"), message("b", dateTimeExpires=when(-1)), b"", message("c")
+    )
     assert [type(delivery.decision).__name__ for delivery in stage.received_from] == [
         "Forward",
         "Refuse",

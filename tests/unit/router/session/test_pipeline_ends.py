@@ -9,7 +9,7 @@ from router.core.publishing.outcomes import Outcome
 from tests.unit.router.core.making import NOW, SAMU, SAMU2, SDIS, body, when
 from tests.unit.router.session.stage import Stage, identifiers, message
 
-# ---- pipelines that go -------------------------------------------------------------------------------
+# ---- pipelines that go ---------------------------------------------------------------------------
 
 
 def test_confirms_on_an_abandoned_channel_acknowledge_nothing(stage: Stage) -> None:
@@ -22,7 +22,9 @@ def test_confirms_on_an_abandoned_channel_acknowledge_nothing(stage: Stage) -> N
     assert stage.acked == [] and stage.failures == [] and stage.settlements == []
 
 
-def test_a_reopened_channel_numbers_publishes_from_one_and_ignores_old_confirms(stage: Stage) -> None:
+def test_a_reopened_channel_numbers_publishes_from_one_and_ignores_old_confirms(
+    stage: Stage,
+) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"), message("b"))
     stage.confirm(1)
@@ -61,11 +63,15 @@ def test_deliveries_on_a_closing_or_closed_channel_are_ignored(stage: Stage) -> 
 
 
 def test_confirms_and_blocked_events_on_the_consuming_connection_are_ignored(stage: Stage) -> None:
-    stage.consumed([Blocked(True), Confirm(1, 1, False, True), stage.content(stage.pipelines[0], message("a"))])
+    stage.consumed(
+        [Blocked(True), Confirm(1, 1, False, True), stage.content(stage.pipelines[0], message("a"))]
+    )
     assert identifiers(stage.published) == ["a"] and stage.blocks == [] and stage.failures == []
 
 
-def test_unrouted_deliveries_are_dropped_from_memory_when_their_channel_is_abandoned(stage: Stage) -> None:
+def test_unrouted_deliveries_are_dropped_from_memory_when_their_channel_is_abandoned(
+    stage: Stage,
+) -> None:
     pipeline, other = stage.pipelines[0], stage.pipeline(SDIS.dispatch_queue)
     stage.block()
     stage.deliver(pipeline, message("a"))
@@ -109,7 +115,9 @@ def test_no_frame_is_written_on_a_channel_that_the_broker_closed(stage: Stage, s
     assert len(stage.published) == 3, "the others go on"
 
 
-def test_a_message_sent_while_the_worker_was_unsubscribed_is_marked_as_a_possible_duplicate(stage: Stage) -> None:
+def test_a_message_sent_while_the_worker_was_unsubscribed_is_marked_as_a_possible_duplicate(
+    stage: Stage,
+) -> None:
     pipeline = stage.pipelines[0]
     pipeline.window = DuplicateWindow(started_at=NOW - 1)
     stage.deliver(pipeline, message("a", dateTimeSent=when(0)))

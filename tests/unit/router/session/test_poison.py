@@ -1,4 +1,5 @@
-"""Messages that crashed workers are parked, and those that may have are decided on one at a time."""
+"""Messages that crashed workers are parked, and those that may have are decided on one at a
+time."""
 
 from unittest.mock import Mock
 
@@ -25,23 +26,30 @@ def after_crashes(crashes: int, payload: bytes) -> Stage:
 
 
 @pytest.mark.parametrize(
-    "crashes, redelivered, first", ((1, True, "forward"), (2, True, "park"), (5, True, "park"), (2, False, "forward"))
+    "crashes, redelivered, first",
+    ((1, True, "forward"), (2, True, "park"), (5, True, "park"), (2, False, "forward")),
 )
 def test_a_redelivered_message_is_parked_as_poison_after_crashing_a_worker_twice(
     crashes: int, redelivered: bool, first: str
 ) -> None:
     payload = message("a")
     stage = after_crashes(crashes, payload)
-    stage.deliver(stage.pipelines[0], payload, redelivered=redelivered, headers={"x-delivery-count": 2})
+    stage.deliver(
+        stage.pipelines[0], payload, redelivered=redelivered, headers={"x-delivery-count": 2}
+    )
     assert stage.kinds == [first]
 
 
 @pytest.mark.parametrize("count, first", ((7, "forward"), (8, "park")))
-def test_a_message_is_parked_as_poison_after_one_crash_and_eight_deliveries(count: int, first: str) -> None:
+def test_a_message_is_parked_as_poison_after_one_crash_and_eight_deliveries(
+    count: int, first: str
+) -> None:
     payload = message("a")
     stage = after_crashes(1, payload)
     stage.shared.marks.note_kill()
-    stage.deliver(stage.pipelines[0], payload, redelivered=True, headers={"x-delivery-count": count})
+    stage.deliver(
+        stage.pipelines[0], payload, redelivered=True, headers={"x-delivery-count": count}
+    )
     assert stage.kinds == [first]
 
 
@@ -51,17 +59,23 @@ def test_messages_redelivered_alongside_a_poison_message_are_still_forwarded() -
     stage.shared.marks.note_kill()
     stage.deliver(stage.pipelines[0], poison, redelivered=True, headers={"x-delivery-count": 2})
     for count in (2, 3, 8, 19):
-        stage.deliver(stage.pipelines[0], neighbour, redelivered=True, headers={"x-delivery-count": count})
+        stage.deliver(
+            stage.pipelines[0], neighbour, redelivered=True, headers={"x-delivery-count": count}
+        )
     assert stage.kinds == ["park", *["forward"] * 4] and stage.isolated == []
 
 
 @pytest.mark.parametrize("count", (3, 4, 7))
-def test_a_suspected_poison_message_restarts_its_consumer_with_a_prefetch_of_one(stage: Stage, count: int) -> None:
+def test_a_suspected_poison_message_restarts_its_consumer_with_a_prefetch_of_one(
+    stage: Stage, count: int
+) -> None:
     pipeline = stage.pipelines[0]
     stage.consumed(
         [
             stage.content(pipeline, message("before")),
-            stage.content(pipeline, message("poison"), redelivered=True, headers={"x-delivery-count": count}),
+            stage.content(
+                pipeline, message("poison"), redelivered=True, headers={"x-delivery-count": count}
+            ),
             stage.content(pipeline, message("behind")),
         ]
     )
@@ -75,8 +89,12 @@ def test_a_suspected_poison_message_restarts_its_consumer_with_a_prefetch_of_one
 
 
 @pytest.mark.parametrize("count", (0, 1, 2))
-def test_a_message_redelivered_twice_is_not_suspected_of_being_poison(stage: Stage, count: int) -> None:
-    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": count})
+def test_a_message_redelivered_twice_is_not_suspected_of_being_poison(
+    stage: Stage, count: int
+) -> None:
+    stage.deliver(
+        stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": count}
+    )
     assert stage.isolated == [] and stage.last.possible_duplicate
 
 
@@ -104,22 +122,30 @@ def test_poison_isolation_ends_at_the_next_message_that_is_not_a_redelivery() ->
     assert stage.past == [pipeline]
 
 
-def test_a_message_already_counted_as_poison_is_parked_without_reducing_the_prefetch(stage: Stage) -> None:
-    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
+def test_a_message_already_counted_as_poison_is_parked_without_reducing_the_prefetch(
+    stage: Stage,
+) -> None:
+    stage.deliver(
+        stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8}
+    )
     assert stage.isolated == [] and stage.kinds == ["park"]
     assert stage.published[0].headers["x-hub-reason"] == names.REASON_POISON
 
 
-# ---- dead letters: only the hub's own deliveries count ---------------------------------------------
+# ---- dead letters: only the hub's own deliveries count -------------------------------------------
 
 
 def dead_letter(stage: Stage, pipeline: Pipeline, count: int, name: str = "a") -> None:
     headers = published_by() | {"x-delivery-count": count}
-    stage.deliver(pipeline, message(name), exchange=names.DEAD_INBOX, redelivered=count > 0, headers=headers)
+    stage.deliver(
+        pipeline, message(name), exchange=names.DEAD_INBOX, redelivered=count > 0, headers=headers
+    )
 
 
 @pytest.mark.parametrize("inherited", (1, 3, 8, 21))
-def test_redeliveries_by_an_inbox_do_not_count_against_its_dead_letter_in_the_hub(inherited: int) -> None:
+def test_redeliveries_by_an_inbox_do_not_count_against_its_dead_letter_in_the_hub(
+    inherited: int,
+) -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     dead_letter(stage, pipeline, inherited)
@@ -131,7 +157,9 @@ def test_redeliveries_by_an_inbox_do_not_count_against_its_dead_letter_in_the_hu
 
 
 @pytest.mark.parametrize("own", (1, 2, 4, 16))
-def test_the_report_about_a_dead_letter_redelivered_to_the_hub_is_marked_as_a_duplicate(own: int) -> None:
+def test_the_report_about_a_dead_letter_redelivered_to_the_hub_is_marked_as_a_duplicate(
+    own: int,
+) -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     dead_letter(stage, pipeline, own)
@@ -157,9 +185,12 @@ def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
     """The later one's acknowledgement is cumulative, and would settle it."""
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
-    report = message("b", distributionKind="Error", content=[error()])  # settled at once: it needs no report
+    # Settled at once: it needs no report.
+    report = message("b", distributionKind="Error", content=[error()])
     sent = {"exchange": names.DEAD_INBOX, "headers": published_by()}
-    stage.consumed([stage.content(pipeline, redelivered=True, **sent), stage.content(pipeline, report, **sent)])
+    stage.consumed(
+        [stage.content(pipeline, redelivered=True, **sent), stage.content(pipeline, report, **sent)]
+    )
     assert (stage.requeued, stage.acked) == ([(1, 1)], [(1, 2, True)])
 
 
@@ -173,7 +204,12 @@ def test_a_high_priority_message_is_marked_as_a_possible_duplicate(
 
 @pytest.mark.parametrize(
     "series, failed, acquired, first",
-    (((4, 3), 99, 1, "forward"), ((4, 3), 8, 9, "park"), ((4, 3), 1, 9, "forward"), ((4, 2), 8, 1, "park")),
+    (
+        ((4, 3), 99, 1, "forward"),
+        ((4, 3), 8, 9, "park"),
+        ((4, 3), 1, 9, "forward"),
+        ((4, 2), 8, 1, "park"),
+    ),
 )
 def test_a_delivery_count_header_forged_by_a_client_does_not_affect_poison_detection(
     series: tuple[int, int], failed: int, acquired: int, first: str
@@ -194,5 +230,7 @@ def test_the_first_dead_letter_report_is_not_marked_as_a_duplicate_on_any_rabbit
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     dead_letter(stage, pipeline, 21)
     headers = published_by() | {"x-delivery-count": failed, "x-acquired-count": acquired}
-    stage.deliver(pipeline, message("a"), exchange=names.DEAD_INBOX, redelivered=True, headers=headers)
+    stage.deliver(
+        pipeline, message("a"), exchange=names.DEAD_INBOX, redelivered=True, headers=headers
+    )
     assert stage.kinds == ["report"] and not stage.last.possible_duplicate

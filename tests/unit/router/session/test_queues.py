@@ -1,4 +1,5 @@
-"""Which queues a group of workers reads, and how often it lists the consumers, on a simulated broker and clock."""
+"""Which queues a group of workers reads, and how often it lists the consumers, on a simulated
+broker and clock."""
 
 import asyncio
 from collections.abc import Collection
@@ -63,7 +64,8 @@ class Worker:
 
 
 class Hub:
-    """Workers, and a broker that delivers each queue to its oldest subscriber. It stands in for `Statistics`."""
+    """Workers, and a broker that delivers each queue to its oldest subscriber. It stands in for
+    `Statistics`."""
 
     def __init__(self) -> None:
         self.now = 1000.0
@@ -83,7 +85,8 @@ class Hub:
     def kill(self) -> None:
         dead = self.workers.pop(0)
         self.subscribers = {
-            queue: [name for name in subscribed if name != dead.name] for queue, subscribed in self.subscribers.items()
+            queue: [name for name in subscribed if name != dead.name]
+            for queue, subscribed in self.subscribers.items()
         }
 
     def run(self, seconds: float) -> None:
@@ -97,7 +100,11 @@ class Hub:
 
     async def consumers(self) -> dict[str, QueueConsumers] | None:
         self.listings += 1
-        listed = {queue: QueueConsumers(frozenset(who), who[0]) for queue, who in self.subscribers.items() if who}
+        listed = {
+            queue: QueueConsumers(frozenset(who), who[0])
+            for queue, who in self.subscribers.items()
+            if who
+        }
         return listed if self.answers else None
 
     async def are_drained(self, _: Collection[str]) -> bool:
@@ -110,7 +117,10 @@ class Hub:
     @property
     def loads(self) -> list[int]:
         """For each worker, how many clients' queues are delivered to it."""
-        return [sum(self.subscribers[queue][0] == worker.name for queue in OWN_QUEUES) for worker in self.workers]
+        return [
+            sum(self.subscribers[queue][0] == worker.name for queue in OWN_QUEUES)
+            for worker in self.workers
+        ]
 
     def change(self, **changes: Any) -> None:
         self.rules = replace(self.rules, **changes)
@@ -119,7 +129,9 @@ class Hub:
 @pytest.fixture
 def hub(monkeypatch: pytest.MonkeyPatch) -> Hub:
     made = Hub()
-    monkeypatch.setattr(queues, "time", SimpleNamespace(monotonic=lambda: made.now, time=lambda: made.now))
+    monkeypatch.setattr(
+        queues, "time", SimpleNamespace(monotonic=lambda: made.now, time=lambda: made.now)
+    )
     monkeypatch.setattr(queues, "DEAD_LETTERS_LATER_SECONDS", 0)
     return made
 
@@ -146,7 +158,9 @@ def test_an_idle_hub_lists_the_consumers_about_once_a_minute_whatever_its_number
     assert hub.listings == 12
 
 
-def test_after_a_worker_dies_each_queue_has_an_owner_and_a_stand_by_within_seconds(calm: Hub) -> None:
+def test_after_a_worker_dies_each_queue_has_an_owner_and_a_stand_by_within_seconds(
+    calm: Hub,
+) -> None:
     calm.kill()
     assert calm.read_queues == OWN_QUEUES | HUB_QUEUES
     calm.run(5)
@@ -160,7 +174,9 @@ def test_a_new_worker_gets_its_share_from_a_calm_hub_within_seconds(calm: Hub) -
     assert calm.loads == [3, 3, 3, 3]
 
 
-def test_a_worker_that_replaces_another_within_a_second_is_noticed_by_the_next_delivery(calm: Hub) -> None:
+def test_a_worker_that_replaces_another_within_a_second_is_noticed_by_the_next_delivery(
+    calm: Hub,
+) -> None:
     """The count of workers does not change."""
     calm.kill()
     calm.start(1)
@@ -183,7 +199,9 @@ def test_one_failed_listing_after_a_long_calm_changes_no_subscription(calm: Hub)
     assert all(worker.queues.assignment.is_calm for worker in calm.workers)
 
 
-def test_workers_subscribe_to_everything_while_listings_fail_and_share_again_afterwards(calm: Hub) -> None:
+def test_workers_subscribe_to_everything_while_listings_fail_and_share_again_afterwards(
+    calm: Hub,
+) -> None:
     calm.answers = False
     calm.run(3 * CALM_INTERVAL_SECONDS + AWAY_SECONDS)
     assert {len(who) for who in calm.subscribers.values()} == {3}
@@ -192,7 +210,9 @@ def test_workers_subscribe_to_everything_while_listings_fail_and_share_again_aft
     assert {len(who) for who in calm.subscribers.values()} == {2} and calm.loads == [4, 4, 4]
 
 
-def test_the_queue_of_a_new_client_is_read_within_a_second_and_others_keep_their_duplicate_windows(calm: Hub) -> None:
+def test_the_queue_of_a_new_client_is_read_within_a_second_and_others_keep_their_duplicate_windows(
+    calm: Hub,
+) -> None:
     new, windows = Client("fr.health.new"), dict(calm.workers[0].queues.windows)
     calm.change(directory=Directory((*CLIENTS, new), "test"))
     calm.run(1)
@@ -204,7 +224,9 @@ def test_the_queue_of_a_new_client_is_read_within_a_second_and_others_keep_their
     assert all(calm.workers[0].queues.windows[queue] is window for queue, window in windows.items())
 
 
-def test_the_queue_of_a_removed_client_is_read_until_the_directory_forgets_that_client(calm: Hub) -> None:
+def test_the_queue_of_a_removed_client_is_read_until_the_directory_forgets_that_client(
+    calm: Hub,
+) -> None:
     removed, *others = CLIENTS
     calm.change(directory=Directory(others, "test", former=[removed]))
     calm.run(20)
@@ -226,7 +248,10 @@ def test_a_queue_that_clients_share_gets_a_larger_prefetch_than_a_clients_own(hu
     hub.start(1)
     hub.run(1)
     pipelines = hub.workers[0].flow.pipelines
-    assert (pipelines[CLIENTS[0].dispatch_queue].prefetch, pipelines[names.DEAD_INBOX].prefetch) == (32, 256)
+    assert (
+        pipelines[CLIENTS[0].dispatch_queue].prefetch,
+        pipelines[names.DEAD_INBOX].prefetch,
+    ) == (32, 256)
 
 
 # ---- the upgrade from 2.0 ------------------------------------------------------------------------
@@ -253,7 +278,9 @@ def test_the_clients_own_queues_are_read_only_after_the_shared_ones_are_drained(
     assert old.read_queues == OWN_QUEUES | HUB_QUEUES and old.loads == [6, 6]
 
 
-def test_a_count_from_before_the_switch_does_not_prove_that_the_shared_queues_are_drained(old: Hub) -> None:
+def test_a_count_from_before_the_switch_does_not_prove_that_the_shared_queues_are_drained(
+    old: Hub,
+) -> None:
     old.change(has_client_queues=True)
     old.run(COUNT_DELAY_SECONDS)
     assert old.read_queues.isdisjoint(OWN_QUEUES)
@@ -261,7 +288,9 @@ def test_a_count_from_before_the_switch_does_not_prove_that_the_shared_queues_ar
     assert old.read_queues == OWN_QUEUES | HUB_QUEUES
 
 
-def test_a_worker_never_returns_to_the_shared_queues_when_the_management_api_fails_later(old: Hub) -> None:
+def test_a_worker_never_returns_to_the_shared_queues_when_the_management_api_fails_later(
+    old: Hub,
+) -> None:
     old.change(has_client_queues=True)
     old.run(30)
     old.is_drained = False
@@ -270,7 +299,9 @@ def test_a_worker_never_returns_to_the_shared_queues_when_the_management_api_fai
     assert old.read_queues == OWN_QUEUES | HUB_QUEUES
 
 
-def test_a_version_without_shared_queues_ends_the_upgrade_even_without_a_management_api(old: Hub) -> None:
+def test_a_version_without_shared_queues_ends_the_upgrade_even_without_a_management_api(
+    old: Hub,
+) -> None:
     old.answers = old.is_drained = False
     old.run(20)
     old.change(has_client_queues=True, shared_queues=())

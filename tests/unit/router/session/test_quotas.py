@@ -73,7 +73,9 @@ def spent() -> Stage:
 
 
 @ORDERINGS
-def test_messages_beyond_the_quota_in_an_unread_inbox_are_refused_with_501_and_acknowledged(sender: Client) -> None:
+def test_messages_beyond_the_quota_in_an_unread_inbox_are_refused_with_501_and_acknowledged(
+    sender: Client,
+) -> None:
     stage = stage_of(sender)
     stage.inbox(INBOX).lose_reader()
     assert send(stage, QUOTA_MESSAGES + 3) == ["forward"] * QUOTA_MESSAGES + ["report"] * 3
@@ -90,7 +92,9 @@ def test_many_times_the_quota_is_delivered_to_a_recipient_that_reads() -> None:
 
 def test_a_used_quota_affects_no_other_recipient_and_no_other_sender(spent: Stage) -> None:
     assert set(send(spent, 20, recipient=SAMU2)) == {"forward"}
-    spent.deliver(spent.pipeline(SAMU2.dispatch_queue), body(SAMU2, SDIS), key=SAMU2.publish_keys[0])
+    spent.deliver(
+        spent.pipeline(SAMU2.dispatch_queue), body(SAMU2, SDIS), key=SAMU2.publish_keys[0]
+    )
     assert (spent.last.kind, spent.last.key) == ("forward", INBOX)
 
 
@@ -113,7 +117,9 @@ def test_messages_that_an_inbox_has_nacked_use_none_of_the_quota_there() -> None
 
 
 @pytest.mark.parametrize("fault", ["no answer", "late answer", "empty answer"])
-def test_a_failed_measurement_lets_messages_pass_and_the_next_good_one_refuses_again(spent: Stage, fault: str) -> None:
+def test_a_failed_measurement_lets_messages_pass_and_the_next_good_one_refuses_again(
+    spent: Stage, fault: str
+) -> None:
     if fault == "late answer":
         spent.broker.answer_seconds = 2 * ANSWER_SECONDS
     else:
@@ -125,12 +131,18 @@ def test_a_failed_measurement_lets_messages_pass_and_the_next_good_one_refuses_a
     assert send(spent, BATCH_MESSAGES + 1)[-1] == "report"
 
 
-def test_an_inbox_that_others_have_crowded_leaves_a_sender_a_smaller_quota_and_is_seldom_asked_for_bytes() -> None:
+def test_an_inbox_that_others_have_crowded_leaves_a_sender_a_smaller_quota_and_is_seldom_asked_for_bytes() -> (
+    None
+):
     stage = stage_of()
     stage.inbox(INBOX).lose_reader()
     stage.inbox(INBOX).store(SIZE_BYTES, messages=7 * QUOTA_MESSAGES)
     half_of_free_room = QUOTA_MESSAGES // 2
-    assert half_of_free_room <= send(stage, QUOTA_MESSAGES).count("forward") <= half_of_free_room + BATCH_MESSAGES
+    assert (
+        half_of_free_room
+        <= send(stage, QUOTA_MESSAGES).count("forward")
+        <= half_of_free_room + BATCH_MESSAGES
+    )
     assert stage.broker.size_questions == 1
 
 
@@ -139,7 +151,9 @@ def test_the_quota_also_applies_in_the_queue_of_unknown_routing_keys(spent: Stag
     assert (spent.last.kind, spent.last.code) == ("report", 501)
 
 
-def test_converted_messages_count_in_the_inbox_of_the_other_vhost_and_statuses_leave_room_for_cases() -> None:
+def test_converted_messages_count_in_the_inbox_of_the_other_vhost_and_statuses_leave_room_for_cases() -> (
+    None
+):
     stage = Stage(replace(rules_between(HERE, THERE), limits=QueueLimits(inbox_bytes=8 * 20_000)))
     pipeline, inbox = stage.pipeline(), stage.inbox(FIRE.inboxes[0], "there")
     inbox.lose_reader()
@@ -154,7 +168,9 @@ def test_converted_messages_count_in_the_inbox_of_the_other_vhost_and_statuses_l
         stage.confirm_all()
         return bool(relayed)
 
-    passed = [is_relayed(listed(str(number), vehicle("a", "DEPART", number))) for number in range(40)]
+    passed = [
+        is_relayed(listed(str(number), vehicle("a", "DEPART", number))) for number in range(40)
+    ]
     assert passed[0] and passed == sorted(passed, reverse=True)
     assert 20_000 <= inbox.size_bytes < 24_000 and stage.last.code == 501
     assert is_relayed(a_case("case"))
@@ -175,7 +191,9 @@ def test_one_warning_comes_before_the_first_refusal_even_between_two_refreshes()
     assert stage.measuring.used_ratios == {(SAMU.id, INBOX): 1.0}
 
 
-def test_the_gauge_clears_when_the_recipient_is_back_although_nothing_more_is_sent(spent: Stage) -> None:
+def test_the_gauge_clears_when_the_recipient_is_back_although_nothing_more_is_sent(
+    spent: Stage,
+) -> None:
     spent.inbox(INBOX).regain_reader()
     spent.advance(REFRESH_SECONDS)
     assert spent.measuring.used_ratios == {}
@@ -188,7 +206,9 @@ def test_the_gauge_clears_when_the_recipient_is_back_although_nothing_more_is_se
     assert len(spent.warnings) == 2
 
 
-def test_the_gauge_comes_back_after_a_failed_refresh_although_nothing_more_is_sent(spent: Stage) -> None:
+def test_the_gauge_comes_back_after_a_failed_refresh_although_nothing_more_is_sent(
+    spent: Stage,
+) -> None:
     spent.broker.distort = lambda _: None
     spent.advance(REFRESH_SECONDS)
     spent.broker.distort = lambda depth: depth
@@ -200,7 +220,8 @@ def test_the_gauge_comes_back_after_a_failed_refresh_although_nothing_more_is_se
 
 
 def paused(sender: Client = SAMU) -> Stage:
-    """Return a stage on which "a" to "d" are published, and "e", "f" and a repeated "e" wait for a measurement."""
+    """Return a stage on which "a" to "d" are published, and "e", "f" and a repeated "e" wait for a
+    measurement."""
     stage = stage_of(sender)
     stage.broker.answer_seconds = 0.1
     stage.deliver(stage.pipelines[0], *map(sized, "abcdefe"))
@@ -219,7 +240,10 @@ def test_a_pause_changes_neither_the_order_nor_the_duplicate_flags(sender: Clien
     stage.advance(1.0)
     stage.confirm_all()
     assert identifiers(stage.published) == list("abcdefeg")
-    assert [publish.possible_duplicate for publish in stage.published] == [False] * 6 + [True, False]
+    assert [publish.possible_duplicate for publish in stage.published] == [False] * 6 + [
+        True,
+        False,
+    ]
     assert [delivery.tag for delivery in stage.received_from] == list(range(1, 9))
     assert stage.acked_tags()[-1] == 8 and not any(stage.shared.sizes.by_place)
 
@@ -230,7 +254,9 @@ def test_a_repeat_that_causes_the_pause_keeps_its_duplicate_flag() -> None:
     assert len(stage.measures) == 1 and stage.last.possible_duplicate
 
 
-def test_an_inbox_is_measured_only_after_its_confirms_so_that_stored_messages_are_not_mistaken_for_reading() -> None:
+def test_an_inbox_is_measured_only_after_its_confirms_so_that_stored_messages_are_not_mistaken_for_reading() -> (
+    None
+):
     """The confirms and the depth come on different connections."""
     stage = stage_of()
     stage.awaits_confirms = True
@@ -252,7 +278,9 @@ def test_an_inbox_that_does_not_confirm_pauses_its_sender_for_a_second_only() ->
 
 def test_a_pause_delays_no_other_client() -> None:
     stage = paused()
-    stage.deliver(stage.pipeline(SAMU2.dispatch_queue), body(SAMU2, SDIS), key=SAMU2.publish_keys[0])
+    stage.deliver(
+        stage.pipeline(SAMU2.dispatch_queue), body(SAMU2, SDIS), key=SAMU2.publish_keys[0]
+    )
     assert stage.last.about == f"{SAMU2.id}_1"
 
 
@@ -281,7 +309,9 @@ def test_a_drain_during_a_pause_ends_at_once_and_leaves_the_waiting_messages_to_
 
 
 @ORDERINGS
-def test_after_a_channel_is_lost_during_a_pause_the_redelivered_messages_go_out_in_order(sender: Client) -> None:
+def test_after_a_channel_is_lost_during_a_pause_the_redelivered_messages_go_out_in_order(
+    sender: Client,
+) -> None:
     stage = paused(sender)
     stage.confirm_all()
     pipeline = stage.pipelines[0]
@@ -294,7 +324,9 @@ def test_after_a_channel_is_lost_during_a_pause_the_redelivered_messages_go_out_
     assert stage.acked_tags()[-1] == 3 and not any(stage.shared.sizes.by_place)
 
 
-def test_a_held_message_in_strict_order_keeps_its_place_through_the_measurements_of_its_attempts() -> None:
+def test_a_held_message_in_strict_order_keeps_its_place_through_the_measurements_of_its_attempts() -> (
+    None
+):
     stage = stage_of(STRICT)
     stage.deliver(stage.pipelines[0], sized("a"), sized("b"))
     for _ in range(20):
@@ -321,7 +353,10 @@ def nacked(stage: Stage, recipient: Client = SDIS) -> list[str]:
 def test_beyond_its_quotas_a_nacked_message_is_parked_and_then_returned_to_its_sender() -> None:
     stage = stage_of()
     outcomes = [nacked(stage) for _ in range(2 * SHARED_MESSAGES + 2)]
-    assert outcomes == [["retry"]] * SHARED_MESSAGES + [["park", "report"]] * SHARED_MESSAGES + [["report"]] * 2
+    assert (
+        outcomes
+        == [["retry"]] * SHARED_MESSAGES + [["park", "report"]] * SHARED_MESSAGES + [["report"]] * 2
+    )
     assert stage.acked_tags()[-1] == len(outcomes)
     assert nacked(stage, recipient=SAMU2) == ["retry"]
 
@@ -347,19 +382,28 @@ def test_refused_error_reports_share_one_quota_in_parking_whatever_recipients_th
     stage.deliver(stage.pipelines[0], *reports, key=SAMU.publish_keys[2])
     stage.confirm_all()
     assert stage.kinds == ["park"] * SHARED_MESSAGES
-    assert stage.unreported == [(SAMU.id, UndeliverableReason.NOBODY)] * (len(reports) - SHARED_MESSAGES)
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.NOBODY)] * (
+        len(reports) - SHARED_MESSAGES
+    )
     assert [nacked(stage) for _ in range(SHARED_MESSAGES + 1)][-1] == ["park", "report"]
 
 
 def test_error_reports_that_expire_in_their_dispatch_queue_share_one_quota_in_parking() -> None:
     stage = stage_of()
     dead = stage.pipeline(names.DEAD_SHARD, Role.DEAD_SHARD)
-    reports = [sized("r", recipient=each, distributionKind="Error", content=[error()]) for each in (SDIS, SAMU2) * 10]
+    reports = [
+        sized("r", recipient=each, distributionKind="Error", content=[error()])
+        for each in (SDIS, SAMU2) * 10
+    ]
     headers = {"x-death": [{"reason": "expired", "queue": SAMU.dispatch_queue}]}
-    stage.deliver(dead, *reports, key=SAMU.publish_keys[2], exchange=names.DEAD_SHARD, headers=headers)
+    stage.deliver(
+        dead, *reports, key=SAMU.publish_keys[2], exchange=names.DEAD_SHARD, headers=headers
+    )
     stage.confirm_all()
     assert stage.kinds == ["park"] * SHARED_MESSAGES
-    assert stage.unreported == [(SAMU.id, UndeliverableReason.NOBODY)] * (len(reports) - SHARED_MESSAGES)
+    assert stage.unreported == [(SAMU.id, UndeliverableReason.NOBODY)] * (
+        len(reports) - SHARED_MESSAGES
+    )
 
 
 def test_a_recipient_that_rejects_messages_uses_none_of_their_senders_quotas() -> None:

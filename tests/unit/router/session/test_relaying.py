@@ -1,4 +1,5 @@
-"""Messages to clients of another vhost: one unit of outputs, the record about vehicles, and what comes if one fails."""
+"""Messages to clients of another vhost: one unit of outputs, the record about vehicles, and what
+comes if one fails."""
 
 import gc
 import json
@@ -46,18 +47,30 @@ def stage() -> Stage:
 
 
 def statuses(output: Output) -> list[str]:
-    return [each["state"]["status"] for each in use_case_in(output.body)["resourcesInfoCisu"]["resource"]]
+    return [
+        each["state"]["status"]
+        for each in use_case_in(output.body)["resourcesInfoCisu"]["resource"]
+    ]
 
 
 def settled(stage: Stage) -> bool:
     """Every input is acknowledged, and no byte is counted any more."""
-    return stage.shared.sizes.unsettled_bytes == stage.shared.sizes.pending_bytes == 0 and not stage.bugs
+    return (
+        stage.shared.sizes.unsettled_bytes == stage.shared.sizes.pending_bytes == 0
+        and not stage.bugs
+    )
 
 
-def test_a_message_relayed_to_another_vhost_is_acked_only_after_that_vhost_confirms(stage: Stage) -> None:
+def test_a_message_relayed_to_another_vhost_is_acked_only_after_that_vhost_confirms(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], a_case())
     (output,) = stage.relayed
-    assert (output.vhost, output.queue, list(use_case_in(output.body))) == ("there", FIRE.inboxes[0], ["createCase"])
+    assert (output.vhost, output.queue, list(use_case_in(output.body))) == (
+        "there",
+        FIRE.inboxes[0],
+        ["createCase"],
+    )
     assert stage.acked == [] and stage.published == []
     stage.answer(output, Outcome.CONFIRMED)
     assert stage.acked == [(1, 1, True)] and settled(stage)
@@ -75,7 +88,9 @@ def test_the_possible_duplicate_header_is_relayed_across_vhosts_only_for_a_partn
 
 
 @pytest.mark.parametrize("there, recipient", ((THERE, FIRE), (HERE, FLAT)))
-def test_client_headers_and_properties_are_not_relayed_to_another_perimeter(there: Side, recipient: Client) -> None:
+def test_client_headers_and_properties_are_not_relayed_to_another_perimeter(
+    there: Side, recipient: Client
+) -> None:
     stage = Stage(rules_between(HERE, there))
     body = whole(SAMPLES["RS-EDA"], SAMU.id, recipient.id, f"{SAMU.id}_1")
     stage.deliver(stage.pipeline(), body, headers={"tracestate": "CANARY"}, message_id="CANARY")
@@ -83,11 +98,17 @@ def test_client_headers_and_properties_are_not_relayed_to_another_perimeter(ther
 
 
 @pytest.mark.parametrize("use_case", ("RS-EDA", "RC-EDA"))
-def test_the_sharing_policy_checks_the_use_case_both_before_and_after_conversion(use_case: str) -> None:
+def test_the_sharing_policy_checks_the_use_case_both_before_and_after_conversion(
+    use_case: str,
+) -> None:
     no = Policy(rule=(SharingRule("no", False, use_cases=(use_case,)),))
     stage = Stage(replace(rules_between(HERE, THERE), sharing=Sharing(no, (SAMU, FIRE))))
     stage.deliver(stage.pipeline(), a_case())
-    assert stage.relayed == [] and stage.last.code == 501 and use_case in stage.last.error["errorCause"]
+    assert (
+        stage.relayed == []
+        and stage.last.code == 501
+        and use_case in stage.last.error["errorCause"]
+    )
 
 
 def test_strict_order_is_kept_for_messages_relayed_to_another_vhost() -> None:
@@ -131,7 +152,9 @@ def test_each_outcome_of_a_cross_vhost_publish_triggers_the_action_in_the_outcom
         assert len(stage.relayed) == 2 and stage.relayed[0].body == stage.relayed[1].body
 
 
-def test_a_vehicle_status_waits_until_the_previous_vehicle_record_is_confirmed(stage: Stage) -> None:
+def test_a_vehicle_status_waits_until_the_previous_vehicle_record_is_confirmed(
+    stage: Stage,
+) -> None:
     pipeline, first = stage.pipelines[0], vehicle("a", "DEPART")
     stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
     assert stage.relayed == [] and stage.behind == [pipeline]
@@ -145,12 +168,18 @@ def test_a_vehicle_status_waits_until_the_previous_vehicle_record_is_confirmed(s
     assert stage.acked_tags() == [1, 2] and settled(stage)
 
 
-def test_vehicle_messages_held_for_an_unknown_client_are_relayed_in_order_once_it_is_added() -> None:
-    """They waited for a version of the directory that knows it, which gives them back all at once."""
+def test_vehicle_messages_held_for_an_unknown_client_are_relayed_in_order_once_it_is_added() -> (
+    None
+):
+    """They waited for a version of the directory that knows it, which gives them back all at
+    once."""
     known, first = rules_between(HERE, THERE), vehicle("a", "DEPART")
     stage = Stage(replace(known, directory=Directory((SAMU2,), "v")))
     stage.deliver(
-        stage.pipeline(), listed("1", first), changed("2", first, "ARRIVEE", 1), changed("3", first, "PEC", 2)
+        stage.pipeline(),
+        listed("1", first),
+        changed("2", first, "ARRIVEE", 1),
+        changed("3", first, "PEC", 2),
     )
     stage.replace_rules(known)
     stage.catch_up()
@@ -162,7 +191,9 @@ def test_vehicle_messages_held_for_an_unknown_client_are_relayed_in_order_once_i
     assert stage.acked_tags() == [1, 2, 3] and settled(stage)
 
 
-def test_a_vehicle_status_redelivered_after_being_stored_converts_to_the_same_bytes(stage: Stage) -> None:
+def test_a_vehicle_status_redelivered_after_being_stored_converts_to_the_same_bytes(
+    stage: Stage,
+) -> None:
     """As after a crash between the record's confirm and the acknowledgement."""
     first = vehicle("a", "DEPART")
     messages = [listed("1", first), changed("2", first, "ARRIVEE", 1)]
@@ -186,7 +217,9 @@ def sent(stage: Stage, body: bytes, outcome: Outcome = Outcome.CONFIRMED) -> lis
 
 
 @pytest.mark.parametrize("nacked", KINDS)
-def test_a_retried_vehicle_list_is_acked_only_after_its_record_is_confirmed(stage: Stage, nacked: OutputKind) -> None:
+def test_a_retried_vehicle_list_is_acked_only_after_its_record_is_confirmed(
+    stage: Stage, nacked: OutputKind
+) -> None:
     body = listed("1", vehicle("a", "DEPART"))
     first = sent(stage, body, Outcome.NACKED if nacked is OutputKind.RELAY else Outcome.CONFIRMED)
     for record in stage.pipelines[0].outputs.drain():
@@ -206,8 +239,12 @@ def test_a_repeated_vehicle_list_is_relayed_each_time() -> None:
     assert stage.acked_tags() == [1, 2, 3] and settled(stage)
 
 
-@pytest.mark.parametrize("said, other", ((b".C1", b".C2"), (b'"Actual"', b'"Exercise"')), ids=("case", "exercise"))
-def test_vehicle_records_are_separate_for_each_case_and_for_exercises(stage: Stage, said: bytes, other: bytes) -> None:
+@pytest.mark.parametrize(
+    "said, other", ((b".C1", b".C2"), (b'"Actual"', b'"Exercise"')), ids=("case", "exercise")
+)
+def test_vehicle_records_are_separate_for_each_case_and_for_exercises(
+    stage: Stage, said: bytes, other: bytes
+) -> None:
     first = vehicle("a", "DEPART")
     for body in (listed("1", first), listed("2", vehicle("b", "PEC")).replace(said, other)):
         assert len(sent(stage, body)) == 1
@@ -237,7 +274,9 @@ def test_a_nacked_report_about_omitted_vehicles_does_not_block_later_statuses_of
     sent(stage, listed("1", AMBULANCE, first))
     stage.confirm(1)
     stage.confirm(2, stored=False)
-    assert (len(stage.unreported), stage.pipelines[0].inputs.held) == ((1, 0) if is_full else (0, 1))
+    assert (len(stage.unreported), stage.pipelines[0].inputs.held) == (
+        (1, 0) if is_full else (0, 1)
+    )
     assert len(sent(stage, changed("2", first, "ARRIVEE", 1))) == 1
 
 
@@ -251,18 +290,28 @@ def test_converted_copies_count_as_unsettled_bytes_until_all_have_an_outcome(las
     stage.answer(first, Outcome.CONFIRMED)
     assert sizes.unsettled_bytes == all_bytes
     stage.answer(second, last)
-    assert (sizes.unsettled_bytes, sizes.pending_bytes) == (0, 0 if last is Outcome.CONFIRMED else len(payload))
+    assert (sizes.unsettled_bytes, sizes.pending_bytes) == (
+        0,
+        0 if last is Outcome.CONFIRMED else len(payload),
+    )
 
 
 def ids(outputs: list[Output]) -> list[str]:
     """Return the end of each distributionID, with a star where the message is marked."""
-    marks = [parse(output.properties(1)).value(names.HEADER_POSSIBLE_DUPLICATE) for output in outputs]
+    marks = [
+        parse(output.properties(1)).value(names.HEADER_POSSIBLE_DUPLICATE) for output in outputs
+    ]
     own = [json.loads(output.body)["distributionID"].rpartition("_")[2] for output in outputs]
     return [name + "*" * bool(mark) for name, mark in zip(own, marks, strict=True)]
 
 
-def test_a_vehicle_list_nacked_by_a_full_inbox_blocks_only_its_own_case_and_recipient(stage: Stage) -> None:
-    first, its_case = vehicle("a", "DEPART"), SAMPLES["RS-EDA"]["createCaseHealth"] | {"caseId": CASE}
+def test_a_vehicle_list_nacked_by_a_full_inbox_blocks_only_its_own_case_and_recipient(
+    stage: Stage,
+) -> None:
+    first, its_case = (
+        vehicle("a", "DEPART"),
+        SAMPLES["RS-EDA"]["createCaseHealth"] | {"caseId": CASE},
+    )
     update = whole({"createCaseHealth": its_case}, SAMU.id, FIRE.id, f"{SAMU.id}_update")
     sent(stage, listed("full", first), Outcome.NACKED)
     elsewhere = listed("elsewhere", first).replace(FIRE.id.encode(), b"fr.fire.sdis99")
@@ -279,7 +328,9 @@ def test_a_vehicle_list_nacked_by_a_full_inbox_blocks_only_its_own_case_and_reci
     assert settled(stage)
 
 
-def test_vehicle_messages_held_for_a_minute_are_parked_in_order_with_the_original_reason(stage: Stage) -> None:
+def test_vehicle_messages_held_for_a_minute_are_parked_in_order_with_the_original_reason(
+    stage: Stage,
+) -> None:
     first = vehicle("a", "DEPART")
     sent(stage, listed("1", first), Outcome.NACKED)
     stage.deliver(stage.pipelines[0], changed("2", first, "ARRIVEE", 1))
@@ -308,7 +359,11 @@ def test_vehicle_messages_held_for_a_full_inbox_use_at_most_half_the_prefetch() 
 
 def test_a_new_vehicle_status_under_a_reused_distribution_id_is_still_relayed(stage: Stage) -> None:
     first = vehicle("a", "DEPART")
-    for body in (listed("1", first), changed("2", first, "ARRIVEE", 1), changed("2", first, "PEC", 2)):
+    for body in (
+        listed("1", first),
+        changed("2", first, "ARRIVEE", 1),
+        changed("2", first, "PEC", 2),
+    ):
         sent(stage, body)
         stage.confirm_all()
     assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"], ["PEC"]]
@@ -320,11 +375,16 @@ def test_a_vehicle_list_whose_record_would_exceed_the_max_message_size_is_refuse
         vehicles = [vehicle(f"{number}{letter}" * 450, "DEPART") for letter in "abcd"]
         sent(stage, listed(f"{number}", *vehicles).replace(b".C1", case))
         stage.confirm_all()
-    assert [len(each.body) < 8192 for each in stage.published if each.exchange == names.CASES] == [True, True]
+    assert [len(each.body) < 8192 for each in stage.published if each.exchange == names.CASES] == [
+        True,
+        True,
+    ]
     assert "too many vehicles" in stage.last.error["errorCause"]
 
 
-def test_vehicle_messages_from_the_unknown_key_queue_are_relayed_one_at_a_time(stage: Stage) -> None:
+def test_vehicle_messages_from_the_unknown_key_queue_are_relayed_one_at_a_time(
+    stage: Stage,
+) -> None:
     """They wait there while their client's dispatch queue is missing."""
     pipeline, first = stage.pipeline(names.UNKNOWN_QUEUE, Role.UNKNOWN), vehicle("a", "DEPART")
     stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
@@ -333,7 +393,11 @@ def test_vehicle_messages_from_the_unknown_key_queue_are_relayed_one_at_a_time(s
         assert len(stage.relayed) == number
         stage.answer(stage.relayed[-1], Outcome.CONFIRMED)
         stage.confirm_all()
-    assert statuses(stage.relayed[1]) == ["ARRIVEE"] and stage.acked_tags(pipeline) == [1, 2] and settled(stage)
+    assert (
+        statuses(stage.relayed[1]) == ["ARRIVEE"]
+        and stage.acked_tags(pipeline) == [1, 2]
+        and settled(stage)
+    )
 
 
 def test_vehicle_messages_are_held_while_the_vehicle_stream_cannot_be_read(stage: Stage) -> None:
@@ -349,8 +413,12 @@ def test_vehicle_messages_are_held_while_the_vehicle_stream_cannot_be_read(stage
     assert statuses(stage.relayed[-1]) == ["DEPART"]
 
 
-def test_a_status_of_an_unlisted_vehicle_is_refused_without_blocking_later_messages(stage: Stage) -> None:
-    stage.deliver(stage.pipelines[0], changed("1", vehicle("a", "DEPART"), "ARRIVEE", 1), a_case("2"))
+def test_a_status_of_an_unlisted_vehicle_is_refused_without_blocking_later_messages(
+    stage: Stage,
+) -> None:
+    stage.deliver(
+        stage.pipelines[0], changed("1", vehicle("a", "DEPART"), "ARRIVEE", 1), a_case("2")
+    )
     stage.catch_up()
     assert (stage.last.code, stage.last.about) == (600, f"{SAMU.id}_1")
     stage.confirm_all()
@@ -363,11 +431,16 @@ def test_a_message_converted_into_several_is_acked_only_after_all_are_confirmed(
     stage.deliver(stage.pipelines[0], engine_leaves("1"), engine_leaves("1"))
     stage.catch_up()
     first, second = stage.relayed
-    assert [list(use_case_in(output.body)) for output in stage.relayed] == [["resourcesInfo"], ["resourcesStatus"]]
+    assert [list(use_case_in(output.body)) for output in stage.relayed] == [
+        ["resourcesInfo"],
+        ["resourcesStatus"],
+    ]
     stage.answer(second, Outcome.CONFIRMED)
     assert stage.acked == []
     stage.answer(first, Outcome.CONFIRMED)
-    assert stage.acked_tags() == [1] and stage.published == [], "nothing is recorded of the fire service's vehicles"
+    assert stage.acked_tags() == [1] and stage.published == [], (
+        "nothing is recorded of the fire service's vehicles"
+    )
 
 
 def test_settled_cross_vhost_messages_are_freed_without_the_garbage_collector() -> None:
@@ -375,22 +448,37 @@ def test_settled_cross_vhost_messages_are_freed_without_the_garbage_collector() 
     gc.collect()
     gc.disable()
     try:
-        for source, target, body, count in ((HERE, THERE, a_case(), 1), (THERE, HERE, engine_leaves("1"), 2)):
+        for source, target, body, count in (
+            (HERE, THERE, a_case(), 1),
+            (THERE, HERE, engine_leaves("1"), 2),
+        ):
             stage = Stage(rules_between(source, target))
             stage.deliver(stage.pipeline(), body)
             stage.catch_up()
             assert len(stage.relayed) == count
             while stage.relayed:
                 stage.answer(stage.relayed.pop(), Outcome.CONFIRMED)
-            assert [made for made in gc.get_objects() if type(made) is Output and made.kind is OutputKind.RELAY] == []
+            assert [
+                made
+                for made in gc.get_objects()
+                if type(made) is Output and made.kind is OutputKind.RELAY
+            ] == []
     finally:
         gc.enable()
 
 
-def test_a_recipient_behind_a_partner_hub_on_another_vhost_is_reached_through_that_hub(stage: Stage) -> None:
-    stage.deliver(stage.pipelines[0], whole(SAMPLES["RS-EDA"], SAMU.id, "fr.fire.sdis99", f"{SAMU.id}_1"))
+def test_a_recipient_behind_a_partner_hub_on_another_vhost_is_reached_through_that_hub(
+    stage: Stage,
+) -> None:
+    stage.deliver(
+        stage.pipelines[0], whole(SAMPLES["RS-EDA"], SAMU.id, "fr.fire.sdis99", f"{SAMU.id}_1")
+    )
     (output,) = stage.relayed
-    assert (output.vhost, output.queue, list(use_case_in(output.body))) == ("there", FIRE.inboxes[0], ["createCase"])
+    assert (output.vhost, output.queue, list(use_case_in(output.body))) == (
+        "there",
+        FIRE.inboxes[0],
+        ["createCase"],
+    )
 
 
 def test_a_partner_hub_cannot_send_as_a_client_of_another_vhost() -> None:
@@ -402,7 +490,9 @@ def test_a_partner_hub_cannot_send_as_a_client_of_another_vhost() -> None:
     assert stage.last.code == 200 and FIRE.id in stage.last.error["errorCause"]
 
 
-def test_a_case_relayed_to_the_fire_service_has_no_medical_notes_or_birth_date(stage: Stage) -> None:
+def test_a_case_relayed_to_the_fire_service_has_no_medical_notes_or_birth_date(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], a_case())
     assert isinstance(stage.received_from[0].decision, Relay)
     assert b"medicalNote" not in stage.relayed[0].body and b"birthDate" not in stage.relayed[0].body
@@ -411,7 +501,11 @@ def test_a_case_relayed_to_the_fire_service_has_no_medical_notes_or_birth_date(s
 def test_vehicle_messages_are_held_in_order_during_a_short_outage_of_the_target_vhost() -> None:
     stage, first = Stage(rules_between(HERE, THERE)), vehicle("a", "DEPART")
     pipeline = stage.pipeline(prefetch=4)
-    stage.deliver(pipeline, listed("0", first), *(changed(str(turn), first, "ARRIVEE", turn) for turn in (1, 2, 3)))
+    stage.deliver(
+        pipeline,
+        listed("0", first),
+        *(changed(str(turn), first, "ARRIVEE", turn) for turn in (1, 2, 3)),
+    )
     stage.catch_up()
     for turn in range(int(AWAY_SECONDS / AGAIN_SECONDS) + 1):
         assert stage.published == [], turn
@@ -422,14 +516,19 @@ def test_vehicle_messages_are_held_in_order_during_a_short_outage_of_the_target_
 
 
 def test_a_vehicle_list_whose_record_is_nacked_is_held_ahead_of_newer_lists(stage: Stage) -> None:
-    """From a retry queue it would come back behind a newer list, and replace that one's vehicles."""
+    """From a retry queue it would come back behind a newer list, and replace that one's
+    vehicles."""
     sent(stage, listed("1", AMBULANCE))
     stage.confirm(1, stored=False)
     assert sent(stage, listed("2", vehicle("a", "DEPART"))) == []
-    assert [each.exchange for each in stage.published] == [names.CASES] and stage.pipelines[0].inputs.held == 2
+    assert [each.exchange for each in stage.published] == [names.CASES] and stage.pipelines[
+        0
+    ].inputs.held == 2
 
 
-def test_a_message_waiting_for_the_vehicle_stream_is_not_relayed_after_its_consumer_stops(stage: Stage) -> None:
+def test_a_message_waiting_for_the_vehicle_stream_is_not_relayed_after_its_consumer_stops(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], listed("1", vehicle("a", "DEPART")))
     stage.leave(stage.pipelines[0])
     stage.catch_up()
@@ -445,7 +544,9 @@ def test_a_message_retried_for_an_unreadable_vehicle_stream_no_longer_counts_as_
     assert (stage.kinds, pipeline.inputs.held, len(pipeline.inputs)) == (["retry"], 0, 1)
 
 
-def test_a_refused_vehicle_status_whose_report_is_nacked_is_retried_instead_of_held(stage: Stage) -> None:
+def test_a_refused_vehicle_status_whose_report_is_nacked_is_retried_instead_of_held(
+    stage: Stage,
+) -> None:
     stage.not_running.add(SAMU.inbox("info"))
     sent(stage, changed("1", vehicle("a", "DEPART"), "ARRIVEE", 1))
     stage.confirm(1, stored=False)
@@ -453,7 +554,11 @@ def test_a_refused_vehicle_status_whose_report_is_nacked_is_retried_instead_of_h
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.fire",)))
-def test_the_overdue_notice_header_crosses_vhosts_only_if_a_partner_hub_set_it(speaks_for: tuple[str, ...]) -> None:
+def test_the_overdue_notice_header_crosses_vhosts_only_if_a_partner_hub_set_it(
+    speaks_for: tuple[str, ...],
+) -> None:
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, speaks_for=speaks_for), SAMU2))
     stage.deliver(stage.pipeline(), a_case(), headers={names.HEADER_NOT_FINAL: True})
-    assert parse(stage.relayed[0].properties(1)).value(names.HEADER_NOT_FINAL) is (True if speaks_for else None)
+    assert parse(stage.relayed[0].properties(1)).value(names.HEADER_NOT_FINAL) is (
+        True if speaks_for else None
+    )

@@ -1,5 +1,6 @@
-"""A report is sent, tried again if the broker failed, or recorded if its client does not listen. It never waits for
-room."""
+"""A report is sent, tried again if the broker failed, or recorded if its client does not listen. It
+never waits for room.
+"""
 
 from collections.abc import Callable
 
@@ -27,7 +28,12 @@ def refused(stage: Stage) -> Pipeline:
 
 
 def parked(stage: Stage, is_stored: bool = True) -> Pipeline:
-    stage.deliver(pipeline := stage.pipeline(), message("a"), redelivered=True, headers={"x-delivery-count": 8})
+    stage.deliver(
+        pipeline := stage.pipeline(),
+        message("a"),
+        redelivered=True,
+        headers={"x-delivery-count": 8},
+    )
     stage.confirm(1, stored=is_stored)
     return pipeline
 
@@ -38,13 +44,17 @@ def not_parked(stage: Stage) -> Pipeline:
 
 def dead(stage: Stage) -> Pipeline:
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
-    stage.deliver(pipeline, message("a"), key=SDIS.inboxes[0], exchange=names.DEAD_INBOX, headers=HEADERS)
+    stage.deliver(
+        pipeline, message("a"), key=SDIS.inboxes[0], exchange=names.DEAD_INBOX, headers=HEADERS
+    )
     return pipeline
 
 
 def ended(stage: Stage) -> Pipeline:
     pipeline = stage.pipeline(role=Role.DEAD_PARKED, queue=names.DEAD_PARKED)
-    stage.deliver(pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers=HEADERS)
+    stage.deliver(
+        pipeline, message("a"), key=names.PARKED, exchange=names.DEAD_PARKED, headers=HEADERS
+    )
     return pipeline
 
 
@@ -73,14 +83,20 @@ def test_a_report_nacked_by_a_full_inbox_is_logged_and_its_message_is_acked(begi
     published = len(stage.published)
     assert (stage.last.key, stage.acked) == (INFO, [])
     nack_last(stage)
-    assert stage.unreported == [(SAMU.id, UndeliverableReason.INBOX_FULL)] and stage.acked_tags() == [1]
+    assert stage.unreported == [
+        (SAMU.id, UndeliverableReason.INBOX_FULL)
+    ] and stage.acked_tags() == [1]
     assert len(stage.published) == published and stage.shared.sizes.unsettled_bytes == 0
 
 
 @pytest.mark.parametrize("begin", (*FINAL, *NOTICES, not_parked))
-def test_a_report_for_a_client_with_reports_disabled_is_logged_instead_of_published(begin: Begin) -> None:
+def test_a_report_for_a_client_with_reports_disabled_is_logged_instead_of_published(
+    begin: Begin,
+) -> None:
     begin(stage := Stage(rules(EasyPack(), (replace(SAMU, reports=False), SDIS))))
-    assert stage.unreported == [(SAMU.id, UndeliverableReason.READS_NO_REPORTS)] and stage.acked_tags() == [1]
+    assert stage.unreported == [
+        (SAMU.id, UndeliverableReason.READS_NO_REPORTS)
+    ] and stage.acked_tags() == [1]
     assert "report" not in stage.kinds
 
 
@@ -101,18 +117,26 @@ def test_a_message_goes_to_a_retry_queue_when_a_broker_fault_loses_its_final_rep
     assert stage.acked_tags() == [1] and stage.unreported == []
 
 
-def test_a_message_whose_report_keeps_failing_stays_on_the_longest_retry_delay(stage: Stage) -> None:
+def test_a_message_whose_report_keeps_failing_stays_on_the_longest_retry_delay(
+    stage: Stage,
+) -> None:
     stage.not_running.add(INFO)
     late = message("a", dateTimeExpires=when(-1))
     stage.consumed([stage.from_hub(stage.pipelines[0], late, headers={names.HEADER_ATTEMPT: 7})])
     nack_last(stage)
     assert (stage.last.exchange, stage.last.headers[names.HEADER_ATTEMPT]) == ("hub.retry.60s", 8)
     nack_last(stage)
-    assert stage.kinds == ["report", "retry"] and stage.pipelines[0].inputs.held == 1 and stage.acked == []
+    assert (
+        stage.kinds == ["report", "retry"]
+        and stage.pipelines[0].inputs.held == 1
+        and stage.acked == []
+    )
 
 
 @pytest.mark.parametrize("begin", NOTICES)
-def test_a_notice_nacked_by_a_broker_fault_is_resent_each_second_without_a_retry_queue(begin: Begin) -> None:
+def test_a_notice_nacked_by_a_broker_fault_is_resent_each_second_without_a_retry_queue(
+    begin: Begin,
+) -> None:
     begin(stage := Stage())
     stage.not_running.add(INFO)
     before = stage.kinds
@@ -120,7 +144,11 @@ def test_a_notice_nacked_by_a_broker_fault_is_resent_each_second_without_a_retry
         nack_last(stage)
         stage.now += AGAIN_SECONDS
         stage.try_held()
-    assert stage.kinds == [*before, *["report"] * 100] and stage.last.possible_duplicate and stage.acked == []
+    assert (
+        stage.kinds == [*before, *["report"] * 100]
+        and stage.last.possible_duplicate
+        and stage.acked == []
+    )
     stage.confirm_all()
     assert stage.acked_tags() == [1] and stage.unreported == []
 
@@ -132,7 +160,9 @@ def test_a_failing_notice_is_logged_and_given_up_before_the_consumer_timeout() -
     stage.now += NOTICE_MAX_SECONDS
     stage.try_held()
     nack_last(stage)
-    assert stage.unreported == [(SAMU.id, UndeliverableReason.INBOX_SILENT)] and stage.acked_tags() == [1]
+    assert stage.unreported == [
+        (SAMU.id, UndeliverableReason.INBOX_SILENT)
+    ] and stage.acked_tags() == [1]
 
 
 def test_undeliverable_parking_notices_hold_at_most_half_the_prefetch() -> None:
@@ -140,46 +170,70 @@ def test_undeliverable_parking_notices_hold_at_most_half_the_prefetch() -> None:
     pipeline = stage.pipeline(prefetch=8)
     stage.breaker.open.add(INFO)
     stage.breaker.probing = True
-    stage.deliver(pipeline, *map(message, "abcdefgh"), redelivered=True, headers={"x-delivery-count": 8})
+    stage.deliver(
+        pipeline, *map(message, "abcdefgh"), redelivered=True, headers={"x-delivery-count": 8}
+    )
     stage.confirm_all()
-    assert stage.kinds == ["park"] * 8 and pipeline.inputs.held == 4 and len(stage.acked_tags()) == 4
+    assert (
+        stage.kinds == ["park"] * 8 and pipeline.inputs.held == 4 and len(stage.acked_tags()) == 4
+    )
 
 
 def test_a_failing_parking_notice_does_not_block_the_next_message_in_strict_order() -> None:
-    pipeline = parked(stage := Stage(rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS))))
+    pipeline = parked(
+        stage := Stage(rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS)))
+    )
     stage.deliver(pipeline, message("b"))
     stage.not_running.add(INFO)
     nack_last(stage)
     assert stage.kinds == ["park", "report", "forward"] and pipeline.inputs.held == 1
 
 
-def test_a_client_error_report_nacked_by_a_full_inbox_is_logged_under_its_recipient(stage: Stage) -> None:
+def test_a_client_error_report_nacked_by_a_full_inbox_is_logged_under_its_recipient(
+    stage: Stage,
+) -> None:
     report = message("r", recipient=SAMU2, distributionKind="Error", content=[error()])
     stage.deliver(stage.pipelines[0], report, key=SAMU.publish_keys[2])
     nack_last(stage)
-    assert stage.unreported == [(SAMU2.id, UndeliverableReason.INBOX_FULL)] and stage.kinds == ["forward"]
+    assert stage.unreported == [(SAMU2.id, UndeliverableReason.INBOX_FULL)] and stage.kinds == [
+        "forward"
+    ]
     assert stage.acked_tags() == [1]
 
 
-def test_a_report_whose_probe_is_nacked_by_a_full_inbox_is_logged_as_undeliverable(stage: Stage) -> None:
+def test_a_report_whose_probe_is_nacked_by_a_full_inbox_is_logged_as_undeliverable(
+    stage: Stage,
+) -> None:
     stage.breaker.open.add(INFO)
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)))
     stage.end_probe(stage.probes[0], Outcome.NACKED)
-    assert stage.unreported == [(SAMU.id, UndeliverableReason.INBOX_FULL)] and stage.acked_tags() == [1]
+    assert stage.unreported == [
+        (SAMU.id, UndeliverableReason.INBOX_FULL)
+    ] and stage.acked_tags() == [1]
 
 
-def test_an_unknown_key_message_that_can_be_neither_parked_nor_reported_is_logged_and_acked(stage: Stage) -> None:
+def test_an_unknown_key_message_that_can_be_neither_parked_nor_reported_is_logged_and_acked(
+    stage: Stage,
+) -> None:
     pipeline = stage.pipeline(names.UNKNOWN_QUEUE, Role.UNKNOWN)
     stage.deliver(pipeline, message("a"), key="who.knows")
     stage.confirm(1, pipeline=pipeline, stored=False)
     stage.give_back(stage.last)
-    assert stage.unreported == [("who.knows", UndeliverableReason.NO_INBOX)] and stage.acked_tags(pipeline) == [1]
+    assert stage.unreported == [("who.knows", UndeliverableReason.NO_INBOX)] and stage.acked_tags(
+        pipeline
+    ) == [1]
 
 
 def test_an_overdue_request_without_a_valid_client_is_logged_and_not_parked() -> None:
     pipeline = (stage := Stage()).pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     request = msgspec.json.encode(Overdue("a", "", "", Reason.LOST))
-    stage.deliver(pipeline, request, key="", exchange=names.OVERDUE, headers={names.HEADER_CLIENT: "no client"})
+    stage.deliver(
+        pipeline,
+        request,
+        key="",
+        exchange=names.OVERDUE,
+        headers={names.HEADER_CLIENT: "no client"},
+    )
     assert (stage.published, stage.unreported, stage.acked_tags()) == (
         [],
         [("no client", UndeliverableReason.NOBODY)],
@@ -191,7 +245,11 @@ def test_an_unreadable_overdue_request_is_logged_and_not_parked() -> None:
     stage = Stage()
     pipeline = stage.pipeline(role=Role.OVERDUE, queue=names.OVERDUE)
     stage.deliver(pipeline, b"{}", key="", exchange=names.OVERDUE, headers=HEADERS)
-    assert (stage.published, stage.unreported, stage.acked_tags()) == ([], [(SAMU.id, UndeliverableReason.BUG)], [1])
+    assert (stage.published, stage.unreported, stage.acked_tags()) == (
+        [],
+        [(SAMU.id, UndeliverableReason.BUG)],
+        [1],
+    )
 
 
 def test_parking_is_attempted_again_for_a_held_message_that_raises_an_internal_error(

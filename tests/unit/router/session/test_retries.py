@@ -1,4 +1,5 @@
-"""What an inbox does not take: retried, then parked and reported, and what happens when nothing has room."""
+"""What an inbox does not take: retried, then parked and reported, and what happens when nothing has
+room."""
 
 import pytest
 from msgspec.structs import replace
@@ -13,16 +14,28 @@ from tests.unit.router.session.stage import Stage, identifiers, message
 INBOX = SDIS.inboxes[0]
 
 
-# ---- retry queues and parking ------------------------------------------------------------------------
+# ---- retry queues and parking --------------------------------------------------------------------
 
 
-def test_a_nacked_message_is_acked_only_after_the_retry_queue_confirms_its_copy(stage: Stage) -> None:
+def test_a_nacked_message_is_acked_only_after_the_retry_queue_confirms_its_copy(
+    stage: Stage,
+) -> None:
     payload = message("a")
-    stage.consumed([stage.content(stage.pipelines[0], payload, headers={"own": "1"}, correlation_id="c")])
+    stage.consumed(
+        [stage.content(stage.pipelines[0], payload, headers={"own": "1"}, correlation_id="c")]
+    )
     stage.confirm(1, stored=False)
     retried = stage.last
-    assert (retried.kind, retried.exchange, retried.key) == ("retry", "hub.retry.1s", names.UNKNOWN_QUEUE)
-    assert retried.body == payload and retried.headers["own"] == "1" and retried.properties.correlation_id == "c"
+    assert (retried.kind, retried.exchange, retried.key) == (
+        "retry",
+        "hub.retry.1s",
+        names.UNKNOWN_QUEUE,
+    )
+    assert (
+        retried.body == payload
+        and retried.headers["own"] == "1"
+        and retried.properties.correlation_id == "c"
+    )
     assert (retried.headers["x-hub-attempt"], retried.headers["x-hub-client"]) == (1, SAMU.id)
     assert retried.headers["x-hub-history"].endswith(" publish_nacked;")
     assert stage.acked == []
@@ -43,10 +56,15 @@ def test_a_message_passes_each_retry_queue_and_is_parked_after_the_last(stage: S
     stage.confirm(stage.last.number, stored=False)
     copy = stage.last
     assert copy.kind == "park"
-    assert copy.headers["x-hub-reason"] == "publish_nacked" and copy.headers["x-hub-history"].count(";") == 4
+    assert (
+        copy.headers["x-hub-reason"] == "publish_nacked"
+        and copy.headers["x-hub-history"].count(";") == 4
+    )
     stage.confirm(copy.number)
     report = stage.last
-    assert (report.kind, report.code) == ("report", 500) and "publish_nacked" in report.error["errorCause"]
+    assert (report.kind, report.code) == ("report", 500) and "publish_nacked" in report.error[
+        "errorCause"
+    ]
     assert stage.acked_tags()[-1] == 3
     stage.confirm(report.number)
     assert stage.acked_tags()[-1] == 4
@@ -63,7 +81,9 @@ def test_the_parking_report_is_sent_only_after_the_parking_queue_confirms(stage:
 
 def test_a_message_for_a_vhost_without_its_schema_pack_goes_to_a_retry_queue(stage: Stage) -> None:
     """This worker lacks the pack of the recipient's vhost."""
-    stage.replace_rules(replace(rules_between(Side("v3"), Side("v3"), (SAMU,), (SAMU2,)), other_vhosts={}))
+    stage.replace_rules(
+        replace(rules_between(Side("v3"), Side("v3"), (SAMU,), (SAMU2,)), other_vhosts={})
+    )
     stage.deliver(stage.pipelines[0], message("a", recipient=SAMU2))
     assert (stage.last.exchange, stage.acked) == ("hub.retry.1s", [])
     assert stage.last.headers["x-hub-history"].endswith(" pack_missing;")
@@ -75,11 +95,14 @@ def test_a_message_for_a_vhost_without_its_schema_pack_goes_to_a_retry_queue(sta
 
 
 def without_room(stage: Stage, *names_of: str) -> None:
-    """Messages after their last retry whose recipient and the parking queue take nothing. A nack of their
-    sender's `info` inbox is the broker's fault."""
+    """Messages after their last retry whose recipient and the parking queue take nothing. A nack of
+    their sender's `info` inbox is the broker's fault.
+    """
     pipeline = stage.pipelines[0]
     stage.not_running.add(SAMU.inbox("info"))
-    stage.consumed([stage.from_hub(pipeline, message(name), headers={"x-hub-attempt": 3}) for name in names_of])
+    stage.consumed(
+        [stage.from_hub(pipeline, message(name), headers={"x-hub-attempt": 3}) for name in names_of]
+    )
     refuse_all(stage, "forward", "park")
 
 
@@ -90,7 +113,9 @@ def refuse_all(stage: Stage, *kinds: str) -> None:
         stage.confirm(numbers[0], stored=False)
 
 
-def test_a_message_that_cannot_be_parked_is_reported_as_undeliverable_and_blocks_no_other(stage: Stage) -> None:
+def test_a_message_that_cannot_be_parked_is_reported_as_undeliverable_and_blocks_no_other(
+    stage: Stage,
+) -> None:
     without_room(stage, "a")
     assert stage.kinds == ["forward", "park", "report"] and stage.broken == [] and stage.acked == []
     assert (stage.last.code, stage.last.about) == (500, f"{SAMU.id}_a")
@@ -103,20 +128,30 @@ def test_a_message_that_cannot_be_parked_is_reported_as_undeliverable_and_blocks
     assert stage.acked == [(1, 2, True)]
 
 
-def test_a_message_that_can_be_neither_parked_nor_reported_goes_to_the_60s_retry_queue(stage: Stage) -> None:
+def test_a_message_that_can_be_neither_parked_nor_reported_goes_to_the_60s_retry_queue(
+    stage: Stage,
+) -> None:
     without_room(stage, "a")
     stage.confirm(3, stored=False)
-    assert (stage.last.kind, stage.last.exchange, stage.last.headers["x-hub-attempt"]) == ("retry", "hub.retry.60s", 4)
+    assert (stage.last.kind, stage.last.exchange, stage.last.headers["x-hub-attempt"]) == (
+        "retry",
+        "hub.retry.60s",
+        4,
+    )
     assert stage.acked == []
     stage.confirm(4)
     assert stage.acked == [(1, 1, True)]
-    stage.consumed([stage.from_hub(stage.pipelines[0], stage.last.body, headers=stage.last.headers)])
+    stage.consumed(
+        [stage.from_hub(stage.pipelines[0], stage.last.body, headers=stage.last.headers)]
+    )
     assert stage.last.kind == "forward"
     stage.confirm(5)
     assert stage.acked_tags() == [1, 2]
 
 
-def test_a_message_that_every_queue_nacks_stays_unacked_while_later_ones_are_delivered(stage: Stage) -> None:
+def test_a_message_that_every_queue_nacks_stays_unacked_while_later_ones_are_delivered(
+    stage: Stage,
+) -> None:
     pipeline = stage.pipelines[0]
     without_room(stage, "a")
     refuse_all(stage, "report", "retry")
@@ -149,12 +184,18 @@ def test_a_poison_message_that_cannot_be_parked_or_reported_stays_unacked_and_un
     """Back from a retry queue it would have no count, and end the workers anew."""
     monkeypatch.setattr(decide_module, "read_json", lambda *_: pytest.fail("decoded"))
     stage.not_running.add(SAMU.inbox("info"))
-    stage.deliver(stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8})
+    stage.deliver(
+        stage.pipelines[0], message("a"), redelivered=True, headers={"x-delivery-count": 8}
+    )
     for _ in range(100):
         refuse_all(stage, "park", "report")
         stage.now += AGAIN_SECONDS
         stage.try_held()
-    assert set(stage.kinds) == {"park", "report"} and stage.kinds.count("park") == 101 and stage.acked == []
+    assert (
+        set(stage.kinds) == {"park", "report"}
+        and stage.kinds.count("park") == 101
+        and stage.acked == []
+    )
     stage.confirm_all()
     assert stage.acked == [(1, 1, True)]
 

@@ -1,8 +1,9 @@
-"""The law of settlement, against random interleavings: an input is never acknowledged before every output's confirm.
+"""The law of settlement, against random interleavings: an input is never acknowledged before every
+output's confirm.
 
-The machine is the broker. It delivers, redelivers what was not acknowledged when a channel goes, confirms one by one or
-many at once, nacks, returns, blocks. It keeps its own books from what is written on the wire alone, and checks each
-acknowledgement against them.
+The machine is the broker. It delivers, redelivers what was not acknowledged when a channel goes,
+confirms one by one or many at once, nacks, returns, blocks. It keeps its own books from what is
+written on the wire alone, and checks each acknowledgement against them.
 """
 
 from collections.abc import Iterable
@@ -19,18 +20,43 @@ from router.core.directory.clients import Client, Ordering
 from router.core.publishing.outcomes import Outcome, OutputKind
 from router.core.publishing.outputs import Output
 from router.core.routing.decisions import Rules
-from router.core.routing.delivery import Delivery, DeliveryState, Role, UndeliverableReason, UndeliverableReport
+from router.core.routing.delivery import (
+    Delivery,
+    DeliveryState,
+    Role,
+    UndeliverableReason,
+    UndeliverableReport,
+)
 from router.session.flow import TURN_SECONDS
 from router.session.pipeline import Pipeline
 from router.session.shared import PipelineState
-from tests.unit.router.core.making import SAMU, SAMU2, SDIS, EasyPack, body, published_by, rules, when
+from tests.unit.router.core.making import (
+    SAMU,
+    SAMU2,
+    SDIS,
+    EasyPack,
+    body,
+    published_by,
+    rules,
+    when,
+)
 from tests.unit.router.session.stage import KEY, NOWHERE, SHARED_QUEUE, Publish, Stage, message
 
 NEW = Client("fr.health.new")
 """Known by some versions of the directory."""
 OPEN, STORED, RETURNED, NACKED, VOID = "open", "stored", "returned", "nacked", "void"
 ENDED = "parked until it expired"
-KINDS = ("good", "good", "good", "nowhere", "expired", "rubbish", "poison", "unknown", "late in a retry queue")
+KINDS = (
+    "good",
+    "good",
+    "good",
+    "nowhere",
+    "expired",
+    "rubbish",
+    "poison",
+    "unknown",
+    "late in a retry queue",
+)
 
 
 class Input:
@@ -68,12 +94,19 @@ class Books(RuleBasedStateMachine):
         self.state: dict[tuple[int, int], str] = {}
         self.seen_publishes = self.seen_acks = self.seen_trials = self.seen_settlements = 0
         self.orphans: list[Output] = []
-        """Trials whose pipeline lost its channels meanwhile: they go on, on a connection of their own."""
+        """Trials whose pipeline lost its channels meanwhile: they go on, on a connection of their
+        own."""
         self.made = 0
 
     def in_force(self) -> Rules:
         """By the version of the directory in force."""
-        clients = (structs.replace(SAMU, ordering=self.ordering), SAMU2, SDIS, NOWHERE, *[NEW] * self.knows)
+        clients = (
+            structs.replace(SAMU, ordering=self.ordering),
+            SAMU2,
+            SDIS,
+            NOWHERE,
+            *[NEW] * self.knows,
+        )
         return rules(EasyPack(), clients=clients)
 
     @rule(knows=st.booleans())
@@ -103,17 +136,26 @@ class Books(RuleBasedStateMachine):
         elif found.kind == "poison":
             values = {"redelivered": True, "headers": {"x-delivery-count": 8}}
         elif found.kind == "unknown":
-            payload, key = body(NEW, SDIS, distributionID=f"{NEW.id}_{found.name}"), NEW.publish_keys[0]
+            payload, key = (
+                body(NEW, SDIS, distributionID=f"{NEW.id}_{found.name}"),
+                NEW.publish_keys[0],
+            )
         elif found.kind == ENDED:
             values["headers"] = published_by(KEY)
-            return self.stage.content(found.pipeline, payload, names.PARKED, exchange=names.DEAD_PARKED, **values)
+            return self.stage.content(
+                found.pipeline, payload, names.PARKED, exchange=names.DEAD_PARKED, **values
+            )
         if found.kind == "late in a retry queue":
-            return self.stage.from_hub(found.pipeline, payload, headers={"x-hub-attempt": 3}, redelivered=again)
+            return self.stage.from_hub(
+                found.pipeline, payload, headers={"x-hub-attempt": 3}, redelivered=again
+            )
         if found.pipeline is self.stage.pipelines[1]:
             # In a shared queue, what the hub gave back may be anybody's.
             values["headers"] = {**values.get("headers", {}), **published_by(key)}
             queue = found.pipeline.source.queue
-            return self.stage.content(found.pipeline, payload, queue, exchange=names.SHARD_EXCHANGE, **values)
+            return self.stage.content(
+                found.pipeline, payload, queue, exchange=names.SHARD_EXCHANGE, **values
+            )
         return self.stage.content(found.pipeline, payload, key, **values)
 
     @rule(kinds=st.lists(st.sampled_from(KINDS), min_size=1, max_size=8), other=st.booleans())
@@ -138,7 +180,11 @@ class Books(RuleBasedStateMachine):
 
     def open_publishes(self, *states: str) -> list[Publish]:
         wanted = states or (OPEN,)
-        return [one for one in self.stage.published if self.state.get((one.channel, one.number)) in wanted]
+        return [
+            one
+            for one in self.stage.published
+            if self.state.get((one.channel, one.number)) in wanted
+        ]
 
     @precondition(lambda self: self.open_publishes())
     @rule(data=st.data(), stored=st.sampled_from((True, True, True, False)), multiple=st.booleans())
@@ -219,7 +265,9 @@ class Books(RuleBasedStateMachine):
         self.stage.consumed(contents)
         self.look()
 
-    @rule(queue=st.sampled_from((SDIS.inboxes[0], SAMU.inbox("info"), "fr.health.nowhere.in.message")))
+    @rule(
+        queue=st.sampled_from((SDIS.inboxes[0], SAMU.inbox("info"), "fr.health.nowhere.in.message"))
+    )
     def suspect(self, queue: str) -> None:
         self.stage.breaker.open.add(queue)
 
@@ -232,14 +280,17 @@ class Books(RuleBasedStateMachine):
     @rule(outcome=st.sampled_from(Outcome))
     def end_the_trial(self, outcome: Outcome) -> None:
         found, output = self.open_trials()[-1]
-        found.trials = [(one, outcome.name if one is output else state) for one, state in found.trials]
+        found.trials = [
+            (one, outcome.name if one is output else state) for one, state in found.trials
+        ]
         self.stage.end_probe(output, outcome)
         self.look()
 
     @precondition(lambda self: self.orphans)
     @rule(outcome=st.sampled_from(Outcome))
     def end_an_orphaned_trial(self, outcome: Outcome) -> None:
-        """Its input was given back to the broker: whatever became of it settles and publishes nothing."""
+        """Its input was given back to the broker: whatever became of it settles and publishes
+        nothing."""
         output = self.orphans.pop()
         published, settled = len(self.stage.published), len(self.stage.settlements)
         self.stage.end_probe(output, outcome)
@@ -247,23 +298,33 @@ class Books(RuleBasedStateMachine):
         assert (len(self.stage.published), len(self.stage.settlements)) == (published, settled)
 
     def open_trials(self) -> list[tuple[Input, Output]]:
-        return [(found, one) for found in self.inputs.values() for one, state in found.trials if state == OPEN]
+        return [
+            (found, one)
+            for found in self.inputs.values()
+            for one, state in found.trials
+            if state == OPEN
+        ]
 
     # ---- what the books say ----------------------------------------------------------------------
 
     def look(self) -> None:
-        """Enter what was written since; check each acknowledgement by what was entered before it."""
+        """Enter what was written since; check each acknowledgement by what was entered before
+        it."""
         assert self.stage.failures == [] and self.stage.bugs == []
         for one in self.stage.published[self.seen_publishes :]:
             self.state[one.channel, one.number] = OPEN
-            self.input_of(one.body if one.kind != "report" else one.about.encode()).publishes.append(one)
+            self.input_of(
+                one.body if one.kind != "report" else one.about.encode()
+            ).publishes.append(one)
         for output in self.stage.probes[self.seen_trials :]:
             self.inputs[self.name_of(output.delivery)].trials.append((output, OPEN))
         self.seen_publishes, self.seen_trials = len(self.stage.published), len(self.stage.probes)
         for delivery, _ in self.stage.settlements[self.seen_settlements :]:
             self.inputs[self.name_of(delivery)].unreported = delivery.unreported
         self.seen_settlements = len(self.stage.settlements)
-        requeued = [one for one in self.inputs.values() if (one.channel, one.tag) in self.stage.requeued]
+        requeued = [
+            one for one in self.inputs.values() if (one.channel, one.tag) in self.stage.requeued
+        ]
         self.stage.requeued.clear()
         contents = []
         for found in requeued:
@@ -273,7 +334,8 @@ class Books(RuleBasedStateMachine):
         for channel, tag, multiple in self.stage.acked[self.seen_acks :]:
             said = [one for one in self.inputs.values() if one.channel == channel and not one.done]
             said = [one for one in said if one.tag == tag or (multiple and one.tag < tag)]
-            assert tag in [one.tag for one in said]  # a tag that is acknowledged twice costs the channel
+            # A tag that is acknowledged twice costs the channel.
+            assert tag in [one.tag for one in said]
             for found in said:
                 self.check_settled(found)
                 found.done = True
@@ -282,7 +344,8 @@ class Books(RuleBasedStateMachine):
             self.stage.consumed(contents)
             self.look()
         if self.stage.broken:
-            # A retry queue or a parking queue that does not take what it must: the session cuts both connections.
+            # A retry queue or a parking queue that does not take what it must: the session cuts
+            # both connections.
             self.stage.broken.clear()
             for pipeline in self.stage.pipelines:
                 self.lose(pipeline)
@@ -290,7 +353,9 @@ class Books(RuleBasedStateMachine):
     def name_of(self, delivery: Delivery) -> str:
         here = next(each for each in self.stage.pipelines if each.inputs is delivery.ledger)
         place = (here.consume_number, delivery.tag)
-        return next(name for name, found in self.inputs.items() if (found.channel, found.tag) == place)
+        return next(
+            name for name, found in self.inputs.items() if (found.channel, found.tag) == place
+        )
 
     def input_of(self, about: bytes) -> Input:
         text = about.decode()
@@ -306,8 +371,11 @@ class Books(RuleBasedStateMachine):
         assert RETURNED not in [state for _, state in states], story  # its confirm has not come yet
         stored = {kind for kind, state in states if state == STORED}
         if not stored and "CONFIRMED" not in trials:
-            # Only a report that nobody can get is let go, and it is recorded with what the broker said.
-            said = {state for kind, state in states if kind == "report"} | {state.lower() for state in trials}
+            # Only a report that nobody can get is let go, and it is recorded with what the broker
+            # said.
+            said = {state for kind, state in states if kind == "report"} | {
+                state.lower() for state in trials
+            }
             proofs = {
                 UndeliverableReason.INBOX_FULL: {NACKED},
                 UndeliverableReason.NO_INBOX: {"returned and closed", RETURNED},
@@ -332,9 +400,15 @@ class Books(RuleBasedStateMachine):
         undecided = [one for pipeline in pipelines for one in pipeline.inputs.pending] + in_line
         assert shared.sizes.pending_bytes == sum(len(one.body) for one in undecided)
         taken = [one for pipeline in pipelines for one in pipeline.inputs._taken]
-        decided = [one for one in taken if one.place is not DeliveryState.SETTLED and one not in in_line]
-        open_outputs = [one for pipeline in pipelines for one in pipeline.outputs.older_than(float("inf"))]
-        reports = [one for one in open_outputs if one.kind in (OutputKind.REPORT, OutputKind.NOTICE)]
+        decided = [
+            one for one in taken if one.place is not DeliveryState.SETTLED and one not in in_line
+        ]
+        open_outputs = [
+            one for pipeline in pipelines for one in pipeline.outputs.older_than(float("inf"))
+        ]
+        reports = [
+            one for one in open_outputs if one.kind in (OutputKind.REPORT, OutputKind.NOTICE)
+        ]
         least_bytes = sum(len(one.body) for one in (*decided, *reports))
         # A report that has failed counts until its input moves on.
         assert least_bytes <= shared.sizes.unsettled_bytes <= least_bytes + 2_000 * len(decided)
@@ -352,7 +426,10 @@ class Books(RuleBasedStateMachine):
                 found, client = self.input_of(one.body), one.headers[names.HEADER_CLIENT]
                 if found.channel == pipeline.consume_number and found.tag not in seen:
                     seen.add(found.tag)  # what nothing takes is tried again later
-                    assert found.tag > newest.get(client, 0) or one.possible_duplicate, (found.name, found.kind)
+                    assert found.tag > newest.get(client, 0) or one.possible_duplicate, (
+                        found.name,
+                        found.kind,
+                    )
                     newest[client] = max(found.tag, newest.get(client, 0))
 
     def teardown(self) -> None:
@@ -363,7 +440,9 @@ class Books(RuleBasedStateMachine):
         for _ in range(10 * self.made + 10):
             self.look()
             for found, output in self.open_trials():
-                found.trials = [(one, "CONFIRMED" if one is output else state) for one, state in found.trials]
+                found.trials = [
+                    (one, "CONFIRMED" if one is output else state) for one, state in found.trials
+                ]
                 self.stage.end_probe(output, Outcome.CONFIRMED)
             self.stage.now += 10.0
             self.stage.try_held()
@@ -383,7 +462,8 @@ class Books(RuleBasedStateMachine):
 
 
 class StrictBooks(Books):
-    """The same law, and nothing of a client in strict order goes out before what came before it is settled."""
+    """The same law, and nothing of a client in strict order goes out before what came before it is
+    settled."""
 
     ordering = Ordering.STRICT
 
@@ -394,8 +474,11 @@ class StrictBooks(Books):
                 found.tag
                 for one in self.stage.published
                 if one.channel == pipeline.outputs.channel and one.kind != "retry"
-                if names.HEADER_NOT_FINAL not in one.headers  # its message is parked, so the next one may go
-                for found in [self.input_of(one.body if one.kind != "report" else one.about.encode())]
+                # Its message is parked, so the next one may go.
+                if names.HEADER_NOT_FINAL not in one.headers
+                for found in [
+                    self.input_of(one.body if one.kind != "report" else one.about.encode())
+                ]
                 if found.channel == pipeline.consume_number and found.kind not in ("unknown", ENDED)
             ]
             assert tags == sorted(tags)
@@ -414,7 +497,11 @@ class ChangingBooks(Books):
 def waiting_in_line(pipeline: Pipeline) -> list[Delivery]:
     """Followers, heads that wait for another attempt, and those whose turn it is."""
     lines = pipeline.waiting.sequences.values()
-    waiting = [one for line in lines for one in list(line.messages)[0 if line.again_at is not None else 1 :]]
+    waiting = [
+        one
+        for line in lines
+        for one in list(line.messages)[0 if line.again_at is not None else 1 :]
+    ]
     return [*waiting, *pipeline.waiting.ready]
 
 

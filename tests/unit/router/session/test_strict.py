@@ -22,7 +22,8 @@ def strict_rules(clients: tuple[Client, ...] = (STRICT, SAMU2, SDIS, FLAT_STRICT
 
 @pytest.fixture(params=(QUEUE, SHARED_QUEUE))
 def stage(request: pytest.FixtureRequest) -> Stage:
-    """The same rules hold in a client's own queue, and in a shared one of release 2.0 while it is drained."""
+    """The same rules hold in a client's own queue, and in a shared one of release 2.0 while it is
+    drained."""
     made = Stage(strict_rules())
     made.pipeline(request.param, prefetch=16)
     return made
@@ -44,7 +45,9 @@ def wait(stage: Stage, seconds: float) -> None:
     stage.try_held()
 
 
-def test_in_strict_order_a_message_is_published_only_after_the_previous_one_is_confirmed(stage: Stage) -> None:
+def test_in_strict_order_a_message_is_published_only_after_the_previous_one_is_confirmed(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     for number in (1, 2, 3):
         assert identifiers(stage.published) == list("abc"[:number])
@@ -86,8 +89,11 @@ def test_in_strict_order_a_nacked_message_is_republished_before_later_ones(stage
     assert [delivery.tag for delivery in stage.received_from] == [1, 2]
 
 
-def test_in_strict_order_the_next_message_is_published_after_a_confirmed_half_open_probe(stage: Stage) -> None:
-    """Its confirm comes by another connection: nothing else may happen in the queue for a long time."""
+def test_in_strict_order_the_next_message_is_published_after_a_confirmed_half_open_probe(
+    stage: Stage,
+) -> None:
+    """Its confirm comes by another connection: nothing else may happen in the queue for a long
+    time."""
     stage.breaker.open.add(SDIS.inboxes[0])
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     stage.end_probe(stage.probes[0], Outcome.CONFIRMED)
@@ -106,7 +112,9 @@ def test_deliveries_behind_a_held_message_are_acked_individually(stage: Stage) -
     assert stage.acked[2:] == [(1, 4, True)]
 
 
-def test_a_strict_order_message_failing_for_a_minute_is_parked_in_order_with_those_behind_it(stage: Stage) -> None:
+def test_a_strict_order_message_failing_for_a_minute_is_parked_in_order_with_those_behind_it(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS)):
         assert stage.last.kind == "forward"
@@ -120,11 +128,15 @@ def test_a_strict_order_message_failing_for_a_minute_is_parked_in_order_with_tho
     told = stage.published[seen - 1 :]
     assert [one.kind for one in told] == ["park", "report"] * 3 + ["forward"]
     assert identifiers(told) == ["a", "a", "b", "b", "c", "c", "d"]
-    assert {one.headers["x-hub-reason"] for one in told if one.kind == "park"} == {names.REASON_STRICT_ORDER}
+    assert {one.headers["x-hub-reason"] for one in told if one.kind == "park"} == {
+        names.REASON_STRICT_ORDER
+    }
     assert stage.acked_tags()[-1] == 4 and stage.shared.sizes.pending_bytes == 0
 
 
-def test_a_broker_alarm_does_not_count_towards_the_hold_time_of_a_strict_order_message(stage: Stage) -> None:
+def test_a_broker_alarm_does_not_count_towards_the_hold_time_of_a_strict_order_message(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], message("a"))
     nack(stage)
     stage.block()
@@ -143,7 +155,9 @@ def test_held_strict_order_messages_may_fill_the_prefetch_of_their_clients_own_q
     assert stage.kinds == ["forward"] and stage.pipelines[0].inputs.held == 16
 
 
-def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_prefetch_of_a_shared_queue() -> None:
+def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_prefetch_of_a_shared_queue() -> (
+    None
+):
     stage = Stage(strict_rules())
     stage.pipeline(SHARED_QUEUE, prefetch=16)
     stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(8)))
@@ -156,7 +170,9 @@ def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_prefetc
     assert stage.acked_tags()[-1] == 9
 
 
-def test_in_strict_order_later_messages_wait_until_a_failed_error_report_is_confirmed(stage: Stage) -> None:
+def test_in_strict_order_later_messages_wait_until_a_failed_error_report_is_confirmed(
+    stage: Stage,
+) -> None:
     stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("b"))
     nack(stage)
@@ -173,7 +189,9 @@ def test_a_strict_order_message_that_expires_while_held_is_refused_with_400(stag
     assert stage.kinds == ["forward", "report"] and stage.last.code == 400
 
 
-def test_a_held_strict_order_message_does_not_block_another_strict_order_client(stage: Stage) -> None:
+def test_a_held_strict_order_message_does_not_block_another_strict_order_client(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     flat = (body(FLAT, SDIS, distributionID=f"{FLAT.id}_{name}") for name in ("x", "y"))
     stage.deliver(stage.pipelines[0], *flat, key=FLAT.publish_keys[0])
@@ -183,7 +201,9 @@ def test_a_held_strict_order_message_does_not_block_another_strict_order_client(
 
 
 @pytest.mark.parametrize("how", ("stop", "forget"))
-def test_a_drain_waits_for_published_messages_but_not_for_those_queued_in_strict_order(stage: Stage, how: str) -> None:
+def test_a_drain_waits_for_published_messages_but_not_for_those_queued_in_strict_order(
+    stage: Stage, how: str
+) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     others(stage, "x")
     if how == "stop":
@@ -198,7 +218,9 @@ def test_a_drain_waits_for_published_messages_but_not_for_those_queued_in_strict
     assert identifiers(stage.published) == ["a", "x"] and stage.shared.sizes.pending_bytes == 0
 
 
-def test_a_strict_order_message_nacked_during_a_drain_is_left_unacked_for_redelivery(stage: Stage) -> None:
+def test_a_strict_order_message_nacked_during_a_drain_is_left_unacked_for_redelivery(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     stage.leave(stage.pipelines[0])
     nack(stage)
@@ -206,7 +228,9 @@ def test_a_strict_order_message_nacked_during_a_drain_is_left_unacked_for_redeli
     assert stage.kinds == ["forward"] and stage.acked == [] and len(stage.pipelines[0].inputs) == 0
 
 
-def test_a_message_delayed_by_a_broker_alarm_is_not_published_after_its_queue_is_handed_over(stage: Stage) -> None:
+def test_a_message_delayed_by_a_broker_alarm_is_not_published_after_its_queue_is_handed_over(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     stage.flow.blocked_since = stage.now
     stage.confirm(1)
@@ -218,7 +242,9 @@ def test_a_message_delayed_by_a_broker_alarm_is_not_published_after_its_queue_is
     assert identifiers(stage.published) == ["a"]
 
 
-def test_strict_order_restarts_from_the_redeliveries_after_a_channel_is_reopened(stage: Stage) -> None:
+def test_strict_order_restarts_from_the_redeliveries_after_a_channel_is_reopened(
+    stage: Stage,
+) -> None:
     pipeline = stage.pipelines[0]
     stage.deliver(pipeline, message("a"), message("b"))
     nack(stage)
@@ -234,7 +260,8 @@ def test_strict_order_restarts_from_the_redeliveries_after_a_channel_is_reopened
 def test_a_handover_acks_confirmed_messages_behind_an_unpublished_strict_order_message(
     stage: Stage,
 ) -> None:
-    """Nothing is under way that could end the wait for it: hand-over and queue stood still for good."""
+    """Nothing is under way that could end the wait for it: hand-over and queue stood still for
+    good."""
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, message("a"), message("b"))
     others(stage, "x")
@@ -246,7 +273,9 @@ def test_a_handover_acks_confirmed_messages_behind_an_unpublished_strict_order_m
     assert len(pipeline.inputs) == 0 and stage.acked_tags() == [1, 3]
 
 
-def test_a_handover_acks_confirmed_messages_behind_a_nacked_strict_order_message(stage: Stage) -> None:
+def test_a_handover_acks_confirmed_messages_behind_a_nacked_strict_order_message(
+    stage: Stage,
+) -> None:
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, message("a"))
     others(stage, "x")
@@ -257,7 +286,7 @@ def test_a_handover_acks_confirmed_messages_behind_a_nacked_strict_order_message
     assert len(pipeline.inputs) == 0 and stage.acked_tags() == [2]
 
 
-# ---- another ordering while messages are under way -------------------------------------------------
+# ---- another ordering while messages are under way -----------------------------------------------
 
 
 def relax(stage: Stage) -> None:
@@ -266,10 +295,15 @@ def relax(stage: Stage) -> None:
 
 def story(stage: Stage) -> list[str]:
     """What was published for each, `+` where it is marked."""
-    return [f"{one.kind} {identifiers([one])[0]}{'+' * one.possible_duplicate}" for one in stage.published]
+    return [
+        f"{one.kind} {identifiers([one])[0]}{'+' * one.possible_duplicate}"
+        for one in stage.published
+    ]
 
 
-def test_switching_to_relaxed_order_publishes_waiting_messages_before_new_ones(stage: Stage) -> None:
+def test_switching_to_relaxed_order_publishes_waiting_messages_before_new_ones(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     relax(stage)
     stage.deliver(stage.pipelines[0], message("d"))
@@ -293,7 +327,9 @@ def test_switching_to_relaxed_order_republishes_a_nacked_message_first(stage: St
     assert stage.acked_tags() == [4] and stage.pipelines[0].inputs.held == 0
 
 
-def test_switching_to_relaxed_order_during_a_broker_alarm_keeps_waiting_messages_in_order(stage: Stage) -> None:
+def test_switching_to_relaxed_order_during_a_broker_alarm_keeps_waiting_messages_in_order(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     nack(stage)
     stage.block()
@@ -303,7 +339,9 @@ def test_switching_to_relaxed_order_during_a_broker_alarm_keeps_waiting_messages
     assert story(stage) == ["forward a", "forward a+", "forward b", "forward c", "forward d"]
 
 
-def test_switching_to_relaxed_order_forwards_the_messages_behind_a_parked_one_in_order(stage: Stage) -> None:
+def test_switching_to_relaxed_order_forwards_the_messages_behind_a_parked_one_in_order(
+    stage: Stage,
+) -> None:
     """The one that is overtaken is parked, and marked when it is replayed."""
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS)):
@@ -335,8 +373,11 @@ def test_switching_to_strict_order_takes_effect_from_the_next_message(stage: Sta
     assert story(stage)[-2:] == ["forward d", "forward a+"], "what was overtaken is marked"
 
 
-def test_strict_order_messages_are_not_parked_when_parking_the_first_one_failed(stage: Stage) -> None:
-    """Nothing took it, and its recipient takes it again before parking has room: they are delivered, all of them."""
+def test_strict_order_messages_are_not_parked_when_parking_the_first_one_failed(
+    stage: Stage,
+) -> None:
+    """Nothing took it, and its recipient takes it again before parking has room: they are
+    delivered, all of them."""
     stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS)):
@@ -396,4 +437,9 @@ def test_a_message_nacked_during_a_handover_is_left_unacked_for_redelivery(stage
     stage.deliver(pipeline := stage.pipelines[0], message("a"))
     stage.leave(pipeline)
     nack(stage)
-    assert (len(pipeline.inputs), pipeline.inputs.held, stage.shared.sizes.pending_bytes, stage.acked) == (0, 0, 0, [])
+    assert (
+        len(pipeline.inputs),
+        pipeline.inputs.held,
+        stage.shared.sizes.pending_bytes,
+        stage.acked,
+    ) == (0, 0, 0, [])

@@ -1,4 +1,5 @@
-"""Whose turn it is, seen at what the data path writes: fair to those who have few, and seldom a write for a flood."""
+"""Whose turn it is, seen at what the data path writes: fair to those who have few, and seldom a
+write for a flood."""
 
 import pytest
 
@@ -31,7 +32,9 @@ def test_busy_queues_are_served_round_robin_in_batches_of_16(stage: Stage) -> No
     assert runs == ("a" * 16 + "b" * 16) * 2 + "a" * 8 + "b" * 8
 
 
-def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_the_next_queue() -> None:
+def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_the_next_queue() -> (
+    None
+):
     stage = Stage(decision_seconds=0.015)
     flood, calm = stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.block()
@@ -39,14 +42,16 @@ def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_
     stage.deliver(calm, body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0])
     stage.flow.blocked_since = None
     stage.proceed()
-    assert (len(stage.published), stage.again) == (1, 1)  # sixteen that cost a second each would be a worker that hangs
+    # Sixteen that cost a second each would be a worker that hangs.
+    assert (len(stage.published), stage.again) == (1, 1)
     assert stage.writes[-1][0] == "publish"  # what was decided is written, not held back
     stage.resume()
     assert identifiers(stage.published)[1] == "calm"
 
 
 def test_deliveries_read_between_two_time_slices_are_routed_only_when_routing_resumes() -> None:
-    """However many reads there are: a flood's bytes do not keep the others' in the socket, a turn for each read."""
+    """However many reads there are: a flood's bytes do not keep the others' in the socket, a turn
+    for each read."""
     stage = Stage(decision_seconds=0.015)
     flood, calm = stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.block()
@@ -88,7 +93,8 @@ def test_waiting_for_a_cpu_does_not_make_a_message_count_as_slow_for_scheduling(
 
 @pytest.fixture
 def costly() -> Stage:
-    """A flood of forty that cost 2.5 ms each: the first is published, two more wait for the turn's end."""
+    """A flood of forty that cost 2.5 ms each: the first is published, two more wait for the turn's
+    end."""
     stage = Stage(decision_seconds=0.0025)
     stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(40)))
     for _ in range(2):
@@ -97,7 +103,9 @@ def costly() -> Stage:
     return stage
 
 
-def test_publishes_of_a_flooded_queue_are_written_to_the_socket_once_per_time_slice(costly: Stage) -> None:
+def test_publishes_of_a_flooded_queue_are_written_to_the_socket_once_per_time_slice(
+    costly: Stage,
+) -> None:
     costly.confirm(1)
     assert costly.acked_tags() == [1]  # acknowledgements wait for nothing
     written = len(costly.writes)
@@ -121,7 +129,8 @@ def test_buffered_publishes_are_flushed_before_their_channel_is_closed(costly: S
 
 @pytest.fixture
 def backlog() -> Stage:
-    """250 messages that take 3 ms each, so four a turn: one turn is written, the second is gathered."""
+    """250 messages that take 3 ms each, so four a turn: one turn is written, the second is
+    gathered."""
     stage = Stage(decision_seconds=0.003, without_processor=True)
     stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(250)))
     stage.resume()
@@ -129,7 +138,9 @@ def backlog() -> Stage:
     return stage
 
 
-def test_publishes_of_a_large_backlog_are_flushed_every_50_ms_and_more_often_near_its_end(backlog: Stage) -> None:
+def test_publishes_of_a_large_backlog_are_flushed_every_50_ms_and_more_often_near_its_end(
+    backlog: Stage,
+) -> None:
     batches = []
     while backlog.flow.must_read:
         before = len(backlog.published)
@@ -143,7 +154,9 @@ def test_publishes_of_a_large_backlog_are_flushed_every_50_ms_and_more_often_nea
 def test_a_quiet_queue_is_not_delayed_by_the_write_batching_of_a_backlog(backlog: Stage) -> None:
     calm = backlog.pipeline(SDIS.dispatch_queue)
     for name in ("first", "second"):  # the second comes while its pipeline still counts as busy
-        backlog.deliver(calm, body(SDIS, SAMU, distributionID=f"x_{name}"), key=SDIS.publish_keys[0])
+        backlog.deliver(
+            calm, body(SDIS, SAMU, distributionID=f"x_{name}"), key=SDIS.publish_keys[0]
+        )
         backlog.resume()
         assert name in identifiers(backlog.published)
 
@@ -177,7 +190,9 @@ def test_a_queue_of_costly_messages_gets_no_more_time_than_a_queue_of_cheap_ones
     stage = Priced({QUEUE: 0.008, SDIS.dispatch_queue: 0.0001})
     stage.block()
     stage.deliver(stage.pipeline(), *[message("costly")] * 100)
-    stage.deliver(stage.pipeline(SDIS.dispatch_queue), *[body(SDIS, SAMU)] * 240, key=SDIS.publish_keys[0])
+    stage.deliver(
+        stage.pipeline(SDIS.dispatch_queue), *[body(SDIS, SAMU)] * 240, key=SDIS.publish_keys[0]
+    )
     stage.block(False)
     while stage.decided(SDIS.dispatch_queue) < 240:
         stage.resume()
@@ -201,7 +216,9 @@ def test_after_a_very_costly_decision_its_queue_rests_as_long_while_others_are_s
     stage.deliver(stage.pipeline(), message("a"), message("b"))
     stage.resume()
     stage.deliver(
-        stage.pipeline(SDIS.dispatch_queue), body(SDIS, SAMU, distributionID="x_calm"), key=SDIS.publish_keys[0]
+        stage.pipeline(SDIS.dispatch_queue),
+        body(SDIS, SAMU, distributionID="x_calm"),
+        key=SDIS.publish_keys[0],
     )
     stage.advance(0.49)
     assert identifiers(stage.published) == ["a", "calm"]

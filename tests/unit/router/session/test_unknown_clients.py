@@ -1,4 +1,5 @@
-"""Clients that the directory does not know yet: their messages wait for a version that does, and keep their order."""
+"""Clients that the directory does not know yet: their messages wait for a version that does, and
+keep their order."""
 
 from typing import Any
 
@@ -63,12 +64,17 @@ def test_messages_of_an_unknown_client_are_delivered_in_order_once_the_directory
     assert stage.acked[1:] == [(1, 5, True)]
     assert [delivery.tag for delivery in stage.received_from] == [3, 1, 2, 4, 5]
     assert (
-        stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == len(pipeline.waiting.sequences) == 0
+        stage.shared.sizes.pending_bytes
+        == stage.shared.sizes.unsettled_bytes
+        == len(pipeline.waiting.sequences)
+        == 0
     )
 
 
 @pytest.mark.parametrize("how", ("blocked", "not writable"))
-def test_messages_keep_their_order_when_their_client_is_added_while_routing_is_paused(stage: Stage, how: str) -> None:
+def test_messages_keep_their_order_when_their_client_is_added_while_routing_is_paused(
+    stage: Stage, how: str
+) -> None:
     (pipeline,), key = stage.pipelines, IN_OUT.publish_keys[0]
     stage.deliver(pipeline, *sent("a", "b"), key=key)
     if how == "blocked":
@@ -97,7 +103,10 @@ def test_messages_held_for_an_unknown_client_are_published_only_once_after_it_is
         stage.resume()
     assert sorted(identifiers(stage.published)) == ["a", "b", "x", "y"]
     stage.confirm_all()
-    assert stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0 and stage.failures == []
+    assert (
+        stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
+        and stage.failures == []
+    )
 
 
 def test_releasing_the_backlog_of_a_newly_added_client_yields_to_the_event_loop() -> None:
@@ -110,7 +119,9 @@ def test_releasing_the_backlog_of_a_newly_added_client_yields_to_the_event_loop(
     assert len(stage.published) == 4
 
 
-def test_strict_order_applies_at_once_to_the_held_messages_of_a_newly_added_client(stage: Stage) -> None:
+def test_strict_order_applies_at_once_to_the_held_messages_of_a_newly_added_client(
+    stage: Stage,
+) -> None:
     (pipeline,), key = stage.pipelines, IN_OUT.publish_keys[0]
     stage.deliver(pipeline, *sent("a", "b"), key=key)
     stage.replace_rules(known(structs.replace(IN_OUT, ordering=Ordering.STRICT)))
@@ -124,7 +135,9 @@ def test_strict_order_applies_at_once_to_the_held_messages_of_a_newly_added_clie
 
 
 @NAMINGS
-def test_messages_of_an_unknown_client_are_parked_and_reported_after_a_minute(stage: Stage, client: Client) -> None:
+def test_messages_of_an_unknown_client_are_parked_and_reported_after_a_minute(
+    stage: Stage, client: Client
+) -> None:
     (pipeline,), key = stage.pipelines, client.publish_keys[0]
     stage.deliver(pipeline, *sent("a", "b"), key=key)
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS) - 1):
@@ -132,30 +145,47 @@ def test_messages_of_an_unknown_client_are_parked_and_reported_after_a_minute(st
     assert stage.published == []
     wait(stage, AGAIN_SECONDS)
     stage.confirm_all()
-    assert stage.kinds == ["park", "report"] * 2 and identifiers(stage.published) == ["a", "a", "b", "b"]
+    assert stage.kinds == ["park", "report"] * 2 and identifiers(stage.published) == [
+        "a",
+        "a",
+        "b",
+        "b",
+    ]
     for copy, report in zip(stage.published[::2], stage.published[1::2], strict=True):
         assert copy.headers[names.HEADER_REASON] == names.REASON_UNKNOWN_KEY
         assert (report.key, report.code) == (client.inbox("info"), 500)
         assert names.REASON_UNKNOWN_KEY in report.error["errorCause"]
-    assert stage.acked_tags() == [1, 2] and stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
+    assert (
+        stage.acked_tags() == [1, 2]
+        and stage.shared.sizes.pending_bytes == stage.shared.sizes.unsettled_bytes == 0
+    )
     stage.deliver(pipeline, *sent("c"), key=key)
-    assert len(stage.published) == 4 and pipeline.inputs.held == 1, "the next one waits for a minute of its own"
+    assert len(stage.published) == 4 and pipeline.inputs.held == 1, (
+        "the next one waits for a minute of its own"
+    )
 
 
-def test_messages_of_an_unknown_client_are_parked_once_they_exceed_half_the_prefetch(stage: Stage) -> None:
+def test_messages_of_an_unknown_client_are_parked_once_they_exceed_half_the_prefetch(
+    stage: Stage,
+) -> None:
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, *sent(*"abcdefgh"), key=IN_OUT.publish_keys[0])
     assert stage.published == []
     stage.deliver(pipeline, *sent("i"), key=IN_OUT.publish_keys[0])
     stage.deliver(pipeline, message("x"))
-    assert [(one.kind, *identifiers([one])) for one in stage.published] == [("park", "a"), ("forward", "x")]
+    assert [(one.kind, *identifiers([one])) for one in stage.published] == [
+        ("park", "a"),
+        ("forward", "x"),
+    ]
     stage.confirm_all()
     assert identifiers(one for one in stage.published if one.kind == "park") == list("abcdefghi")
     assert identifiers(one for one in stage.published if one.kind == "report") == list("abcdefghi")
     assert sorted(stage.acked_tags()) == [*range(1, 11)]
 
 
-def test_adding_a_client_while_its_messages_are_being_parked_delivers_the_rest(stage: Stage) -> None:
+def test_adding_a_client_while_its_messages_are_being_parked_delivers_the_rest(
+    stage: Stage,
+) -> None:
     stage.deliver(stage.pipelines[0], *sent("a", "b", "c"), key=IN_OUT.publish_keys[0])
     wait(stage, HELD_MAX_SECONDS / 2)
     wait(stage, HELD_MAX_SECONDS / 2)
@@ -177,8 +207,13 @@ def test_dead_letters_of_an_unknown_client_are_reported_once_the_directory_adds_
 ) -> None:
     """Another worker knew them already, and forwarded the message."""
     pipeline = stage.pipeline(names.DEAD_INBOX, Role.DEAD_INBOX)
-    headers = {names.HEADER_CLIENT: NEW, "x-death": [{"reason": "rejected", "queue": SDIS.inboxes[0]}]}
-    stage.deliver(pipeline, *sent("a", "b"), key=SDIS.inboxes[0], exchange=names.DEAD_INBOX, headers=headers)
+    headers = {
+        names.HEADER_CLIENT: NEW,
+        "x-death": [{"reason": "rejected", "queue": SDIS.inboxes[0]}],
+    }
+    stage.deliver(
+        pipeline, *sent("a", "b"), key=SDIS.inboxes[0], exchange=names.DEAD_INBOX, headers=headers
+    )
     assert stage.published == [] and pipeline.inputs.held == 2
     stage.replace_rules(known(client))
     assert [(one.key, one.code, one.about) for one in stage.published] == [
@@ -192,7 +227,9 @@ def test_dead_letters_of_an_unknown_client_are_reported_once_the_directory_adds_
     )
 
 
-def test_held_messages_of_an_unknown_client_are_released_when_their_channel_closes(stage: Stage) -> None:
+def test_held_messages_of_an_unknown_client_are_released_when_their_channel_closes(
+    stage: Stage,
+) -> None:
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0])
     stage.leave(pipeline)
@@ -202,10 +239,14 @@ def test_held_messages_of_an_unknown_client_are_released_when_their_channel_clos
     stage.abandon(pipeline)
     stage.reopen(pipeline)
     stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0], redelivered=True)
-    assert identifiers(stage.published) == ["a", "b"] and all(one.possible_duplicate for one in stage.published)
+    assert identifiers(stage.published) == ["a", "b"] and all(
+        one.possible_duplicate for one in stage.published
+    )
 
 
-def test_adding_a_client_during_a_broker_alarm_delivers_its_messages_not_yet_parked(stage: Stage) -> None:
+def test_adding_a_client_during_a_broker_alarm_delivers_its_messages_not_yet_parked(
+    stage: Stage,
+) -> None:
     """The next one is ready, and waits for the end of a resource alarm."""
     stage.deliver(stage.pipelines[0], *sent("a", "b"), key=IN_OUT.publish_keys[0])
     while not stage.published:
@@ -215,5 +256,9 @@ def test_adding_a_client_during_a_broker_alarm_delivers_its_messages_not_yet_par
     stage.replace_rules(known(IN_OUT))
     stage.block(False)
     stage.confirm_all()
-    assert (stage.kinds[0], stage.last.kind, identifiers([stage.last])) == ("park", "forward", ["b"])
+    assert (stage.kinds[0], stage.last.kind, identifiers([stage.last])) == (
+        "park",
+        "forward",
+        ["b"],
+    )
     assert stage.acked_tags() == [1, 2] and stage.bugs == []

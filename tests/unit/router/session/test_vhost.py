@@ -1,4 +1,5 @@
-"""What a session makes of its flow's requests, without a connection. (The rest is for the tests on a broker.)"""
+"""What a session makes of its flow's requests, without a connection. (The rest is for the tests on
+a broker.)"""
 
 import asyncio
 import time
@@ -36,7 +37,8 @@ NOTHING_KNOWN = Statistics(None, "v", "hubex-router", print)
 
 
 class Slow:
-    """A link that opens no channel before `due` are asked for; `subscribed` are the queues that were."""
+    """A link that opens no channel before `due` are asked for; `subscribed` are the queues that
+    were."""
 
     def __init__(self, due: int) -> None:
         self._due, self._asked, self._all = due, 0, asyncio.Event()
@@ -103,7 +105,9 @@ def queues_of_a_lone_worker() -> Queues:
 
 
 @pytest.mark.parametrize("failure", Failure)
-def test_each_broker_failure_is_counted_and_only_session_level_ones_end_the_session(failure: Failure) -> None:
+def test_each_broker_failure_is_counted_and_only_session_level_ones_end_the_session(
+    failure: Failure,
+) -> None:
     async def play(scope: ConnectionScope) -> None:
         assert scope.broke(failure, "why")
         assert scope.ended.done() is (SCOPES[failure] is Scope.SESSION)
@@ -137,7 +141,9 @@ def test_the_broker_reply_timeout_restarts_after_a_resource_alarm(alarm_seconds:
 
     async def play(scope: ConnectionScope) -> None:
         clock = asyncio.get_running_loop().time
-        waiting = asyncio.create_task(scope.answer(asyncio.Event().wait(), timeout_seconds, "silent"))
+        waiting = asyncio.create_task(
+            scope.answer(asyncio.Event().wait(), timeout_seconds, "silent")
+        )
         scope.alarm(True)
         await asyncio.sleep(alarm_seconds)
         unblocked_at = clock()
@@ -150,7 +156,7 @@ def test_the_broker_reply_timeout_restarts_after_a_resource_alarm(alarm_seconds:
     run(play)
 
 
-# ---- requests -------------------------------------------------------------------------------------
+# ---- requests ------------------------------------------------------------------------------------
 
 
 class Carrying(Connections):
@@ -205,11 +211,12 @@ def test_a_half_open_probe_cancelled_before_it_starts_does_not_block_later_probe
     run(play)
 
 
-# ---- channels and queues --------------------------------------------------------------------------
+# ---- channels and queues -------------------------------------------------------------------------
 
 
 def test_a_worker_subscribes_to_all_its_assigned_queues_concurrently() -> None:
-    """One queue after the other, a start with a backlog took seconds: each answer came behind the messages so far."""
+    """One queue after the other, a start with a backlog took seconds: each answer came behind the
+    messages so far."""
     queues = [client.dispatch_queue for client in CLIENTS]
 
     async def play(scope: ConnectionScope) -> None:
@@ -222,7 +229,8 @@ def test_a_worker_subscribes_to_all_its_assigned_queues_concurrently() -> None:
 
 
 def test_duplicate_detection_survives_a_reconnect_of_the_hub() -> None:
-    """What was read from a queue outlives its channels: a client sends again what it saw no confirm of, on its own."""
+    """What was read from a queue outlives its channels: a client sends again what it saw no confirm
+    of, on its own."""
     queues, marked = queues_of_a_lone_worker(), []
 
     async def play(scope: ConnectionScope) -> None:
@@ -237,7 +245,8 @@ def test_duplicate_detection_survives_a_reconnect_of_the_hub() -> None:
 
 
 def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_consume() -> None:
-    """The channel would be closed without the broker, and its consumer would hold the queue, read by nobody."""
+    """The channel would be closed without the broker, and its consumer would hold the queue, read
+    by nobody."""
 
     async def play(scope: ConnectionScope) -> None:
         stage, consuming, order = Stage(), Slow(1), []
@@ -269,14 +278,20 @@ def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_co
 
 def test_a_worker_subscribes_to_the_dead_letter_queue_only_after_its_dispatch_queues() -> None:
     async def play(scope: ConnectionScope) -> None:
-        stage, consuming, queues = Stage(rules(EasyPack(), (SAMU,))), Slow(1), queues_of_a_lone_worker()
+        stage, consuming, queues = (
+            Stage(rules(EasyPack(), (SAMU,))),
+            Slow(1),
+            queues_of_a_lone_worker(),
+        )
         queues.assignment.begin(time.monotonic())
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         following = scope.spawn(queues.follow(scope, stage.flow, channels))
         await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS / 2)
         assert set(consuming.subscribed).isdisjoint(names.DEAD_QUEUES)
         await following
-        assert QUEUE in consuming.subscribed and set(consuming.subscribed[-3:]) == set(names.DEAD_QUEUES)
+        assert QUEUE in consuming.subscribed and set(consuming.subscribed[-3:]) == set(
+            names.DEAD_QUEUES
+        )
 
     run(play)
 
@@ -314,7 +329,7 @@ def test_held_strict_order_messages_delay_a_queue_handover_by_up_to_a_minute() -
     assert not may_hand_over(pipeline, 170.0), "the minute counts from the next time"
 
 
-# ---- the session ----------------------------------------------------------------------------------
+# ---- the session ---------------------------------------------------------------------------------
 
 
 def session(status: Callable[[bool, str], None], statistics: Any = NOTHING_KNOWN) -> VhostSession:
@@ -337,7 +352,9 @@ class Brief(Connections):
 
     met_unreadable = False
 
-    def __init__(self, _: Any, __: Any, settings: Settings, scope: ConnectionScope, flow: Flow, *___: Any) -> None:
+    def __init__(
+        self, _: Any, __: Any, settings: Settings, scope: ConnectionScope, flow: Flow, *___: Any
+    ) -> None:
         self.scope, self.flow = scope, flow
         self.channels = Channels(scope, flow, Slow(1), Slow(1), settings.worker)  # type: ignore[arg-type]
 
@@ -355,7 +372,8 @@ class Brief(Connections):
 def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeout(
     comes: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Otherwise the first messages after `ready` would come again from the other worker, as possible duplicates."""
+    """Otherwise the first messages after `ready` would come again from the other worker, as
+    possible duplicates."""
     monkeypatch.setattr(vhost, "Connections", Brief)
     monkeypatch.setattr(vhost, "FOLLOW_SECONDS", 0.01)
     monkeypatch.setattr("router.session.queues.DEAD_LETTERS_LATER_SECONDS", 0.0)
@@ -367,7 +385,9 @@ def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeo
     async def read() -> dict[str, QueueConsumers]:
         nonlocal readings
         readings += 1
-        consumers = QueueConsumers(frozenset(("me", "other")), "me" if comes and readings > 3 else "other")
+        consumers = QueueConsumers(
+            frozenset(("me", "other")), "me" if comes and readings > 3 else "other"
+        )
         return dict.fromkeys(made._queues.windows, consumers)
 
     statistics = SimpleNamespace(consumers=read, ready_bytes=NOTHING_KNOWN.ready_bytes)

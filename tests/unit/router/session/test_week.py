@@ -1,4 +1,5 @@
-"""Honest traffic, message by message, through the real quotas, measurements and backpressure by a simulated clock."""
+"""Honest traffic, message by message, through the real quotas, measurements and backpressure by a
+simulated clock."""
 
 import random
 from collections.abc import Callable, Iterator, Sequence
@@ -31,7 +32,8 @@ Seconds = Iterator[Sequence[Sent]]
 
 
 def large_samu(chance: random.Random) -> Seconds:
-    """100 vehicles with a position every 5 s, and 3 000 cases a day, each with ten statuses and three answers.
+    """100 vehicles with a position every 5 s, and 3 000 cases a day, each with ten statuses and
+    three answers.
 
     The positions all go to the fire service, which is the worst case for a quota.
     """
@@ -55,7 +57,11 @@ def national_partner_hub(chance: random.Random) -> Seconds:
         ("message", Traffic.STATUS, 2000),
         ("message", Traffic.POSITION, 1500),
     )
-    choices = [Sent(f"samu{rank}.{kind}", traffic, size) for rank in range(100) for kind, traffic, size in kinds]
+    choices = [
+        Sent(f"samu{rank}.{kind}", traffic, size)
+        for rank in range(100)
+        for kind, traffic, size in kinds
+    ]
     weights = list(accumulate(1 / (rank + 1) for rank in range(100) for _ in kinds))
     while True:
         yield chance.choices(choices, cum_weights=weights, k=30)
@@ -72,7 +78,11 @@ class Simulation:
         self._quotas = Quotas()
         self._backpressure = Backpressure()
         self._measuring = Measuring(
-            self._quotas, lambda: self._rules, self.broker.depth, self.broker.ready_bytes, self.observer
+            self._quotas,
+            lambda: self._rules,
+            self.broker.depth,
+            self.broker.ready_bytes,
+            self.observer,
         )
         self._tasks = Tasks(lambda: self.now)
         self._tasks.run(self._measuring.refresh_often())
@@ -130,20 +140,26 @@ class Simulation:
 
 
 def simulate(sender: Callable[[random.Random], Seconds], busiest_inbox: str, seconds: int) -> None:
-    """Each hour a recipient fails for up to half an hour, and twice a day the busiest one for a whole half hour."""
+    """Each hour a recipient fails for up to half an hour, and twice a day the busiest one for a
+    whole half hour."""
     chance, simulation = random.Random(53), Simulation()
     for second, messages in zip(range(seconds), sender(chance), strict=False):
         if second % (DAY_SECONDS // 2) == 600:
-            simulation.begin_outage(busiest_inbox, OUTAGE_MAX_SECONDS, stays_subscribed=chance.random() < 0.5)
+            simulation.begin_outage(
+                busiest_inbox, OUTAGE_MAX_SECONDS, stays_subscribed=chance.random() < 0.5
+            )
         elif second % 3600 == 3000:
             outage_seconds = chance.uniform(1, OUTAGE_MAX_SECONDS)
-            simulation.begin_outage(chance.choice(messages).inbox, outage_seconds, chance.random() < 0.5)
+            simulation.begin_outage(
+                chance.choice(messages).inbox, outage_seconds, chance.random() < 0.5
+            )
         simulation.send(messages)
         simulation.pass_one_second()
 
     print(
         f"{sender.__name__}: {simulation.messages} messages, {simulation.outages} outages,"
-        f" {simulation.broker.depth_questions} measurements, at most {simulation.highest_ratio:.0%} of a quota"
+        f" {simulation.broker.depth_questions} measurements, "
+        f"at most {simulation.highest_ratio:.0%} of a quota"
         f" and {simulation.most_snapshots} snapshots"
     )
     assert simulation.highest_ratio > 0.1, "the outages must have used some of a quota"
@@ -153,7 +169,8 @@ def simulate(sender: Callable[[random.Random], Seconds], busiest_inbox: str, sec
 
 
 SENDERS = pytest.mark.parametrize(
-    ("sender", "busiest_inbox"), [(large_samu, "fire.message"), (national_partner_hub, "samu0.message")]
+    ("sender", "busiest_inbox"),
+    [(large_samu, "fire.message"), (national_partner_hub, "samu0.message")],
 )
 
 
@@ -164,7 +181,11 @@ def test_an_hour_of_honest_traffic_with_an_outage_is_neither_refused_nor_held_ba
     simulate(sender, busiest_inbox, 3600)
 
 
-@pytest.mark.covers("router/core/limits/quota.py", "router/core/limits/backpressure.py", "router/session/measuring.py")
+@pytest.mark.covers(
+    "router/core/limits/quota.py",
+    "router/core/limits/backpressure.py",
+    "router/session/measuring.py",
+)
 @SENDERS
 def test_a_week_of_honest_traffic_with_outages_is_neither_refused_nor_held_back(
     sender: Callable[[random.Random], Seconds], busiest_inbox: str

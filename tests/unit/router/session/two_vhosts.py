@@ -18,13 +18,19 @@ CASE = "fr.health.samu440.C1"
 
 def rules_between(here: Side, there: Side, *clients: Client) -> Rules:
     """SAMU and SAMU2, or else these clients, here; FIRE and FLAT there."""
-    return making.rules_between(here, there, clients or (SAMU, SAMU2), (replace(FIRE, speaks_for=("fr.fire",)), FLAT))
+    return making.rules_between(
+        here, there, clients or (SAMU, SAMU2), (replace(FIRE, speaks_for=("fr.fire",)), FLAT)
+    )
 
 
 def vehicle(name: str, status: str, minute: int = 0) -> dict[str, Any]:
     found: dict[str, Any] = dict(SAMPLES["RS-RI"]["resourcesInfo"]["resource"][0])
     state = {"datetime": f"2026-01-12T08:{minute:02d}:00+01:00", "status": status}
-    return found | {"resourceId": f"fr.health.samu440.resource.{name}", "vehicleType": "SMUR.VLM", "state": [state]}
+    return found | {
+        "resourceId": f"fr.health.samu440.resource.{name}",
+        "vehicleType": "SMUR.VLM",
+        "state": [state],
+    }
 
 
 def listed(identifier: str, *vehicles: dict[str, Any]) -> bytes:

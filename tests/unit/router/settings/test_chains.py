@@ -1,4 +1,5 @@
-"""A certificate ends with the first of its chain, and an authority that was replaced alarms nobody."""
+"""A certificate ends with the first of its chain, and an authority that was replaced alarms
+nobody."""
 
 import time
 
@@ -32,9 +33,9 @@ LEAF = signed(OLD, "CN=leaf")
 def test_the_expiry_of_a_certificate_is_the_earliest_expiry_in_its_chain(
     shown: list[Signer], trusted: list[Signer], first: Signer
 ) -> None:
-    assert chain_ends([each.certificate for each in (LEAF, *shown)], [each.certificate for each in trusted]) == ends_of(
-        first
-    )
+    assert chain_ends(
+        [each.certificate for each in (LEAF, *shown)], [each.certificate for each in trusted]
+    ) == ends_of(first)
 
 
 @pytest.mark.parametrize(

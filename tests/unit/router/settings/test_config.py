@@ -27,7 +27,11 @@ def refused(tmp_path: Path, text: str = "", **environ: str) -> ConfigError:
 
 def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
     config = load_config(None, {})
-    assert (config.broker.port, config.hub.vhost, config.delivery.max_message_bytes) == (5672, HUB_VHOST, 1 << 20)
+    assert (config.broker.port, config.hub.vhost, config.delivery.max_message_bytes) == (
+        5672,
+        HUB_VHOST,
+        1 << 20,
+    )
     assert config.directory.file == Path.cwd() / "clients.toml"
 
 
@@ -59,7 +63,11 @@ def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
             "broker.host",
             "TLS (broker.ca_file), or a host on loopback; broker.plain",
         ),
-        ("[management]\nurl = 'http://localhost.example'", "management.url", "https://, or http:// on loopback"),
+        (
+            "[management]\nurl = 'http://localhost.example'",
+            "management.url",
+            "https://, or http:// on loopback",
+        ),
         ("broker = 1", "broker", "a table with the keys host, port"),
         ("[directory]\nextra_ids = [1]", "directory.extra_ids", "a list of: text"),
         ("[directory]\nfile = ''", "directory.file", "the path of a file"),
@@ -69,9 +77,17 @@ def test_loading_without_a_configuration_file_gives_the_defaults() -> None:
         ("[broker]\nhost = '[::1]'", "broker.host", "without brackets or port"),
         ("[broker]\nhost = 'mq:5671'", "broker.host", "without brackets or port"),
         ("[broker]\npublic_address = '::1:5671'", "broker.public_address", "text like"),
-        ("[login]\nissuer = 'http://id.example'\noperator_groups = ['a']", "login.issuer", "https://"),
+        (
+            "[login]\nissuer = 'http://id.example'\noperator_groups = ['a']",
+            "login.issuer",
+            "https://",
+        ),
         ("[login]\nissuer = 'https://id.example'", "login.operator_groups", "groups"),
-        ("ihm.host = '::'\n[login]\nissuer = 'https://id.example'\noperator_groups = ['a']", "ihm.url", "https://"),
+        (
+            "ihm.host = '::'\n[login]\nissuer = 'https://id.example'\noperator_groups = ['a']",
+            "ihm.url",
+            "https://",
+        ),
         ("[watch]\nuser = 'hubex-admin'", "watch.user", "a user that reads events only"),
         ("[watch]\nuser = 'hubex-router'", "watch.user", "a user that reads events only"),
         ("[broker]\npassword = 'a'", "broker.password", "password_file"),
@@ -87,7 +103,9 @@ def test_an_invalid_setting_is_rejected_with_its_path_and_the_allowed_values(
     tmp_path: Path, text: str, path: str, allowed: str
 ) -> None:
     error = refused(tmp_path, text)
-    assert error.faults[0].path == path and allowed in error.faults[0].allowed and path in str(error)
+    assert (
+        error.faults[0].path == path and allowed in error.faults[0].allowed and path in str(error)
+    )
 
 
 @pytest.mark.parametrize(
@@ -105,13 +123,21 @@ def test_a_broker_host_is_accepted_if_it_is_loopback_uses_tls_or_is_allowed_plai
     assert load(tmp_path, f"[broker]\n{broker}").broker.host in broker
 
 
-@pytest.mark.parametrize("address", ["", "hub.example.org:5671", "192.0.2.1:5671", "[2001:db8::1]:5671"])
-def test_the_public_broker_address_may_be_a_host_name_or_an_ipv4_or_ipv6_address(tmp_path: Path, address: str) -> None:
-    assert load(tmp_path, f"[broker]\npublic_address = '{address}'").broker.public_address == address
+@pytest.mark.parametrize(
+    "address", ["", "hub.example.org:5671", "192.0.2.1:5671", "[2001:db8::1]:5671"]
+)
+def test_the_public_broker_address_may_be_a_host_name_or_an_ipv4_or_ipv6_address(
+    tmp_path: Path, address: str
+) -> None:
+    assert (
+        load(tmp_path, f"[broker]\npublic_address = '{address}'").broker.public_address == address
+    )
 
 
 def test_all_configuration_errors_are_listed_at_once(tmp_path: Path) -> None:
-    error = refused(tmp_path, "[broker]\nprot = 1\nport = 0\n[http]\nport = 'x'", HUBEX_LOG__TRAGET="-")
+    error = refused(
+        tmp_path, "[broker]\nprot = 1\nport = 0\n[http]\nport = 'x'", HUBEX_LOG__TRAGET="-"
+    )
     assert [str(fault).partition(":")[0] for fault in error.faults] == [
         "HUBEX_LOG__TRAGET",
         "broker.prot",
@@ -170,15 +196,22 @@ def test_an_invalid_environment_variable_is_rejected_with_the_allowed_values(
     tmp_path: Path, variable: str, value: str, allowed: str
 ) -> None:
     error = refused(tmp_path, **{variable: value})
-    assert error.faults[0].path == variable and allowed in error.faults[0].allowed and len(error.faults) == 1
+    assert (
+        error.faults[0].path == variable
+        and allowed in error.faults[0].allowed
+        and len(error.faults) == 1
+    )
 
 
-def test_an_out_of_range_environment_variable_is_rejected_with_the_path_of_its_setting(tmp_path: Path) -> None:
+def test_an_out_of_range_environment_variable_is_rejected_with_the_path_of_its_setting(
+    tmp_path: Path,
+) -> None:
     assert refused(tmp_path, HUBEX_HTTP__PORT="0").faults[0].path == "http.port"
 
 
 @pytest.mark.parametrize(
-    "text", [f"[broker]\npassword_file = ['{SECRET}']", f"[management]\nurl = 'http://u:{SECRET}@h'"]
+    "text",
+    [f"[broker]\npassword_file = ['{SECRET}']", f"[management]\nurl = 'http://u:{SECRET}@h'"],
 )
 def test_a_configuration_error_never_echoes_a_text_value(tmp_path: Path, text: str) -> None:
     assert SECRET not in str(refused(tmp_path, text))
@@ -196,11 +229,18 @@ def test_secrets_come_from_files_beside_the_configuration(tmp_path: Path) -> Non
         "[broker]\npassword_file='secret'\n[management]\npassword_file='./secret'\n"
         "[directory]\nclients_password_file='secret'",
     )
-    assert config.broker.secret() == config.management.secret() == config.directory.clients_password() == SECRET
+    assert (
+        config.broker.secret()
+        == config.management.secret()
+        == config.directory.clients_password()
+        == SECRET
+    )
 
 
 @pytest.mark.parametrize("content", [None, b"", b"\n", b"\xff"])
-def test_an_empty_or_unreadable_password_file_is_a_configuration_error(tmp_path: Path, content: bytes | None) -> None:
+def test_an_empty_or_unreadable_password_file_is_a_configuration_error(
+    tmp_path: Path, content: bytes | None
+) -> None:
     if content is not None:
         (tmp_path / "secret").write_bytes(content)
     config = load(tmp_path, "[broker]\npassword_file='secret'")
@@ -208,8 +248,14 @@ def test_an_empty_or_unreadable_password_file_is_a_configuration_error(tmp_path:
         config.broker.secret()
 
 
-def test_relative_paths_are_resolved_from_the_folder_of_the_configuration_file(tmp_path: Path) -> None:
-    config = load(tmp_path, "[directory]\nfile='a/clients.toml'\n[log]\ntarget='x.log'", HUBEX_PACKS__FOLDER="p")
+def test_relative_paths_are_resolved_from_the_folder_of_the_configuration_file(
+    tmp_path: Path,
+) -> None:
+    config = load(
+        tmp_path,
+        "[directory]\nfile='a/clients.toml'\n[log]\ntarget='x.log'",
+        HUBEX_PACKS__FOLDER="p",
+    )
     assert config.directory.file == tmp_path / "a/clients.toml"
     assert config.packs.folder == tmp_path / "p"
     assert config.log.target == str(tmp_path / "x.log")
@@ -238,4 +284,7 @@ def test_the_configuration_reference_lists_every_key_with_its_meaning_and_defaul
         lines.setdefault(f"[{section}]", []).append(f"{name} = {default}")
     text = "\n".join(line for section, keys in lines.items() for line in (section, *keys))
     assert tomllib.loads(text)["broker"]["port"] == 5672
-    assert json.loads(next(default for key, default, _ in rows if key == "directory.file")) == "clients.toml"
+    assert (
+        json.loads(next(default for key, default, _ in rows if key == "directory.file"))
+        == "clients.toml"
+    )

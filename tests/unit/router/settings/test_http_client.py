@@ -1,4 +1,5 @@
-"""Requests go directly, whatever the environment says of proxies, and through one that the configuration names."""
+"""Requests go directly, whatever the environment says of proxies, and through one that the
+configuration names."""
 
 import urllib.error
 import urllib.request
@@ -38,20 +39,29 @@ def test_http_requests_ignore_proxy_environment_variables(
         config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": collector.url})
         with pytest.raises(ElasticsearchError):  # a collector of spans finds no lines
             newest_shipped(config.elasticsearch, "a")
-        assert [path for path, _ in collector.posts] == ["/v1/traces", "/v1/traces/hubex-logs-*/_search"]
+        assert [path for path, _ in collector.posts] == [
+            "/v1/traces",
+            "/v1/traces/hubex-logs-*/_search",
+        ]
 
 
-def test_a_configured_http_proxy_is_used_despite_no_proxy_in_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_configured_http_proxy_is_used_despite_no_proxy_in_the_environment(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setenv("no_proxy", "*")
     with Collector() as proxy:
         address = proxy.url.removesuffix("/v1/traces")
-        config = load_config(None, {"HUBEX_ELASTICSEARCH__URL": AWAY, "HUBEX_ELASTICSEARCH__PROXY": address})
+        config = load_config(
+            None, {"HUBEX_ELASTICSEARCH__URL": AWAY, "HUBEX_ELASTICSEARCH__PROXY": address}
+        )
         with pytest.raises(ElasticsearchError):
             newest_shipped(config.elasticsearch, "a")
         assert [path for path, _ in proxy.posts] == [f"{AWAY}/hubex-logs-*/_search"]
 
 
-@pytest.mark.parametrize("proxy", ["proxy:3128", "https://proxy:3128", "http://user:password@proxy:3128", "http://"])
+@pytest.mark.parametrize(
+    "proxy", ["proxy:3128", "https://proxy:3128", "http://user:password@proxy:3128", "http://"]
+)
 def test_an_invalid_proxy_address_is_a_configuration_error(proxy: str) -> None:
     with pytest.raises(ConfigError, match="otlp.proxy"):
         load_config(None, {"HUBEX_OTLP__PROXY": proxy})

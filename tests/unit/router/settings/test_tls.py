@@ -1,10 +1,16 @@
-"""The files of TLS, read for each connection: renewed, half written, and not fitting together for a while."""
+"""The files of TLS, read for each connection: renewed, half written, and not fitting together for a
+while."""
 
 from pathlib import Path
 
 import pytest
 from cryptography import x509
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_pem_private_key
+from cryptography.hazmat.primitives.serialization import (
+    Encoding,
+    NoEncryption,
+    PrivateFormat,
+    load_pem_private_key,
+)
 
 from deploy.pki.authority import Authority
 from router.settings.config import ConfigError
@@ -13,13 +19,18 @@ from router.settings.tls import TlsFiles, broker_tls
 
 
 class Files:
-    """The router's, its key in a file of its own; `issue` makes a new pair, which nobody has written yet."""
+    """The router's, its key in a file of its own; `issue` makes a new pair, which nobody has
+    written yet."""
 
     def __init__(self, folder: Path) -> None:
         self.authority = Authority(folder / "pki")
         self.authority.init()
         self.authority.issue("hubex-router")
-        self.ca, self.certificate, self.key = folder / "ca.pem", folder / "own.pem", folder / "own.key"
+        self.ca, self.certificate, self.key = (
+            folder / "ca.pem",
+            folder / "own.pem",
+            folder / "own.key",
+        )
         self.ca.write_bytes(self.authority.bundle.read_bytes())
         self.write(*self.pair())
         self.told: list[str] = []
@@ -59,7 +70,9 @@ def test_each_new_connection_rereads_the_tls_files(files: Files) -> None:
     assert files.told == []
 
 
-def test_mismatched_tls_files_are_reported_once_while_the_last_valid_ones_stay_in_use(files: Files) -> None:
+def test_mismatched_tls_files_are_reported_once_while_the_last_valid_ones_stay_in_use(
+    files: Files,
+) -> None:
     tls = files.tls()
     last = tls.context()
     _, old_key = files.pair()
@@ -81,12 +94,16 @@ def test_mismatched_tls_files_are_reported_once_while_the_last_valid_ones_stay_i
     assert (tls.why, files.told[1:]) == ("", [""])
 
 
-def test_unusable_tls_files_at_startup_are_rejected_with_the_name_of_their_setting(files: Files) -> None:
+def test_unusable_tls_files_at_startup_are_rejected_with_the_name_of_their_setting(
+    files: Files,
+) -> None:
     files.key.write_text("-")
     with pytest.raises(ConfigError, match=r"^broker\.certificate_file: cannot be used"):
         files.tls()
     files.ca.unlink()
-    with pytest.raises(ConfigError, match=r"^broker\.ca_file: cannot be read \(No such file or directory\)"):
+    with pytest.raises(
+        ConfigError, match=r"^broker\.ca_file: cannot be read \(No such file or directory\)"
+    ):
         files.tls()
 
 

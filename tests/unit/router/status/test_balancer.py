@@ -64,7 +64,10 @@ def stranger(tmp_path_factory: pytest.TempPathFactory) -> Authority:
 
 
 def by_tls(
-    authority: Authority, answer: bytes = METHOD, node: str = "mq", newest: ssl.TLSVersion | None = None
+    authority: Authority,
+    answer: bytes = METHOD,
+    node: str = "mq",
+    newest: ssl.TLSVersion | None = None,
 ) -> Serve:
     """A broker that lets in who shows a certificate of the authority."""
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(authority.bundle))
@@ -81,7 +84,11 @@ def by_tls(
 
 
 def files(authority: Authority, trusting: Authority | None = None) -> TlsFiles:
-    return TlsFiles("broker.certificate_file", str((trusting or authority).bundle), str(authority.file("hubex-router")))
+    return TlsFiles(
+        "broker.certificate_file",
+        str((trusting or authority).bundle),
+        str(authority.file("hubex-router")),
+    )
 
 
 def asked(serve: Serve, tls: TlsFiles | None = None, host: str = HOST) -> tuple[Health, str]:
@@ -101,7 +108,10 @@ def test_the_load_balancer_is_healthy_only_if_it_answers_in_amqp() -> None:
 
 def test_the_load_balancer_health_check_works_over_tls(authority: Authority) -> None:
     assert asked(by_tls(authority), files(authority)) == (Health.UP, "")
-    assert asked(by_tls(authority, b"HTTP"), files(authority)) == (Health.DOWN, "what answers there is no AMQP broker")
+    assert asked(by_tls(authority, b"HTTP"), files(authority)) == (
+        Health.DOWN,
+        "what answers there is no AMQP broker",
+    )
     with socket.create_server((HOST, 0)) as listener:
         port = listener.getsockname()[1]
     assert balancer_part(HOST, port, files(authority)).why == "no connection (Connection refused)"
@@ -114,11 +124,16 @@ def test_the_load_balancer_health_check_works_with_an_ipv6_address(authority: Au
     assert (part.name, part.health, part.why) == (f"[::1]:{port}", Health.UP, "")
 
 
-def test_the_load_balancer_health_check_reports_when_only_one_side_uses_tls(authority: Authority) -> None:
+def test_the_load_balancer_health_check_reports_when_only_one_side_uses_tls(
+    authority: Authority,
+) -> None:
     health, why = asked(saying(HEADER), files(authority))
     assert health is Health.DOWN and why.startswith("no TLS: it does not speak TLS")
     alert = b"\x15\x03\x03\x00\x02\x02\x46"
-    assert asked(saying(alert))[1] == "it speaks TLS, and the router does not: broker.ca_file is not set"
+    assert (
+        asked(saying(alert))[1]
+        == "it speaks TLS, and the router does not: broker.ca_file is not set"
+    )
 
 
 def test_the_load_balancer_health_check_says_why_a_server_certificate_is_not_trusted(
@@ -127,7 +142,10 @@ def test_the_load_balancer_health_check_says_why_a_server_certificate_is_not_tru
     untrusted = "no TLS: its certificate is of an authority that is not trusted here"
     assert asked(by_tls(authority), files(authority, trusting=stranger)) == (Health.DOWN, untrusted)
     authority.issue("mq-late", (HOST,), lifetime=timedelta(seconds=-1))
-    late, elsewhere = (asked(by_tls(authority, node=node), files(authority))[1] for node in ("mq-late", "mq-elsewhere"))
+    late, elsewhere = (
+        asked(by_tls(authority, node=node), files(authority))[1]
+        for node in ("mq-late", "mq-elsewhere")
+    )
     assert late == "no TLS: its certificate is not accepted here (certificate has expired)"
     assert HOST in elsewhere and "mismatch" in elsewhere
 
@@ -158,4 +176,6 @@ def test_a_handshake_refused_because_of_a_crl_does_not_mark_the_load_balancer_do
         return balancer_part(HOST, listening(serve), tls, lists_refuse=True).health
 
     assert health(by_tls(authority), files(stranger, trusting=authority)) is Health.UP
-    assert health(by_tls(authority, node="mq-elsewhere"), files(authority)) is Health.DOWN, "its own certificate"
+    assert health(by_tls(authority, node="mq-elsewhere"), files(authority)) is Health.DOWN, (
+        "its own certificate"
+    )

@@ -1,4 +1,5 @@
-"""The watch on certificates: what it sees, what it keeps when it sees nothing, and what it forgets."""
+"""The watch on certificates: what it sees, what it keeps when it sees nothing, and what it
+forgets."""
 
 from datetime import UTC, datetime
 from pathlib import Path
@@ -17,7 +18,10 @@ from tests.unit.admin.topology.fake_management import FakeManagement
 
 ROOT = signed(None, "CN=root")
 ROUTER, OLD, NEW = (signed(ROOT, "CN=one name", hours=hours) for hours in (500, 12, 900))
-OWN = {("client", "hubex-router"): ends_of(ROUTER), ("authority", "root (broker.ca_file)"): ends_of(ROOT)}
+OWN = {
+    ("client", "hubex-router"): ends_of(ROUTER),
+    ("authority", "root (broker.ca_file)"): ends_of(ROOT),
+}
 
 
 @pytest.fixture
@@ -29,11 +33,15 @@ def config(tmp_path: Path) -> Config:
 
 def node(name: str, server: Signer, *trusted: Signer) -> Node:
     shown, *others = (each.certificate.public_bytes(Encoding.DER) for each in (server, *trusted))
-    guard = Guard(False, frozenset(), True, {}, certificates=NodeCertificates((shown,), (*others, b"damaged")))
+    guard = Guard(
+        False, frozenset(), True, {}, certificates=NodeCertificates((shown,), (*others, b"damaged"))
+    )
     return Node(name, True, applications=(Application(GUARD, msgspec.json.encode(guard).decode()),))
 
 
-def test_the_certificate_expiry_of_an_unreachable_node_is_still_shown_for_a_day(config: Config) -> None:
+def test_the_certificate_expiry_of_an_unreachable_node_is_still_shown_for_a_day(
+    config: Config,
+) -> None:
     now = [0.0]
     watch = CertificateExpiry(config, None, lambda: now[0])
     for now[0], first in ((0, node("a", OLD)), (FORGET_SECONDS - 1, Node("a"))):
@@ -55,9 +63,18 @@ def test_the_expiry_of_a_removed_ca_is_no_longer_shown(config: Config) -> None:
 def test_certificate_expiry_is_reported_for_connected_clients(config: Config) -> None:
     api = FakeManagement()
     api.connections = [
-        {"user": "fr.health.a", "peer_cert_validity": "2026-11-24T13:57:50Z - 2027-11-24T14:02:50Z"},
-        {"user": "fr.health.a", "peer_cert_validity": "2025-11-24T13:57:50Z - 2026-11-30T00:00:00Z"},
-        {"user": "hubex-router", "peer_cert_validity": "2025-11-24T13:57:50Z - 2026-11-30T00:00:00Z"},
+        {
+            "user": "fr.health.a",
+            "peer_cert_validity": "2026-11-24T13:57:50Z - 2027-11-24T14:02:50Z",
+        },
+        {
+            "user": "fr.health.a",
+            "peer_cert_validity": "2025-11-24T13:57:50Z - 2026-11-30T00:00:00Z",
+        },
+        {
+            "user": "hubex-router",
+            "peer_cert_validity": "2025-11-24T13:57:50Z - 2026-11-30T00:00:00Z",
+        },
         {"user": "by.password"},
         {"user": "odd", "peer_cert_validity": "who knows"},
         {"name": "not logged in yet"},
@@ -68,8 +85,12 @@ def test_certificate_expiry_is_reported_for_connected_clients(config: Config) ->
     assert watch.expiries() == OWN | {("client", "fr.health.a"): latest}
 
 
-def test_the_router_certificate_expiry_is_kept_when_the_api_is_down_and_the_file_is_damaged(config: Config) -> None:
-    watch = CertificateExpiry(config, Monitor(Management("http://127.0.0.1:1", "x", "", timeout_seconds=1)))
+def test_the_router_certificate_expiry_is_kept_when_the_api_is_down_and_the_file_is_damaged(
+    config: Config,
+) -> None:
+    watch = CertificateExpiry(
+        config, Monitor(Management("http://127.0.0.1:1", "x", "", timeout_seconds=1))
+    )
     watch.check()
     Path(config.broker.certificate_file).write_text("half a file")
     watch.check()

@@ -22,7 +22,9 @@ def said(part: Part) -> tuple[str, Health, str]:
 def test_log_health_reports_lost_lines_and_the_state_of_shipping_to_elasticsearch(
     target: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    config = load_config(None, {"HUBEX_LOG__TARGET": target, "HUBEX_ELASTICSEARCH__URL": "http://127.0.0.1:1"})
+    config = load_config(
+        None, {"HUBEX_LOG__TARGET": target, "HUBEX_ELASTICSEARCH__URL": "http://127.0.0.1:1"}
+    )
     host, now = "hub-1", datetime.now(UTC)
     written_at = now.timestamp()
     with monkeypatch.context() as answering:
@@ -36,23 +38,35 @@ def test_log_health_reports_lost_lines_and_the_state_of_shipping_to_elasticsearc
         assert "behind" in part.why
         quiet = dependencies.log_part(config, 0, written_at - 3600, host)
         assert quiet.health is Health.UP, "nothing was written since"
-        assert said(dependencies.log_part(config, 7, written_at, host))[2] == "7 lines were lost in the last minutes"
-    assert dependencies.log_part(config, 0, written_at, host).why.startswith("elasticsearch: no answer")
+        assert (
+            said(dependencies.log_part(config, 7, written_at, host))[2]
+            == "7 lines were lost in the last minutes"
+        )
+    assert dependencies.log_part(config, 0, written_at, host).why.startswith(
+        "elasticsearch: no answer"
+    )
     assert dependencies.log_part(Config(), 0, written_at, host).health is Health.UP
 
 
-def test_health_is_degraded_when_the_configuration_file_becomes_invalid_after_startup(tmp_path: Path) -> None:
+def test_health_is_degraded_when_the_configuration_file_becomes_invalid_after_startup(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "hubex.toml"
     path.write_text("[workers]\ncount = 1\n")
     config = load_config(path, {})
-    assert [(part.name, part.health) for part in file_parts(config, path, LAYOUT)][0] == ("hubex.toml", Health.UP)
+    assert [(part.name, part.health) for part in file_parts(config, path, LAYOUT)][0] == (
+        "hubex.toml",
+        Health.UP,
+    )
     path.write_text("[workers]\ncuont = 1\n")
     spoilt = next(iter(file_parts(config, path, LAYOUT)))
     assert spoilt.health is Health.DEGRADED
     assert spoilt.why.startswith("a restart would not take it: ") and "cuont" in spoilt.why
 
 
-def test_health_is_degraded_by_an_invalid_directory_file_but_not_by_a_missing_one(tmp_path: Path) -> None:
+def test_health_is_degraded_by_an_invalid_directory_file_but_not_by_a_missing_one(
+    tmp_path: Path,
+) -> None:
     config = load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "clients.toml")})
     assert [part.name for part in file_parts(config, None, LAYOUT)] == ["v3"]
     (tmp_path / "clients.toml").write_text("[[client]]\nid = 1\n")
@@ -64,14 +78,24 @@ def test_health_is_degraded_by_an_invalid_directory_file_but_not_by_a_missing_on
 def test_health_lists_the_schema_pack_of_each_vhost_and_flags_a_missing_one(tmp_path: Path) -> None:
     config = load_config(None, {"HUBEX_DIRECTORY__FILE": str(tmp_path / "none")})
     shipped, gone = file_parts(config, None, Layout(1, (*LAYOUT.vhosts, Vhost("b", "gone"))))
-    assert (shipped.name, shipped.health) == ("v3", Health.UP) and shipped.why.startswith("version ")
-    assert (gone.health, gone.why) == (Health.DEGRADED, "a restart would not find it (No such file or directory)")
+    assert (shipped.name, shipped.health) == ("v3", Health.UP) and shipped.why.startswith(
+        "version "
+    )
+    assert (gone.health, gone.why) == (
+        Health.DEGRADED,
+        "a restart would not find it (No such file or directory)",
+    )
 
 
-def test_health_is_degraded_when_the_last_backup_is_a_day_old_and_silent_without_backups(tmp_path: Path) -> None:
+def test_health_is_degraded_when_the_last_backup_is_a_day_old_and_silent_without_backups(
+    tmp_path: Path,
+) -> None:
     stamp = tmp_path / dependencies.BACKUP_STAMP
     assert list(dependencies.backup_parts(stamp, "mq1", 0.0)) == []
     stamp.touch()
-    (fresh,), (old,) = (dependencies.backup_parts(stamp, "mq1", stamp.stat().st_mtime + age) for age in (600, 108_000))
+    (fresh,), (old,) = (
+        dependencies.backup_parts(stamp, "mq1", stamp.stat().st_mtime + age)
+        for age in (600, 108_000)
+    )
     assert (fresh.health, old.health) == (Health.UP, Health.DEGRADED)
     assert "10 minutes ago" in fresh.why and "30 hours ago" in old.why

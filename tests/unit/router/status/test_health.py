@@ -33,33 +33,50 @@ def nodes(*health: Health) -> list[Part]:
         ([HUB, BALANCER, *nodes(UP, DEGRADED, UP)], DEGRADED),
         ([HUB, BALANCER, *nodes(DOWN, DOWN, DOWN)], DOWN),
         ([HUB, BALANCER, *nodes(DEGRADED)], DEGRADED),
-        # Workers that are ready are connected through it: a node has just died behind it, or it takes no new ones.
+        # Workers that are ready are connected through it: a node has just died behind it, or it
+        # takes no new ones.
         ([HUB, Part(PartKind.BALANCER, "b", DOWN, "x"), *nodes(UP)], DEGRADED),
-        ([Part(PartKind.HUB, "hubex", DOWN, "x"), Part(PartKind.BALANCER, "b", DOWN, "x"), *nodes(UP)], DOWN),
+        (
+            [
+                Part(PartKind.HUB, "hubex", DOWN, "x"),
+                Part(PartKind.BALANCER, "b", DOWN, "x"),
+                *nodes(UP),
+            ],
+            DOWN,
+        ),
         ([Part(PartKind.HUB, "hubex", DOWN, "x"), BALANCER, *nodes(UP)], DOWN),
         ([HUB, Part(PartKind.REPLICA, "worker 1", DOWN, "x")], DEGRADED),
         ([HUB, Part(PartKind.LOG, "l", DEGRADED, "x")], DEGRADED),
         ([HUB, Part(PartKind.PACK, "v3", DEGRADED, "x")], DEGRADED),
     ],
 )
-def test_overall_health_is_down_only_when_no_message_can_be_routed(parts: list[Part], whole: Health) -> None:
+def test_overall_health_is_down_only_when_no_message_can_be_routed(
+    parts: list[Part], whole: Health
+) -> None:
     found = report(parts)
     assert found.health is whole
-    assert found.why == tuple(f"{part.kind} {part.name}: {part.why}" for part in parts if part.health is not UP)
+    assert found.why == tuple(
+        f"{part.kind} {part.name}: {part.why}" for part in parts if part.health is not UP
+    )
 
 
 def worker(index: int, ready: bool = True, why: str = "") -> WorkerStatus:
     return WorkerStatus(index, 1, True, ready, why, 0.0, {})
 
 
-def of_hub(*workers: WorkerStatus, phase: Phase = Phase.RUNNING, now: float = 1.0) -> tuple[Health, str]:
+def of_hub(
+    *workers: WorkerStatus, phase: Phase = Phase.RUNNING, now: float = 1.0
+) -> tuple[Health, str]:
     hub = hub_parts(HubStatus(0.0, phase, workers), now)[0]
     return hub.health, hub.why
 
 
 def test_hub_health_follows_the_number_of_ready_workers() -> None:
     assert of_hub(worker(0), worker(1)) == (UP, "2 of 2 workers ready")
-    assert of_hub(worker(0), worker(1, False, "no connection")) == (DEGRADED, "1 of 2 workers ready")
+    assert of_hub(worker(0), worker(1, False, "no connection")) == (
+        DEGRADED,
+        "1 of 2 workers ready",
+    )
     assert of_hub(worker(0, False)) == of_hub() == (DOWN, "no worker is ready")
     assert of_hub(worker(0), phase=Phase.DRAINING) == (DOWN, "it is stopping")
     assert of_hub(worker(0), now=6.0) == (DOWN, "its supervisor hangs")
@@ -77,7 +94,9 @@ def test_directory_health_is_degraded_while_any_worker_cannot_apply_all_of_it() 
     assert of_directory(worker(0, False)) == []
     assert of_directory(older, newer) == [(UP, "version 7")]
     assert of_directory(newer, lacking, lacking) == [(DEGRADED, "vhost w lacks its pack")]
-    assert report(hub_parts(HubStatus(0.0, Phase.RUNNING, (newer, lacking)), 1.0)).health is DEGRADED
+    assert (
+        report(hub_parts(HubStatus(0.0, Phase.RUNNING, (newer, lacking)), 1.0)).health is DEGRADED
+    )
 
 
 def test_health_names_the_streams_and_their_ports_when_they_confirm_nothing() -> None:

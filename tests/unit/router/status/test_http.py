@@ -21,19 +21,29 @@ from tests.support.pages import page, served
 
 def worker(index: int = 0, **changes: Any) -> WorkerStatus:
     fields: dict[str, Any] = {
-        "index": index, "pid": 1, "live": True, "ready": True, "why": "", "last_beat_at": 0.0, "restarts": {},
-    }  # fmt: skip
+        "index": index,
+        "pid": 1,
+        "live": True,
+        "ready": True,
+        "why": "",
+        "last_beat_at": 0.0,
+        "restarts": {},
+    }
     return WorkerStatus(**(fields | changes))
 
 
-def status(*workers: WorkerStatus, phase: Phase = Phase.RUNNING, age_seconds: float = 0.0) -> HubStatus:
+def status(
+    *workers: WorkerStatus, phase: Phase = Phase.RUNNING, age_seconds: float = 0.0
+) -> HubStatus:
     return HubStatus(time.monotonic() - age_seconds, phase, workers)
 
 
 def routes(now: HubStatus, registry: CollectorRegistry | None = None) -> list[Route]:
     age_seconds = time.monotonic() - now.at
     return router_routes(
-        registry or CollectorRegistry(), lambda: replace(now, at=time.monotonic() - age_seconds), lambda: report([])
+        registry or CollectorRegistry(),
+        lambda: replace(now, at=time.monotonic() - age_seconds),
+        lambda: report([]),
     )
 
 
@@ -45,11 +55,15 @@ def ask(path: str, now: HubStatus) -> tuple[int, Any]:
 
 def test_readyz_returns_200_only_when_every_worker_is_ready() -> None:
     assert ask("/readyz", status(worker(), worker(1)))[0] == 200
-    code, body = ask("/readyz", status(worker(), worker(1, ready=False, why="vhost a: no connection")))
+    code, body = ask(
+        "/readyz", status(worker(), worker(1, ready=False, why="vhost a: no connection"))
+    )
     assert code == 503 and body["why"] == ["worker 1: vhost a: no connection"]
     assert ask("/readyz", status(worker(live=False)))[0] == 503
     assert ask("/readyz", status())[1]["why"] == ["no worker was started yet"]
-    assert ask("/readyz", status(worker(), phase=Phase.DRAINING))[1]["why"] == ["the hub is stopping"]
+    assert ask("/readyz", status(worker(), phase=Phase.DRAINING))[1]["why"] == [
+        "the hub is stopping"
+    ]
 
 
 def test_livez_returns_200_as_long_as_the_supervisor_loop_is_running() -> None:
@@ -67,7 +81,9 @@ class Failing(Collector):
         raise RuntimeError("secret")
 
 
-def test_a_failing_metrics_scrape_returns_500_without_exception_details(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_failing_metrics_scrape_returns_500_without_exception_details(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
     registry = CollectorRegistry()
     registry.register(Failing())
     server = HttpServer("127.0.0.1", 0)
@@ -104,7 +120,10 @@ def test_the_status_server_answers_a_head_request_without_a_body(server: HttpSer
 def test_the_status_server_answers_without_reading_a_request_body(
     server: HttpServer, method: bytes, status_code: bytes, framing: bytes
 ) -> None:
-    with socket.create_connection(("127.0.0.1", server.port), 30) as connection, connection.makefile("rb") as answer:
+    with (
+        socket.create_connection(("127.0.0.1", server.port), 30) as connection,
+        connection.makefile("rb") as answer,
+    ):
         connection.sendall(b"%b /livez HTTP/1.1\r\nHost: x\r\n%b\r\n\r\n" % (method, framing))
         assert answer.read().split()[1] == status_code
 
@@ -112,7 +131,10 @@ def test_the_status_server_answers_without_reading_a_request_body(
 def test_slow_connections_to_the_status_server_do_not_lock_out_other_clients() -> None:
     server = HttpServer("127.0.0.1", 0, request_seconds=0.5)
     server.serve(routes(status(worker())))
-    drips = [socket.create_connection(("127.0.0.1", server.port)) for _ in range(http.MOST_CONNECTIONS + 4)]
+    drips = [
+        socket.create_connection(("127.0.0.1", server.port))
+        for _ in range(http.MOST_CONNECTIONS + 4)
+    ]
     deadline = time.monotonic() + 60
     answered = False
     while not answered and time.monotonic() < deadline:

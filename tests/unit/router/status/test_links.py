@@ -18,7 +18,11 @@ from tests.unit.admin.topology.support import FIRE, LINK, VHOST, A, config_in, v
 CONFIG = config_in()
 LINKED = version(A, FIRE, links=(LINK,))
 LAYOUT = Layout(1, LINKED.content.vhosts, LINKED.content.shovels, 8)
-NAMES = [f"hub-link-{way}-fr.fire.hub-{kind}" for way in ("to", "from") for kind in ("message", "ack", "info")]
+NAMES = [
+    f"hub-link-{way}-fr.fire.hub-{kind}"
+    for way in ("to", "from")
+    for kind in ("message", "ack", "info")
+]
 
 
 class Api(Management):
@@ -73,7 +77,9 @@ def test_a_hub_link_is_healthy_only_when_all_its_shovels_run() -> None:
 def test_health_expects_exactly_the_shovels_that_the_topology_makes(
     way: str, reports: bool, far_queues: tuple[str, ...]
 ) -> None:
-    now = version(replace(FIRE, reports=reports), links=(replace(LINK, way=way, far_queues=far_queues),))
+    now = version(
+        replace(FIRE, reports=reports), links=(replace(LINK, way=way, far_queues=far_queues),)
+    )
     made = [shovel.name for shovel in desired_vhost(CONFIG, VHOST, now).shovels]
     for missing in (None, *made):
         running = {name: "running" for name in (*NAMES, *made) if name != missing}
@@ -88,19 +94,26 @@ def test_link_health_tolerates_a_failed_broker_poll_until_the_last_result_is_sta
     assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered yet"]
     reader.check()
     api.error = Unreachable("away")
-    for at, why in ((STALE_SECONDS - 1, "mq.fire.example:5671"), (STALE_SECONDS, "not known: away")):
+    for at, why in (
+        (STALE_SECONDS - 1, "mq.fire.example:5671"),
+        (STALE_SECONDS, "not known: away"),
+    ):
         now = at
         reader.check()
         assert [part.why for part in links_in(reader)] == [why]
     api.error, api.states = None, dict.fromkeys(NAMES, "starting")
     reader.check()
     now += STALE_SECONDS
-    assert [part.why for part in links_in(reader)] == ["not known: the broker has not answered for 45 s"]
+    assert [part.why for part in links_in(reader)] == [
+        "not known: the broker has not answered for 45 s"
+    ]
 
 
 def test_health_shows_a_hub_link_after_it_is_added_and_not_after_it_is_removed() -> None:
     layout = replace(LAYOUT, links=())
-    reader = BrokerReader(CONFIG, Monitor(Api(dict.fromkeys(NAMES, "running"))), "replica", lambda: layout)
+    reader = BrokerReader(
+        CONFIG, Monitor(Api(dict.fromkeys(NAMES, "running"))), "replica", lambda: layout
+    )
     for links in ((), LAYOUT.links, ()):
         layout = replace(LAYOUT, links=links)
         reader.check()
@@ -109,13 +122,19 @@ def test_health_shows_a_hub_link_after_it_is_added_and_not_after_it_is_removed()
 
 def test_link_health_is_unknown_without_a_monitoring_user() -> None:
     (part,) = BrokerReader(CONFIG, None, "replica", lambda: LAYOUT).parts()
-    assert (part.health, part.why) == (Health.DEGRADED, "not known: monitor.password_file is not set")
+    assert (part.health, part.why) == (
+        Health.DEGRADED,
+        "not known: monitor.password_file is not set",
+    )
 
 
 def test_the_client_list_shows_all_shovel_connections_of_a_link_as_one_line() -> None:
     own = {"user": FIRE.id, "vhost": VHOST, "name": "<rabbit@a.1.2.0>", "type": "direct"}
     connections = [{**own, "connected_at": 1_000 * at} for at in range(1, 7)] + [OVER_TLS]
-    for state, shown in (("running", ("1970-01-01 00:00:01", f"{LINK.host}:5671", "link")), ("starting", None)):
+    for state, shown in (
+        ("running", ("1970-01-01 00:00:01", f"{LINK.host}:5671", "link")),
+        ("starting", None),
+    ):
         links = [*link_states(LAYOUT.links, Monitor(Api(dict.fromkeys(NAMES, state))))]
         (row,) = (each.row() for each in states_of(VHOST, [FIRE], connections, [], NOW, links))
         assert row[2:5] == (shown or ("not connected", "-", "broken link"))

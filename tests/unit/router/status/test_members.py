@@ -11,7 +11,13 @@ THREE_LACK = {"v": {"count": 2, "first": "dispatch.00"}, "w": {"count": 1, "firs
 
 
 def node(name: str, lacks: dict[str, Any] | None, **more: Any) -> Node:
-    facts = {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken": {}, "lacks": lacks}
+    facts = {
+        "accepts_amqp10": False,
+        "peers": [],
+        "has_cluster_tls": True,
+        "broken": {},
+        "lacks": lacks,
+    }
     return Node(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
 
 
@@ -25,7 +31,10 @@ def test_health_lists_missing_queue_replicas_per_running_node_for_the_hub_vhosts
     elsewhere = {"of another hub": {"count": 5, "first": "dispatch.00"}}
     assert said(node("a", elsewhere), node("b", THREE_LACK | elsewhere), Node("stopped")) == {
         "a": "",
-        "b": "queues and streams without their member here: 3, such as dispatch.00 of v: `hubex topology apply`",
+        "b": (
+            "queues and streams without their member here: 3, such as dispatch.00 of v: "
+            "`hubex topology apply`"
+        ),
     }
 
 

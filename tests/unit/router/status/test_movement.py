@@ -11,7 +11,9 @@ def seconds_still(name: str, *readings: tuple[int, int, int]) -> list[float]:
     movement, found = Movement(), []
     for number, (ready, unacknowledged, acknowledged) in enumerate(readings):
         queue = QueueFlow(name, ready, unacknowledged, Counters(acknowledged))
-        found.append(sum(each.seconds for each in movement.standstills([queue], 1000.0 + 10 * number)))
+        found.append(
+            sum(each.seconds for each in movement.standstills([queue], 1000.0 + 10 * number))
+        )
     return found
 
 
@@ -29,9 +31,16 @@ def test_a_queue_counts_as_stalled_after_30_seconds_until_a_message_is_acked(nam
         [(0, 0, 7)] * 8 + [(0, 1, 7)],
         [(9 - number, 0, 0) for number in range(9)],
     ],
-    ids=["a trickle", "a backlog that moves", "the first message after a rest", "no counter, but it drains"],
+    ids=[
+        "a trickle",
+        "a backlog that moves",
+        "the first message after a rest",
+        "no counter, but it drains",
+    ],
 )
-def test_an_idle_or_progressing_dispatch_queue_does_not_count_as_stalled(readings: list[tuple[int, int, int]]) -> None:
+def test_an_idle_or_progressing_dispatch_queue_does_not_count_as_stalled(
+    readings: list[tuple[int, int, int]],
+) -> None:
     assert not any(seconds_still("dispatch.00", *readings))
 
 

@@ -36,7 +36,9 @@ def said(nodes: list[Node], after_seconds: float = CUT_SECONDS) -> list[tuple[He
 
 def test_health_lists_each_broker_node_with_its_problem() -> None:
     stock = Node("c", True, applications=(Application("rabbit"),))
-    assert said([node("a", "bcd"), node("b", "acd", mem_alarm=True), stock, Node("d", True), Node("e")]) == [
+    assert said(
+        [node("a", "bcd"), node("b", "acd", mem_alarm=True), stock, Node("d", True), Node("e")]
+    ) == [
         (Health.UP, ""),
         (Health.DEGRADED, "memory alarm: publishers are blocked"),
         (Health.DEGRADED, NO_GUARD),
@@ -55,11 +57,17 @@ def test_health_reports_a_network_partition_on_both_affected_nodes(b: Node) -> N
 
 
 def test_a_node_that_just_stopped_is_reported_as_down_and_not_as_partitioned() -> None:
-    assert said([node("a", "c"), Node("b"), node("c", "ab")], CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED)
+    assert said([node("a", "c"), Node("b"), node("c", "ab")], CUT_SECONDS - 1)[1] == (
+        Health.DOWN,
+        UNREACHED,
+    )
 
 
 def test_a_cluster_node_that_reaches_no_other_node_is_degraded() -> None:
-    assert said([node("a", ""), Node("b"), Node("c")])[0] == (Health.DEGRADED, "it reaches no other node")
+    assert said([node("a", ""), Node("b"), Node("c")])[0] == (
+        Health.DEGRADED,
+        "it reaches no other node",
+    )
     assert said([node("a", "")]) == [(Health.UP, "")]
 
 
@@ -73,7 +81,10 @@ def test_health_names_a_client_that_a_node_disconnected_since_the_first_poll() -
     seen = Nodes()
     assert seen.parts([node("a", "", {"x": 5, "y": 5})], 0.0)[0].health is Health.UP
     (part,) = seen.parts([node("a", "", {"x": 5, "y": 9})], 3.0)
-    assert (part.health, part.why) == (Health.UP, "it has disconnected y, which held too much of its memory or disk")
+    assert (part.health, part.why) == (
+        Health.UP,
+        "it has disconnected y, which held too much of its memory or disk",
+    )
 
 
 def guarded(running: bool = True, **facts: Any) -> Node:
@@ -83,14 +94,22 @@ def guarded(running: bool = True, **facts: Any) -> Node:
 
 def test_health_flags_unapproved_broker_administrators_and_always_flags_guest() -> None:
     users = {"ours": [], "eve": ["monitoring"], "alice": [APPROVED_TAG], "guest": [APPROVED_TAG]}
-    parts = administrator_parts([guarded(administrators=users), guarded(False, administrators={"gone": []})], "ours")
-    assert {part.name: part.health for part in parts} == {"alice": "UP", "eve": "DEGRADED", "guest": "DEGRADED"}
+    parts = administrator_parts(
+        [guarded(administrators=users), guarded(False, administrators={"gone": []})], "ours"
+    )
+    assert {part.name: part.health for part in parts} == {
+        "alice": "UP",
+        "eve": "DEGRADED",
+        "guest": "DEGRADED",
+    }
 
 
 def test_health_reports_hub_queues_whose_raft_log_cannot_be_truncated() -> None:
     log = {"vhost": "ours", "queue": "x.in.ack", "bytes": 100 << 20, "is_dead_letter": False}
     logs = [log, log | {"queue": "y.info", "is_dead_letter": True}, log | {"vhost": "theirs"}]
-    parts = pinned_parts([guarded(pinned=logs), guarded(False, pinned=logs), Node("b", True)], {"ours"})
+    parts = pinned_parts(
+        [guarded(pinned=logs), guarded(False, pinned=logs), Node("b", True)], {"ours"}
+    )
     keeps = "on ours it keeps 100 MiB of the broker's disk behind"
     assert [(part.name, part.health, part.why) for part in parts] == [
         ("x.in.ack", Health.DEGRADED, f"{keeps} a message that is not acknowledged"),
@@ -100,5 +119,7 @@ def test_health_reports_hub_queues_whose_raft_log_cannot_be_truncated() -> None:
 
 def test_a_node_that_the_others_reach_and_that_does_not_run_is_said_to_start() -> None:
     nodes = [node("a", "bc"), Node("b"), node("c", "ab")]
-    assert said(nodes, CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED), "its peers may not have noticed its end yet"
+    assert said(nodes, CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED), (
+        "its peers may not have noticed its end yet"
+    )
     assert said(nodes, CUT_SECONDS)[1] == (Health.DOWN, STARTING)

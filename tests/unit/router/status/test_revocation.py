@@ -1,4 +1,5 @@
-"""What health says when nodes differ on their lists. The verdicts: tests/broker/security/test_revocation_lists.py."""
+"""What health says when nodes differ on their lists. The verdicts:
+tests/broker/security/test_revocation_lists.py."""
 
 from router.broker.monitor import RevocationList, Revocations
 from router.status.health import Health
@@ -14,7 +15,10 @@ def said(**by_node: Revocations) -> list[tuple[str, Health, str]]:
 
 def test_health_shows_the_expiry_of_a_valid_crl_and_the_last_fetch_error() -> None:
     assert said(a=WELL, b=WELL) == [("CA (1.r0)", Health.UP, UNTIL)]
-    assert said(a=Revocations((VALID,), "404"))[0][1:] == (Health.UP, f"{UNTIL}; the last fetch failed: 404")
+    assert said(a=Revocations((VALID,), "404"))[0][1:] == (
+        Health.UP,
+        f"{UNTIL}; the last fetch failed: 404",
+    )
 
 
 def test_health_names_the_node_that_locks_clients_out_for_lack_of_a_valid_crl() -> None:
@@ -25,7 +29,10 @@ def test_health_names_the_node_that_locks_clients_out_for_lack_of_a_valid_crl() 
 
 
 def test_the_reported_crl_expiry_is_the_earliest_among_the_valid_crls() -> None:
-    lists = RevocationList("1.r0", "CA", 900), RevocationList("1.r0", "CA", 5, refusal="it has ended")
+    lists = (
+        RevocationList("1.r0", "CA", 900),
+        RevocationList("1.r0", "CA", 5, refusal="it has ended"),
+    )
     assert list_ends({"a": WELL, "b": Revocations(lists, "")}) == {"CA (1.r0)": 900}
 
 
@@ -35,4 +42,6 @@ def test_a_missing_crl_turns_health_down_for_the_router_ca_and_degraded_for_othe
 
 
 def test_a_node_whose_listeners_bypass_the_revocation_check_is_degraded() -> None:
-    assert said(a=Revocations((), "", is_judge=False)) == [("all", Health.DEGRADED, f"on a: {NO_JUDGE}")]
+    assert said(a=Revocations((), "", is_judge=False)) == [
+        ("all", Health.DEGRADED, f"on a: {NO_JUDGE}")
+    ]

@@ -11,7 +11,14 @@ from router.broker.monitor import Channel, Consumer, Monitor, Named
 from router.names import DIRECTORY, EVENTS
 from router.status.broker_reader import BrokerReader
 from router.status.health import Health, Layout, Part, PartKind
-from router.status.watches import NONE_IS_ACTIVE, NONE_RUNS, SAYS_NOTHING, TAG_PREFIX, WatchState, watch_parts
+from router.status.watches import (
+    NONE_IS_ACTIVE,
+    NONE_RUNS,
+    SAYS_NOTHING,
+    TAG_PREFIX,
+    WatchState,
+    watch_parts,
+)
 from tests.unit.admin.topology.support import config_in
 
 UP, DEGRADED = Health.UP, Health.DEGRADED
@@ -23,7 +30,9 @@ def consumer(tag: str, queue: str = DIRECTORY, user: str = "hubex-watch") -> Con
 
 
 def parts(*states: WatchState) -> list[Part]:
-    return watch_parts([consumer("a router's"), *(consumer(state.tag()) for state in states)], is_needed=True)
+    return watch_parts(
+        [consumer("a router's"), *(consumer(state.tag()) for state in states)], is_needed=True
+    )
 
 
 def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str]]:
@@ -37,7 +46,11 @@ def said(*consumers: Consumer, is_needed: bool = True) -> list[tuple[Health, str
         ([ACTIVE], UP, "b/1 is active, 0 s behind"),
         ([WatchState("b/1", True, 14)], UP, "b/1 is active, 14 s behind"),
         ([WatchState("b/1", True, 15)], DEGRADED, "b/1 is active, 15 s behind"),
-        ([WatchState("a/2", False, 900), ACTIVE], UP, "b/1 is active, 0 s behind; a/2 stands by, 900 s behind"),
+        (
+            [WatchState("a/2", False, 900), ACTIVE],
+            UP,
+            "b/1 is active, 0 s behind; a/2 stands by, 900 s behind",
+        ),
         (
             [WatchState("a/2"), WatchState("b/1", True, 60)],
             DEGRADED,
@@ -64,7 +77,9 @@ def test_health_uses_the_newest_state_of_a_watch_whatever_the_listing_order() ->
 
 
 def test_a_consumer_without_a_channel_is_not_counted_as_a_running_watch() -> None:
-    assert said(consumer(ACTIVE.tag(), user=""), consumer("x", EVENTS, user="")) == [(DEGRADED, NONE_RUNS)]
+    assert said(consumer(ACTIVE.tag(), user=""), consumer("x", EVENTS, user="")) == [
+        (DEGRADED, NONE_RUNS)
+    ]
 
 
 def test_a_watch_with_an_unreadable_state_is_not_reported_as_absent() -> None:
@@ -82,7 +97,9 @@ def test_a_long_watch_error_is_truncated_to_fit_in_the_consumer_tag() -> None:
 
 
 def test_health_reports_the_clock_skew_of_each_watch_by_host() -> None:
-    watch, *clocks = parts(WatchState("b/1", True, 0, 3600), WatchState("a/2", False, 0, -40), WatchState("c/3"))
+    watch, *clocks = parts(
+        WatchState("b/1", True, 0, 3600), WatchState("a/2", False, 0, -40), WatchState("c/3")
+    )
     assert watch.health is UP
     assert clocks == [
         Part(PartKind.CLOCK, "b", DEGRADED, "the watch's clock is 3600 s ahead of the broker's"),
@@ -113,4 +130,7 @@ def read(behind_seconds: int, kind: PartKind) -> Part:
 def test_health_is_degraded_when_the_router_clock_differs_from_the_broker_clock() -> None:
     assert read(0, PartKind.CLOCK) == Part(PartKind.CLOCK, socket.gethostname(), UP)
     wrong = read(3600, PartKind.CLOCK)
-    assert (wrong.health, wrong.why) == (DEGRADED, "the router's clock is 3600 s ahead of the broker's")
+    assert (wrong.health, wrong.why) == (
+        DEGRADED,
+        "the router's clock is 3600 s ahead of the broker's",
+    )

@@ -6,9 +6,43 @@ from typing import Any
 from lxml import etree
 
 NAMESPACES = ["urn:emergency:eda:1.9", "urn:emergency:eda:1.9:createCase", "urn:x", ""]
-TEXTS = ["", " ", "abc", "1", " 7 ", "1.0", "1e2", "-0", "+5", ".5", "5.", "INF", "NaN", "true", "1_0", "FALSE", "0x1",
-         "R07", "Report", "2024-03-12T08:15:30+01:00", "2024-03-12", "A\n", "\u0661", "\u00a01", "007"]  # fmt: skip
-NAMES = ["message", "createCase", "technicalNoreq", "freetext", "x", "content", "contentObject", "messageId"]
+TEXTS = [
+    "",
+    " ",
+    "abc",
+    "1",
+    " 7 ",
+    "1.0",
+    "1e2",
+    "-0",
+    "+5",
+    ".5",
+    "5.",
+    "INF",
+    "NaN",
+    "true",
+    "1_0",
+    "FALSE",
+    "0x1",
+    "R07",
+    "Report",
+    "2024-03-12T08:15:30+01:00",
+    "2024-03-12",
+    "A\n",
+    "\u0661",
+    "\u00a01",
+    "007",
+]
+NAMES = [
+    "message",
+    "createCase",
+    "technicalNoreq",
+    "freetext",
+    "x",
+    "content",
+    "contentObject",
+    "messageId",
+]
 
 
 def mutate(root: Any, rnd: Random) -> None:
@@ -19,8 +53,25 @@ def mutate(root: Any, rnd: Random) -> None:
     spot = rnd.choice(spots)
     parent, local = spot.getparent(), etree.QName(spot).localname
     namespace = etree.QName(spot).namespace or ""
-    match rnd.choice(["drop", "double", "swap", "move", "rename", "space", "deep", "attribute", "between",
-                      "retype", "retype", "nest", "comment", "blanks", "hint"]):  # fmt: skip
+    match rnd.choice(
+        [
+            "drop",
+            "double",
+            "swap",
+            "move",
+            "rename",
+            "space",
+            "deep",
+            "attribute",
+            "between",
+            "retype",
+            "retype",
+            "nest",
+            "comment",
+            "blanks",
+            "hint",
+        ]
+    ):
         case "drop":
             parent.remove(spot)
         case "double":
@@ -30,7 +81,10 @@ def mutate(root: Any, rnd: Random) -> None:
         case "move":
             parent.insert(rnd.randrange(len(parent)), spot)
         case "rename":
-            spot.tag = _tag(namespace, rnd.choice([*NAMES, local + "x", etree.QName(rnd.choice(spots)).localname]))
+            spot.tag = _tag(
+                namespace,
+                rnd.choice([*NAMES, local + "x", etree.QName(rnd.choice(spots)).localname]),
+            )
         case "space":
             spot.tag = _tag(rnd.choice(NAMESPACES), local)
         case "deep":
@@ -38,7 +92,9 @@ def mutate(root: Any, rnd: Random) -> None:
             for element in spot.iter("*"):
                 element.tag = _tag(other, etree.QName(element).localname)
         case "attribute":
-            name = rnd.choice(["id", "{urn:x}id", "{http://www.w3.org/1999/xlink}type", "{urn:x}type"])
+            name = rnd.choice(
+                ["id", "{urn:x}id", "{http://www.w3.org/1999/xlink}type", "{urn:x}type"]
+            )
             spot.set(name, rnd.choice(["resource", "extended", "x"]))
         case "between":
             spot.tail = rnd.choice(["x", "\u00a0", "&", " \n "])

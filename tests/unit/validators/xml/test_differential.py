@@ -1,4 +1,5 @@
-"""Our verdict on XML beside that of the derived XML Schema (`xsd`), and the two walks of the reading side by side."""
+"""Our verdict on XML beside that of the derived XML Schema (`xsd`), and the two walks of the
+reading side by side."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -38,7 +39,9 @@ def some_xml(pack: Pack, rnd: Random) -> bytes | None:
 
 def both_walks_agree(pack: Pack, body: bytes) -> None:
     parsed = parse(body)
-    slot = {pack.xml._root.element: pack.xml._root, **pack.xml._cases}.get(etree.QName(parsed.root).localname)
+    slot = {pack.xml._root.element: pack.xml._root, **pack.xml._cases}.get(
+        etree.QName(parsed.root).localname
+    )
     assert slot is not None
     value, faults, warnings = explain(parsed, slot, "$")
     try:
@@ -69,7 +72,9 @@ def test_xml_validation_agrees_with_the_generated_xsd_on_random_messages(
         faults = xml_faults(body, pack)
         seen["valid" if expected else "refused"] += 1
         assert (faults == ()) == expected, (faults, body.decode())
-        assert len({(fault.path, fault.rule) for fault in faults}) == len(faults), "a fault is named twice"
+        assert len({(fault.path, fault.rule) for fault in faults}) == len(faults), (
+            "a fault is named twice"
+        )
         both_walks_agree(pack, body)
 
     one()

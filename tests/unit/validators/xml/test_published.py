@@ -1,4 +1,5 @@
-"""What the hub writes and reads as XML, judged by the schemas as they were published with the models (v3).
+"""What the hub writes and reads as XML, judged by the schemas as they were published with the
+models (v3).
 
 The same rules are held without them by `test_semantics`, `test_round_trip` and `test_differential`.
 """
@@ -23,7 +24,9 @@ from validators import Fault, Unwritable, parse_date_time
 
 FOLDER = REFERENCE / "xsd" / "v3"
 pytestmark = [
-    pytest.mark.skipif(not FOLDER.is_dir(), reason=f"the published XML schemas are not here ({FOLDER})"),
+    pytest.mark.skipif(
+        not FOLDER.is_dir(), reason=f"the published XML schemas are not here ({FOLDER})"
+    ),
     pytest.mark.slow,
 ]
 EDXL = "{urn:oasis:names:tc:emergency:EDXL:DE:2.0}"
@@ -33,7 +36,19 @@ TIMES = [
     "2026-12-18T09:00:00.123Z",
     "2026-12-18T09:00:00+23:59",
 ]
-NUMBERS = [5e-05, -0.0, 1e-300, 1.7e308, 1e16, 7.132186626081185e16, 49.3218, 2**63, -(2**63), 0, 123456789.123456789]
+NUMBERS = [
+    5e-05,
+    -0.0,
+    1e-300,
+    1.7e308,
+    1e16,
+    7.132186626081185e16,
+    49.3218,
+    2**63,
+    -(2**63),
+    0,
+    123456789.123456789,
+]
 COUNTS = [0, -0.0, 1e3, 2**31 - 1, -(2**31), 2**31, 2**70]
 
 
@@ -46,7 +61,11 @@ def judged(body: bytes) -> str:
     """What the schema says against it: "" when it is valid."""
     tree = etree.fromstring(body)
     cases = {case.root: case.header for case in pack().manifest.use_cases}
-    found = [cases[name] for name in (etree.QName(element).localname for element in tree.iter("*")) if name in cases]
+    found = [
+        cases[name]
+        for name in (etree.QName(element).localname for element in tree.iter("*"))
+        if name in cases
+    ]
     judge = schema(found[0] if found else True)
     return "" if judge.validate(tree) else str(judge.error_log[0].message)
 
@@ -65,14 +84,16 @@ def _renumber(value: Any, rnd: Random) -> None:
     for key, item in list(value.items() if isinstance(value, dict) else enumerate(value)):
         if isinstance(item, (dict, list)):
             _renumber(item, rnd)
-        elif isinstance(item, float) and not item.is_integer():  # those that are whole may have to be
+        elif isinstance(item, float) and not item.is_integer():
+            # Those that are whole may have to be.
             value[key] = rnd.choice(NUMBERS)
         elif isinstance(item, (int, float)) and not isinstance(item, bool) and abs(item) >= 2**31:
             value[key] = rnd.choice(COUNTS)
 
 
 def same(value: Any, written: Any) -> bool:
-    """Whether two messages say the same: moments by the second, `fr_FR` as `fr-FR`, free content by its names."""
+    """Whether two messages say the same: moments by the second, `fr_FR` as `fr-FR`, free content by
+    its names."""
     for each in (value, written):
         for name in ("dateTimeSent", "dateTimeExpires"):
             each[name] = int(parse_date_time(each[name]) // 1)
@@ -110,19 +131,28 @@ def test_xml_written_from_random_json_messages_is_valid_against_the_published_xs
 
 
 FORMS = {
-    "dateTime": ["2026-12-18T09:00:00.123Z", "2026-12-18T09:00:00.5-14:00", " 2026-12-18T09:00:00-00:00\n"],
+    "dateTime": [
+        "2026-12-18T09:00:00.123Z",
+        "2026-12-18T09:00:00.5-14:00",
+        " 2026-12-18T09:00:00-00:00\n",
+    ],
     "decimal": [" 4.50\n", "+.5", "5.", "-0", "0000.00000000000000000005"],
     "int": [" +7 ", "007", "-0", str(-(2**31))],
     "boolean": ["1", "0", " true "],
 }
 PARTS = {
-    "descriptor": ["<urgency>Immediate</urgency>", "<incidentID>x</incidentID>", "<severity> Minor </severity>"],
+    "descriptor": [
+        "<urgency>Immediate</urgency>",
+        "<incidentID>x</incidentID>",
+        "<severity> Minor </severity>",
+    ],
     "content": ['<link xmlns:xlink="http://www.w3.org/1999/xlink" xlink:type="arc"/>'],
 }
 
 
 def _reformed(tree: Any, rnd: Random) -> None:
-    """Another form of the same type for some texts, and parts of EDXL-DE that the models have not."""
+    """Another form of the same type for some texts, and parts of EDXL-DE that the models have
+    not."""
     for element in tree.iter("*"):
         text = element.text or ""
         name = etree.QName(element).localname
@@ -153,7 +183,9 @@ def _known(fault: Fault) -> bool:
         return fault.rule in ("required", "type", "unknown", "attribute", "min_items")
     in_a_list = fault.path.endswith("]") and fault.rule in ("pattern", "enum")
     return (
-        in_a_list or fault.rule == "torn" or (fault.rule == "attribute" and "XMLSchema-instance" in fault.path + place)
+        in_a_list
+        or fault.rule == "torn"
+        or (fault.rule == "attribute" and "XMLSchema-instance" in fault.path + place)
     )
 
 
@@ -191,7 +223,9 @@ def test_xml_error_reports_are_valid_against_the_published_xsds() -> None:
     from router.core.protocol.error_codes import Code
 
     for code in Code:
-        told = Report(Client("fr.fire.xml", format=Format.XML), "fr.fire.xml", code, "cause \x01", "id")
+        told = Report(
+            Client("fr.fire.xml", format=Format.XML), "fr.fire.xml", code, "cause \x01", "id"
+        )
         assert judged(report(told, "fr.health.hub_1", pack(), 1_750_000_000.5)[1]) == ""
 
 

@@ -1,4 +1,5 @@
-"""The published samples: JSON and XML of the same stem are the same message. Skipped where they are not at hand."""
+"""The published samples: JSON and XML of the same stem are the same message. Skipped where they are
+not at hand."""
 
 from pathlib import Path
 
@@ -17,7 +18,8 @@ pytestmark = pytest.mark.skipif(not SAMPLES.is_dir(), reason="../shared/referenc
 
 
 def _told(path: Path) -> bytes:
-    """The JSON of the stem. The whole message's goes the other way round: from A to B, and with an id of its own."""
+    """The JSON of the stem. The whole message's goes the other way round: from A to B, and with an
+    id of its own."""
     text = path.with_suffix(".json").read_bytes()
     if b'"senderID"' not in text or b'"sourceMessage"' in text:
         return text
@@ -52,11 +54,17 @@ def test_each_published_json_sample_converts_to_its_xml_counterpart(path: Path) 
     if is_whole(body):
         written = pack().xml.write_message(told)
         # An earlier namespace is read and never written; `content` carries its xlink:type.
-        body = body.replace(b'createCase xmlns="' + ALIAS, b'createCase xmlns="urn:emergency:eda:1.9:createCase')
-        body = body.replace(ALIAS, b"urn:emergency:eda:1.9").replace(b"<content>", b'<content xlink:type="resource">')
+        body = body.replace(
+            b'createCase xmlns="' + ALIAS, b'createCase xmlns="urn:emergency:eda:1.9:createCase'
+        )
+        body = body.replace(ALIAS, b"urn:emergency:eda:1.9").replace(
+            b"<content>", b'<content xlink:type="resource">'
+        )
     else:
         root = etree.QName(etree.fromstring(body)).localname
-        rooted = told if orjson.loads(told).keys() == {root} else b'{"%s":%s}' % (root.encode(), told)
+        rooted = (
+            told if orjson.loads(told).keys() == {root} else b'{"%s":%s}' % (root.encode(), told)
+        )
         written = pack().xml.write_case(rooted)
     assert canonical(written) == canonical(body)
 
@@ -95,7 +103,9 @@ def test_each_published_json_sample_converts_to_its_xml_counterpart(path: Path) 
         ),
     ],
 )
-def test_every_error_of_the_invalid_published_xml_samples_is_reported(name: str, faults: set[tuple[str, str]]) -> None:
+def test_every_error_of_the_invalid_published_xml_samples_is_reported(
+    name: str, faults: set[tuple[str, str]]
+) -> None:
     found = xml_faults((SAMPLES / "failing" / "TECHNICAL_NOREQ" / f"{name}.xml").read_bytes())
     assert {(fault.path.removeprefix("$.technicalNoreq."), fault.rule) for fault in found} == faults
     assert len(found) == len(faults)

@@ -1,4 +1,5 @@
-"""JSON -> XML -> JSON is the identity on whatever is written; what is not written is refused with its path."""
+"""JSON -> XML -> JSON is the identity on whatever is written; what is not written is refused with
+its path."""
 
 import re
 from collections import Counter
@@ -81,7 +82,9 @@ def test_numbers_survive_a_round_trip_through_xml(number: float) -> None:
 
 
 @pytest.mark.parametrize("version", PACKS)
-def test_random_messages_survive_a_round_trip_through_xml(version: str, scale: Callable[[int, int], int]) -> None:
+def test_random_messages_survive_a_round_trip_through_xml(
+    version: str, scale: Callable[[int, int], int]
+) -> None:
     judge, seen = PACKS[version](), Counter[str]()
     for seed in range(scale(300, 5_000)):
         value = some_message(judge, Random(seed))
@@ -139,12 +142,17 @@ def test_the_xml_test_samples_convert_to_and_from_their_json_counterparts(path: 
 
 
 def test_each_json_test_sample_has_an_xml_counterpart() -> None:
-    assert {path.stem for path in (OWN / "xml").glob("*.xml")} >= {"rc-eda", *own_bodies()} - {"customContent"}
+    assert {path.stem for path in (OWN / "xml").glob("*.xml")} >= {"rc-eda", *own_bodies()} - {
+        "customContent"
+    }
 
 
 def test_a_message_with_several_contents_survives_a_round_trip_through_xml() -> None:
     value = own_message()
-    value["content"] = [value["content"][0], *wrapped("technicalNoreq", {"integerField": 3})["content"]]
+    value["content"] = [
+        value["content"][0],
+        *wrapped("technicalNoreq", {"integerField": 3})["content"],
+    ]
     body = pack().xml.write_message(dumped(value))
     assert body.count(b"<content ") == 1 and body.count(b"<contentObject ") == 2
     assert through(value) == value
@@ -152,7 +160,9 @@ def test_a_message_with_several_contents_survives_a_round_trip_through_xml() -> 
 
 def test_written_xml_has_the_namespaces_and_xlink_attributes_of_the_protocol() -> None:
     root = etree.fromstring(pack().xml.write_message(dumped(own_message())))
-    told = {etree.QName(e).localname: (etree.QName(e).namespace, dict(e.attrib)) for e in root.iter()}
+    told = {
+        etree.QName(e).localname: (etree.QName(e).namespace, dict(e.attrib)) for e in root.iter()
+    }
     edxl, link = "urn:oasis:names:tc:emergency:EDXL:DE:2.0", "{http://www.w3.org/1999/xlink}type"
     assert told["edxlDistribution"] == (edxl, {link: "extended"})
     for name in ("descriptor", "content", "contentObject"):
@@ -173,7 +183,9 @@ def test_written_xml_has_the_namespaces_and_xlink_attributes_of_the_protocol() -
         ({"customContent": {"a": {"b": [["x"]]}}}, ".customContent.a.b[0]", "xml_list"),
     ],
 )
-def test_a_value_that_xml_cannot_carry_is_refused_with_its_path(message: Any, where: str, rule: str) -> None:
+def test_a_value_that_xml_cannot_carry_is_refused_with_its_path(
+    message: Any, where: str, rule: str
+) -> None:
     fault = refusal(envelope_of(message))
     assert (fault.path, fault.rule) == (WAY + where, rule)
 
@@ -212,7 +224,9 @@ def test_custom_content_values_become_strings_in_a_round_trip_through_xml() -> N
 
 def test_the_source_message_of_an_error_report_survives_a_round_trip_through_xml() -> None:
     whole = own_message()
-    whole["content"] = [{"jsonContent": {"embeddedJsonContent": {"message": {"unknown": "x", "é": ["a", "b"]}}}}]
+    whole["content"] = [
+        {"jsonContent": {"embeddedJsonContent": {"message": {"unknown": "x", "é": ["a", "b"]}}}}
+    ]
     value = error_with(whole)
     assert through(value) == value
     assert through(error_with({})) == error_with({})

@@ -39,7 +39,9 @@ def refused_at_once(body: bytes) -> str:
 
 
 # 15
-@pytest.mark.parametrize("text", ["1.0", "1e2", "INF", "", "1_0", "\u0661", "\u00a01", "0x1", str(2**31), "9" * 30])
+@pytest.mark.parametrize(
+    "text", ["1.0", "1e2", "INF", "", "1_0", "\u0661", "\u00a01", "0x1", str(2**31), "9" * 30]
+)
 def test_integers_invalid_in_xml_schema_are_rejected(text: str) -> None:
     body = bare(f"<integerField>{text}</integerField>")
     assert rules(body) == [("$.technicalNoreq.integerField", "type")]
@@ -95,7 +97,9 @@ def test_an_xml_date_time_without_an_offset_is_rejected() -> None:
 
 # 28
 @pytest.mark.parametrize(("text", "told"), forms.DATE_TIMES)
-def test_an_xml_date_time_is_normalised_to_the_format_of_the_json_schema(text: str, told: str) -> None:
+def test_an_xml_date_time_is_normalised_to_the_format_of_the_json_schema(
+    text: str, told: str
+) -> None:
     body = own().replace(b"2024-03-12T08:11:02+01:00", text.encode())
     assert rules(body) == [] and is_valid(pack(), body)
     assert case_of(orjson.loads(pack().xml.read_message(body).json))["creation"] == told
@@ -111,7 +115,14 @@ def test_an_older_xml_namespace_is_read_with_a_warning_and_never_written(case: b
     assert reading.json == pack().xml.read_message(own()).json
     warned = [Fault(MESSAGE, "namespace_alias", "urn:emergency:eda:1.9", "alias")]
     if case == ALIAS:
-        warned.append(Fault(f"{MESSAGE}.createCase", "namespace_alias", "urn:emergency:eda:1.9:createCase", "alias"))
+        warned.append(
+            Fault(
+                f"{MESSAGE}.createCase",
+                "namespace_alias",
+                "urn:emergency:eda:1.9:createCase",
+                "alias",
+            )
+        )
     assert list(reading.warnings) == warned
     assert ALIAS not in pack().xml.write_message(reading.json)
 
@@ -135,15 +146,17 @@ def test_unknown_xml_elements_inside_the_message_element_are_rejected(inside: st
 def test_xml_custom_content_accepts_arbitrary_elements_and_text() -> None:
     body = in_message("<customContent><a>x</a><b><c/></b><a>1</a></customContent>")
     assert rules(body) == [] and is_valid(pack(), body)
-    message = orjson.loads(pack().xml.read_message(body).json)["content"][0]["jsonContent"]["embeddedJsonContent"][
-        "message"
-    ]
+    message = orjson.loads(pack().xml.read_message(body).json)["content"][0]["jsonContent"][
+        "embeddedJsonContent"
+    ]["message"]
     assert message == {"customContent": {"a": ["x", "1"], "b": {"c": ""}}}
 
 
 # 21
 @pytest.mark.parametrize("inside", forms.FREE_CONTENTS)
-def test_xml_custom_content_without_a_json_equivalent_is_dropped_with_a_warning(inside: str) -> None:
+def test_xml_custom_content_without_a_json_equivalent_is_dropped_with_a_warning(
+    inside: str,
+) -> None:
     body = in_message(f"<customContent>{inside}</customContent>")
     assert rules(body) == []
     assert [warning.rule for warning in pack().xml.read_message(body).warnings] == ["left_out"]
@@ -151,12 +164,16 @@ def test_xml_custom_content_without_a_json_equivalent_is_dropped_with_a_warning(
 
 # 29
 @pytest.mark.parametrize(("place", "side", "part"), PARTS, ids=[part[:20] for _, _, part in PARTS])
-def test_edxl_elements_without_a_json_equivalent_are_dropped_with_a_warning(place: str, side: str, part: str) -> None:
+def test_edxl_elements_without_a_json_equivalent_are_dropped_with_a_warning(
+    place: str, side: str, part: str
+) -> None:
     text = own().decode()
     assert text.count(place) == 1
     body = forms.with_part(place, side, part)
     reading = pack().xml.read_message(body)
-    assert pack().all_faults(reading) == () and {warning.rule for warning in reading.warnings} == {"left_out"}
+    assert pack().all_faults(reading) == () and {warning.rule for warning in reading.warnings} == {
+        "left_out"
+    }
     assert reading.json == pack().xml.read_message(own()).json
     misplaced = text.replace("<distributionID>", part + "<distributionID>").encode()
     assert {rule for _, rule in rules(misplaced)} <= {"unknown", "order"} != set()
@@ -167,7 +184,9 @@ def test_edxl_elements_without_a_json_equivalent_are_dropped_with_a_warning(plac
 def test_descriptive_xlink_attributes_are_dropped_with_a_warning(name: str) -> None:
     body = own().replace(b"<descriptor ", b'<descriptor xlink:%s="x" ' % name.encode())
     reading = pack().xml.read_message(body)
-    assert pack().all_faults(reading) == () and [warning.rule for warning in reading.warnings] == ["left_out"]
+    assert pack().all_faults(reading) == () and [warning.rule for warning in reading.warnings] == [
+        "left_out"
+    ]
 
 
 # 30
@@ -180,7 +199,9 @@ def test_whitespace_around_xml_envelope_values_is_ignored() -> None:
 
 # 31
 @pytest.mark.parametrize("name", ["v1", "v2", "v3"])
-def test_an_xml_error_report_with_the_short_namespace_of_the_national_libraries_is_accepted(name: str) -> None:
+def test_an_xml_error_report_with_the_short_namespace_of_the_national_libraries_is_accepted(
+    name: str,
+) -> None:
     body = pack(name).xml.write_message(dumped(wrapped("error", own_bodies()["error"])))
     alias = re.sub(rb'"urn:emergency:[^"]+:error"', b'"urn:emergency:"', body)
     reading = pack(name).xml.read_message(alias)
@@ -207,7 +228,9 @@ def test_xsi_type_and_nil_are_rejected_but_a_schema_location_is_accepted(name: s
 
 # 23
 def test_xml_comments_and_processing_instructions_are_ignored() -> None:
-    body = b"<!-- a --><?b?>" + bare("<!-- c --><optionalStringField> d <!-- e --><?f?></optionalStringField><?g?>")
+    body = b"<!-- a --><?b?>" + bare(
+        "<!-- c --><optionalStringField> d <!-- e --><?f?></optionalStringField><?g?>"
+    )
     assert rules(body) == [] and is_valid(pack(), body)
     assert read(body) == {"optionalStringField": " d "}
     inside = "\n<!-- a --> <customContent>\n<!-- nothing yet --> </customContent><?b?> \n"
@@ -215,7 +238,9 @@ def test_xml_comments_and_processing_instructions_are_ignored() -> None:
 
 
 # 27
-@pytest.mark.parametrize("text", ["a<!-- b -->c", "<!-- b -->c", "a<?b?>c", "<?b?> c", "a<![CDATA[b]]><!---->c"])
+@pytest.mark.parametrize(
+    "text", ["a<!-- b -->c", "<!-- b -->c", "a<?b?>c", "<?b?> c", "a<![CDATA[b]]><!---->c"]
+)
 def test_xml_text_split_by_a_comment_is_rejected(text: str) -> None:
     body = bare(f"<arrayField>x</arrayField><arrayField>{text}</arrayField>")
     assert rules(body) == [("$.technicalNoreq.arrayField[1]", "torn")] and is_valid(pack(), body)
@@ -225,18 +250,24 @@ def test_xml_text_split_by_a_comment_is_rejected(text: str) -> None:
 
 @pytest.mark.parametrize(("text", "told"), forms.SECTIONS)
 def test_cdata_sections_are_accepted_in_the_text_of_a_use_case(text: str, told: str) -> None:
-    assert read(bare(f"<optionalStringField>{text}</optionalStringField>")) == {"optionalStringField": told}
+    assert read(bare(f"<optionalStringField>{text}</optionalStringField>")) == {
+        "optionalStringField": told
+    }
 
 
 @pytest.mark.parametrize(("sender", "found"), forms.SENDERS)
-def test_an_xml_sender_id_that_parsers_could_read_differently_is_rejected(sender: str, found: list[str]) -> None:
+def test_an_xml_sender_id_that_parsers_could_read_differently_is_rejected(
+    sender: str, found: list[str]
+) -> None:
     body = own().replace(b"<senderID>fr.fire.nexsis.sdis-24<", f"<senderID>{sender}<".encode())
     assert rules(body) == [("$.senderID", rule) for rule in found]
     assert orjson.loads(pack().xml.read_message(body).json)["senderID"] == "fr.fire.nexsis.sdis-24"
 
 
 def test_whitespace_only_xml_text_is_preserved() -> None:
-    assert read(bare("<optionalStringField> \n\t</optionalStringField>")) == {"optionalStringField": " \n\t"}
+    assert read(bare("<optionalStringField> \n\t</optionalStringField>")) == {
+        "optionalStringField": " \n\t"
+    }
     assert read(bare("<optionalStringField/>")) == {"optionalStringField": ""}
 
 
@@ -245,11 +276,17 @@ def test_whitespace_only_xml_text_is_preserved() -> None:
 def test_utf8_xml_is_accepted_with_or_without_a_byte_order_mark(encoding: str) -> None:
     declared = f'<?xml version="1.0" encoding="{encoding}"?>'.encode()
     assert rules(declared + bare("")) == []
-    assert rules(b"\xef\xbb\xbf" + declared + bare("<optionalStringField>é</optionalStringField>")) == []
+    assert (
+        rules(b"\xef\xbb\xbf" + declared + bare("<optionalStringField>é</optionalStringField>"))
+        == []
+    )
 
 
 def test_xml_in_an_encoding_other_than_utf8_is_rejected() -> None:
-    assert refused_at_once(b'<?xml version="1.0" encoding="ISO-8859-1"?>' + own().partition(b"?>")[2]) == "utf8"
+    assert (
+        refused_at_once(b'<?xml version="1.0" encoding="ISO-8859-1"?>' + own().partition(b"?>")[2])
+        == "utf8"
+    )
     assert refused_at_once(own().decode().encode("utf-16")) == "utf8"
     assert refused_at_once(own().decode().encode("latin-1")) == "utf8"
 
@@ -264,7 +301,8 @@ BOMB = b'<!DOCTYPE x [<!ENTITY a "aaaaaaaaaa">' + b"".join(
     "prolog",
     [
         b"<!DOCTYPE edxlDistribution>",
-        b'<?xml version="1.0"?>\n<!-- a --><?b?><!DOCTYPE edxlDistribution SYSTEM "file:///etc/passwd">',
+        b'<?xml version="1.0"?>\n<!-- a --><?b?><!DOCTYPE edxlDistribution SYSTEM '
+        b'"file:///etc/passwd">',
         b'<!DOCTYPE x [<!ENTITY a SYSTEM "file:///etc/passwd">]>',
         b"\xef\xbb\xbf" + BOMB + b"]>",
         BOMB,
@@ -304,12 +342,18 @@ def test_malformed_xml_or_an_unknown_root_element_is_rejected(body: bytes, rule:
         (b'xmlns="urn:emergency:eda:1.9:createCase"', b"", [(".createCase", "namespace")]),
         (b"<createCase", b"<extra><deeper/></extra><createCase", [(".extra", "unknown")]),
         (b"<senderID>fr.fire.nexsis.sdis-24</senderID>", b"", [("$.senderID", "required")]),
-        (b"<language>fr-FR</language>", b"<language>a<b/></language>", [("$.descriptor.language", "type")]),
+        (
+            b"<language>fr-FR</language>",
+            b"<language>a<b/></language>",
+            [("$.descriptor.language", "type")],
+        ),
         (b'descriptor xlink:type="resource"', b"descriptor", []),
         (b'<content xlink:type="resource"', b"<content", []),
     ],
 )
-def test_each_xml_error_is_reported_exactly_once(before: bytes, after: bytes, found: list[tuple[str, str]]) -> None:
+def test_each_xml_error_is_reported_exactly_once(
+    before: bytes, after: bytes, found: list[tuple[str, str]]
+) -> None:
     assert before in own()
     assert rules(own().replace(before, after, 1)) == found
 
@@ -342,7 +386,12 @@ def test_xml_errors_beyond_the_limit_are_counted_and_not_listed() -> None:
     assert len(faults) < 600 and faults[-1].rule == "more"
 
 
-@given(st.lists(st.sampled_from([" ", "\r\n", "\r", "\n", "\t", "x", "&#13;", "&#32;", "&lt;", " " * 300]), max_size=8))
+@given(
+    st.lists(
+        st.sampled_from([" ", "\r\n", "\r", "\n", "\t", "x", "&#13;", "&#32;", "&lt;", " " * 300]),
+        max_size=8,
+    )
+)
 def test_the_xml_reader_preserves_all_whitespace_inside_text(parts: list[str]) -> None:
     text = "".join(parts)
     told = text.replace("\r\n", "\n").replace("\r", "\n")
@@ -355,11 +404,16 @@ def test_the_xml_reader_preserves_all_whitespace_inside_text(parts: list[str]) -
 def test_xml_validation_time_is_linear_in_the_number_of_attributes() -> None:
     attributes = " ".join(f'a{i}="1"' for i in range(30_000))
     body = bare("").replace(b" xmlns", f" {attributes} xmlns".encode())
-    few = bare("").replace(b" xmlns", f" {attributes[: attributes.index(' a1000=')]} xmlns".encode())
-    many_seconds, few_seconds = (
-        timeit.timeit(partial(xml_faults, each), timer=time.process_time, number=5) for each in (body, few)
+    few = bare("").replace(
+        b" xmlns", f" {attributes[: attributes.index(' a1000=')]} xmlns".encode()
     )
-    assert many_seconds < 300 * few_seconds, "30 times as many: 30 times the cost if linear, 900 times if quadratic"
+    many_seconds, few_seconds = (
+        timeit.timeit(partial(xml_faults, each), timer=time.process_time, number=5)
+        for each in (body, few)
+    )
+    assert many_seconds < 300 * few_seconds, (
+        "30 times as many: 30 times the cost if linear, 900 times if quadratic"
+    )
     assert xml_faults(body)[-1].rule == "more"
 
 

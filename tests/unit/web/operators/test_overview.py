@@ -36,15 +36,23 @@ class Api(Management):
 
 
 def queue(name: str, messages: int | None, **more: Any) -> dict[str, Any]:
-    return {"name": name, "vhost": VHOST} | ({} if messages is None else {"messages": messages}) | more
+    return (
+        {"name": name, "vhost": VHOST} | ({} if messages is None else {"messages": messages}) | more
+    )
 
 
 def gathering(api: Management | None) -> Overview:
-    return Overview(Config(http=HttpConfig(port=1), watch=WatchConfig(port=1)), api and Monitor(api))
+    return Overview(
+        Config(http=HttpConfig(port=1), watch=WatchConfig(port=1)), api and Monitor(api)
+    )
 
 
-def watched(monkeypatch: pytest.MonkeyPatch, *verdicts: ClientStatus, hears: bool = True) -> Figures:
-    monkeypatch.setattr(WatchClient, "summary", lambda _: Summary(hears, None, [], [], list(verdicts)))
+def watched(
+    monkeypatch: pytest.MonkeyPatch, *verdicts: ClientStatus, hears: bool = True
+) -> Figures:
+    monkeypatch.setattr(
+        WatchClient, "summary", lambda _: Summary(hears, None, [], [], list(verdicts))
+    )
     return gathering(Api([])).figures(CONTENT)
 
 
@@ -52,7 +60,9 @@ def test_the_overview_takes_clients_to_call_and_the_overdue_count_from_the_watch
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     hung = ClientStatus("fr.health.a", Reason.NOT_READING, (VHOST,), 5.0, overdue=2)
-    found = watched(monkeypatch, hung, ClientStatus("fr.health.b", Reason.SERVED, (VHOST,), overdue=1))
+    found = watched(
+        monkeypatch, hung, ClientStatus("fr.health.b", Reason.SERVED, (VHOST,), overdue=1)
+    )
     assert (found.calls, found.overdue, found.clients[0].verdicts) == ([hung], 3, [hung])
 
 
@@ -78,7 +88,12 @@ def test_a_message_forwarded_while_nobody_looked_does_not_prove_that_another_rou
 
 
 def test_the_overview_lists_the_longest_queues_first_and_omits_empty_ones() -> None:
-    queues = [queue("a.in.message", 0), queue("b.in.message", 5, consumers=1), queue("hub.parked", 7), queue("x", None)]
+    queues = [
+        queue("a.in.message", 0),
+        queue("b.in.message", 5, consumers=1),
+        queue("hub.parked", 7),
+        queue("x", None),
+    ]
     queues.append(queue("hub.probe", 2))  # expired, and told for a minute more: seen on 3.10.8
     queues.append(queue("hub.directory", 9))  # a stream: its versions wait for nobody
     assert gathering(Api(queues)).figures(CONTENT).queues == (
@@ -95,7 +110,9 @@ def test_the_overview_caches_its_broker_query_and_reports_an_unreachable_broker(
     found = gathering(Api([], away=True)).figures(CONTENT)
     assert found.causes[-1].details == ("nobody there",)
     assert (found.calls, found.parked, found.clients[0].verdicts) == (None, None, [])
-    assert gathering(None).figures(CONTENT).causes[-1].details == ("monitor.password_file is not set",)
+    assert gathering(None).figures(CONTENT).causes[-1].details == (
+        "monitor.password_file is not set",
+    )
 
 
 def test_the_overview_shows_no_figures_when_router_and_watch_are_unreachable() -> None:

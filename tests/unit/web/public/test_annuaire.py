@@ -13,11 +13,24 @@ from router.core.directory.version import Content
 from router.core.directory.vhosts import Vhost
 from web.public.annuaire import INVALID_PERIMETER, OPENAPI, entries_of
 
-VHOSTS = tuple(Vhost(name.lower(), "v3", name) for name in ("15-15", "15-18", "15-SMUR", "15-GPS", "15-SAS", "15-CAP"))
+VHOSTS = tuple(
+    Vhost(name.lower(), "v3", name)
+    for name in ("15-15", "15-18", "15-SMUR", "15-GPS", "15-SAS", "15-CAP")
+)
 CONTENT = Content(
     (
-        Client("fr.health.samu76A", "an editor", phone="02 35", vhosts=("15-15", "15-18", "15-smur", "15-cap")),
-        Client("fr.health.samu500", vhosts=("15-15", "15-18", "15-gps"), receives=("15-15", "15-gps"), blocked=True),
+        Client(
+            "fr.health.samu76A",
+            "an editor",
+            phone="02 35",
+            vhosts=("15-15", "15-18", "15-smur", "15-cap"),
+        ),
+        Client(
+            "fr.health.samu500",
+            vhosts=("15-15", "15-18", "15-gps"),
+            receives=("15-15", "15-gps"),
+            blocked=True,
+        ),
         Client("fr.health.sas", vhosts=("15-sas",)),
         Client("fr.fire.sdis14", vhosts=("15-18",)),
         Client("fr.health.fire", force="fr.fire", speaks_for=("fr.fire",), vhosts=("15-18",)),
@@ -33,7 +46,10 @@ def published(*listings: Listing) -> Any:
 
 
 def test_the_public_directory_defaults_to_real_clients_with_their_receiving_perimeters() -> None:
-    assert {each["client_id"]: [name for name, on in each["perimeters"].items() if on] for each in published()} == {
+    assert {
+        each["client_id"]: [name for name, on in each["perimeters"].items() if on]
+        for each in published()
+    } == {
         "fr.health.samu76A": ["15-15", "15-cap", "15-nexsis", "15-smur"],
         "fr.health.samu500": ["15-15", "15-gps"],
         "fr.health.sas": [],
@@ -63,7 +79,9 @@ def test_public_directory_responses_match_the_openapi_document() -> None:
     responses = document["paths"]["/annuaire/api/clients/{perimeter}"]["get"]["responses"]
 
     def check(status: str, body: Any) -> None:
-        schema = responses[status]["content"]["application/json"]["schema"] | {"components": document["components"]}
+        schema = responses[status]["content"]["application/json"]["schema"] | {
+            "components": document["components"]
+        }
         Draft202012Validator(schema).validate(msgspec.json.decode(msgspec.json.encode(body)))
 
     check("200", published())

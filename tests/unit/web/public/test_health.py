@@ -1,4 +1,5 @@
-"""/health follows the national rules, publishes only words, and never calls UP what it does not know."""
+"""/health follows the national rules, publishes only words, and never calls UP what it does not
+know."""
 
 from collections.abc import Collection
 from typing import Any
@@ -16,12 +17,24 @@ from web.public.health import HealthSnapshot, national_health
 from web.shared.causes import BrokerView
 
 NEXSIS = Client(
-    "fr.health.fire", naming=Naming.FLAT, force="fr.fire", speaks_for=("fr.cisu",), vhosts=("fire",), logins=("cn",)
+    "fr.health.fire",
+    naming=Naming.FLAT,
+    force="fr.fire",
+    speaks_for=("fr.cisu",),
+    vhosts=("fire",),
+    logins=("cn",),
 )
-VHOSTS = (Vhost("v1", "v1", "15-15"), Vhost("v3", "v3", "15-15"), Vhost("fire", "v3", "15-18"), Vhost("s", "v3", "x"))
+VHOSTS = (
+    Vhost("v1", "v1", "15-15"),
+    Vhost("v3", "v3", "15-15"),
+    Vhost("fire", "v3", "15-18"),
+    Vhost("s", "v3", "x"),
+)
 SAMU = Client("fr.health.samu050", vhosts=("v1", "v3", "fire"))
 CONTENT = Content((NEXSIS, SAMU, Client("fr.health.trial", test=True)), vhosts=VHOSTS)
-LINK = PartnerLink(NEXSIS.id, "far", "fire", "/ca", "/own", way="fetch", far_queues=("cases", "acks"))
+LINK = PartnerLink(
+    NEXSIS.id, "far", "fire", "/ca", "/own", way="fetch", far_queues=("cases", "acks")
+)
 READ = {(vhost, client.dispatch_queue) for client in (NEXSIS, SAMU) for vhost in client.vhosts}
 READ |= {(vhost.name, "dispatch.unknown") for vhost in VHOSTS}
 INBOXES = {("fire", "fr.health.fire.message"), ("fire", "fr.health.fire.ack")}
@@ -32,7 +45,10 @@ NO_PORT = Part(PartKind.BALANCER, "secret", Health.DOWN, "secret")
 
 def view(*unread: Collection[tuple[str, str]], connected: bool = True) -> BrokerView:
     lacking = {place for each in unread for place in each}
-    queues = (QueueDepth(name, vhost, consumers=int((vhost, name) not in lacking)) for vhost, name in READ | INBOXES)
+    queues = (
+        QueueDepth(name, vhost, consumers=int((vhost, name) not in lacking))
+        for vhost, name in READ | INBOXES
+    )
     return BrokerView(frozenset({("fire", "cn")} if connected else {("v3", "cn")}), tuple(queues))
 
 
@@ -44,7 +60,9 @@ def degraded(kind: PartKind, name: str = "secret") -> Part:
     return Part(kind, name, Health.DEGRADED, "secret")
 
 
-def health(*parts: Part, broker: BrokerView | None = None, content: Content = CONTENT, **more: Any) -> dict[str, Any]:
+def health(
+    *parts: Part, broker: BrokerView | None = None, content: Content = CONTENT, **more: Any
+) -> dict[str, Any]:
     found = national_health(HealthSnapshot(content, report(parts), broker or view(), **more))
     assert "secret" not in str(found)
     return found
@@ -53,7 +71,13 @@ def health(*parts: Part, broker: BrokerView | None = None, content: Content = CO
 def words(found: dict[str, Any]) -> str:
     """Return the status of the whole, 15-15, 15-18, the broker and the routers."""
     perimeters, technical = found["perimeters"], found["technical"]
-    leaves = found, perimeters["15-15"], perimeters["15-18"]["routing"], technical["rabbitmq"], technical["dispatcher"]
+    leaves = (
+        found,
+        perimeters["15-15"],
+        perimeters["15-18"]["routing"],
+        technical["rabbitmq"],
+        technical["dispatcher"],
+    )
     return " ".join(leaf["status"] for leaf in leaves)
 
 
@@ -65,13 +89,18 @@ def ways(found: dict[str, Any]) -> str:
 def test_public_health_has_the_same_json_keys_as_the_national_hub() -> None:
     up = {"status": "UP"}
     components = ["rabbitmq_server", "dispatchers", "converter", "mongodb", "fire-consumers"]
-    components += [f"dispatcher-{vhost.name}" for vhost in VHOSTS] + [f"fire-{name}-consumers" for _, name in INBOXES]
+    components += [f"dispatcher-{vhost.name}" for vhost in VHOSTS] + [
+        f"fire-{name}-consumers" for _, name in INBOXES
+    ]
     assert health() == {
         "status": "UP",
         "components": dict.fromkeys(components, up),
         "perimeters": {
             "15-15": up,
-            "15-18": {"routing": up, "fire_connections": {"fire_to_health": up, "health_to_fire": up}},
+            "15-18": {
+                "routing": up,
+                "fire_connections": {"fire_to_health": up, "health_to_fire": up},
+            },
         },
         "technical": dict.fromkeys(("rabbitmq", "dispatcher", "converter", "persistence"), up),
     }
@@ -79,38 +108,75 @@ def test_public_health_has_the_same_json_keys_as_the_national_hub() -> None:
 
 ALARM = Nodes().parts([Node("secret", running=True, disk_free_alarm=True)], 0.0)
 CASES: dict[str, tuple[list[Part], BrokerView, str]] = {
-    "one version of 15-15 is not read": ([], view(of("v1")), "DEGRADED DEGRADED DEGRADED UP DEGRADED"),
-    "one dispatch queue is not read": ([], view({("fire", SAMU.dispatch_queue)}), "DEGRADED UP DEGRADED UP DEGRADED"),
+    "one version of 15-15 is not read": (
+        [],
+        view(of("v1")),
+        "DEGRADED DEGRADED DEGRADED UP DEGRADED",
+    ),
+    "one dispatch queue is not read": (
+        [],
+        view({("fire", SAMU.dispatch_queue)}),
+        "DEGRADED UP DEGRADED UP DEGRADED",
+    ),
     "15-15 is not read": ([], view(of("v1", "v3")), "DEGRADED DOWN DEGRADED UP DEGRADED"),
     "15-18 is not read": ([], view(of("fire")), "DEGRADED UP DOWN UP DEGRADED"),
     "both are not read": ([], view(of("v1", "v3", "fire")), "DOWN DOWN DOWN UP DEGRADED"),
     "another perimeter is not read": ([], view(of("s")), "DEGRADED UP UP UP DEGRADED"),
-    "a queue stands still": ([degraded(PartKind.QUEUES, "fire")], view(), "DEGRADED UP DEGRADED UP DEGRADED"),
+    "a queue stands still": (
+        [degraded(PartKind.QUEUES, "fire")],
+        view(),
+        "DEGRADED UP DEGRADED UP DEGRADED",
+    ),
     "a replica is lost": ([degraded(PartKind.REPLICA)], view(), "DEGRADED UP UP UP DEGRADED"),
     "a node is lost": ([degraded(PartKind.NODE)], view(), "DEGRADED UP UP DEGRADED UP"),
-    "a clock is wrong": ([degraded(PartKind.CLOCK), degraded(PartKind.WATCH)], view(), "UP UP UP UP UP"),
-    "the log is late": ([degraded(PartKind.LOG), degraded(PartKind.LINK)], view(), "UP UP UP UP UP"),
-    "the router is silent, and queues are read": ([NO_ROUTER], view(), "DEGRADED DEGRADED DEGRADED UP DEGRADED"),
+    "a clock is wrong": (
+        [degraded(PartKind.CLOCK), degraded(PartKind.WATCH)],
+        view(),
+        "UP UP UP UP UP",
+    ),
+    "the log is late": (
+        [degraded(PartKind.LOG), degraded(PartKind.LINK)],
+        view(),
+        "UP UP UP UP UP",
+    ),
+    "the router is silent, and queues are read": (
+        [NO_ROUTER],
+        view(),
+        "DEGRADED DEGRADED DEGRADED UP DEGRADED",
+    ),
     "no router runs": ([NO_ROUTER], view(READ), "DOWN DOWN DOWN UP DOWN"),
     "the broker is down": ([NO_PORT], AWAY, "DOWN DOWN DOWN DOWN DOWN"),
     "nothing runs": ([NO_ROUTER], AWAY, "DOWN DOWN DOWN DOWN DOWN"),
     "the broker takes no message": (ALARM, view(), "DOWN DOWN DOWN DOWN DOWN"),
     "only the management API is away": ([], AWAY, "DEGRADED UNKNOWN UNKNOWN DEGRADED UNKNOWN"),
-    "no router and no monitoring user": ([NO_ROUTER], BrokerView(error="secret"), "DOWN DOWN DOWN DEGRADED DOWN"),
+    "no router and no monitoring user": (
+        [NO_ROUTER],
+        BrokerView(error="secret"),
+        "DOWN DOWN DOWN DEGRADED DOWN",
+    ),
 }
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_public_health_maps_each_fault_to_the_status_that_the_national_hub_would_show(case: str) -> None:
+def test_public_health_maps_each_fault_to_the_status_that_the_national_hub_would_show(
+    case: str,
+) -> None:
     parts, broker, expected = CASES[case]
     assert words(health(*parts, broker=broker)) == expected
 
 
-def test_public_health_shows_a_perimeter_without_a_vhost_as_unknown_without_hiding_an_outage() -> None:
+def test_public_health_shows_a_perimeter_without_a_vhost_as_unknown_without_hiding_an_outage() -> (
+    None
+):
     content = Content(vhosts=VHOSTS[:2])
     assert words(health(content=content)) == "DEGRADED UP UNKNOWN UP UP"
-    assert words(health(NO_ROUTER, broker=view(READ), content=content)) == "DOWN DOWN UNKNOWN UP DOWN"
-    assert words(health(NO_ROUTER, broker=BrokerView(), content=Content())) == "DOWN UNKNOWN UNKNOWN UP DOWN"
+    assert (
+        words(health(NO_ROUTER, broker=view(READ), content=content)) == "DOWN DOWN UNKNOWN UP DOWN"
+    )
+    assert (
+        words(health(NO_ROUTER, broker=BrokerView(), content=Content()))
+        == "DOWN UNKNOWN UNKNOWN UP DOWN"
+    )
 
 
 def test_public_health_is_up_after_an_upgrade_while_the_broker_has_only_the_shared_queues() -> None:
@@ -126,12 +192,18 @@ def test_a_disconnected_fire_partner_changes_only_the_fire_entries_of_public_hea
     assert ways(health(NO_PORT, broker=AWAY)) == "DOWN DOWN"
 
 
-def test_public_health_judges_a_fetch_link_by_its_shovels_even_if_the_partner_is_connected() -> None:
+def test_public_health_judges_a_fetch_link_by_its_shovels_even_if_the_partner_is_connected() -> (
+    None
+):
     content = replace(CONTENT, links=(LINK,))
     shovels = [("fire", name) for name in content.shovels[0].fetching]
-    none, one, both = (health(content=content, shovels=frozenset(shovels[:count])) for count in range(3))
+    none, one, both = (
+        health(content=content, shovels=frozenset(shovels[:count])) for count in range(3)
+    )
     assert [ways(none), ways(one), ways(both)] == ["DOWN UP", "DEGRADED UP", "UP UP"]
-    assert [one["components"][f"fire-{name}"]["status"] for name in ("cases", "acks", "shovels")] == [
+    assert [
+        one["components"][f"fire-{name}"]["status"] for name in ("cases", "acks", "shovels")
+    ] == [
         "UP",
         "DOWN",
         "DEGRADED",
@@ -141,8 +213,15 @@ def test_public_health_judges_a_fetch_link_by_its_shovels_even_if_the_partner_is
 
 
 @pytest.mark.parametrize(
-    "client", [replace(NEXSIS, test=True), Client("fr.fire.sdis14"), Client("fr.police.hub", speaks_for=("fr.police",))]
+    "client",
+    [
+        replace(NEXSIS, test=True),
+        Client("fr.fire.sdis14"),
+        Client("fr.police.hub", speaks_for=("fr.police",)),
+    ],
 )
-def test_public_health_shows_fire_connections_only_for_a_real_fire_service_partner_hub(client: Client) -> None:
+def test_public_health_shows_fire_connections_only_for_a_real_fire_service_partner_hub(
+    client: Client,
+) -> None:
     found = health(content=replace(CONTENT, clients=(client,)))
     assert list(found["perimeters"]["15-18"]) == ["routing"] and client.id not in str(found)

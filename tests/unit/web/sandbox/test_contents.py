@@ -29,6 +29,8 @@ def test_a_case_is_titled_by_its_reason_and_never_by_its_kind_of_place(
     assert title(orjson.dumps(body), pack()) == wanted
 
 
-@pytest.mark.parametrize("text", [b"", b"[]", b'{"content": 5}', b'{"createCase": {"qualification": []}}'])
+@pytest.mark.parametrize(
+    "text", [b"", b"[]", b'{"content": 5}', b'{"createCase": {"qualification": []}}']
+)
 def test_a_body_that_is_no_case_has_no_title(text: bytes) -> None:
     assert title(text, pack()) == ""

@@ -14,7 +14,15 @@ from msgspec.structs import replace
 from router.observe.events import MessageEvent
 from watch.state import State
 from web.sandbox import history as history_module
-from web.sandbox.history import KEPT_SECONDS, PAGE_ROWS, Copy, History, MessageRow, Software, id_of_digest
+from web.sandbox.history import (
+    KEPT_SECONDS,
+    PAGE_ROWS,
+    Copy,
+    History,
+    MessageRow,
+    Software,
+    id_of_digest,
+)
 from web.sandbox.recent import EVENTS_MAX
 
 SENDER, RECIPIENT, STRANGER = "fr.health.samu050", "fr.fire.sdis50", "fr.health.samu330"
@@ -31,9 +39,16 @@ def written(identifier: str, at: float, publisher: str = SENDER) -> MessageRow:
     return MessageRow("v", identifier, 0, at, publisher, RECIPIENT, publisher)
 
 
-def line(identifier: str, action: str, client: str = SENDER, at: float = 1.0, **more: Any) -> MessageEvent:
+def line(
+    identifier: str, action: str, client: str = SENDER, at: float = 1.0, **more: Any
+) -> MessageEvent:
     """What the hub tells; its `sender` is what the body says."""
-    facts = {"vhost": "v", "distribution_id": identifier, "sender": SENDER, "recipient": RECIPIENT} | more
+    facts = {
+        "vhost": "v",
+        "distribution_id": identifier,
+        "sender": SENDER,
+        "recipient": RECIPIENT,
+    } | more
     return MessageEvent(at=datetime.fromtimestamp(at, UTC), action=action, client=client, **facts)
 
 
@@ -43,7 +58,9 @@ def actions(history: History, message: MessageRow, client: str = "") -> list[str
 
 
 @pytest.mark.parametrize("at_once", [7, PAGE_ROWS + 3])
-def test_history_pagination_skips_no_message_with_an_equal_timestamp(history: History, at_once: int) -> None:
+def test_history_pagination_skips_no_message_with_an_equal_timestamp(
+    history: History, at_once: int
+) -> None:
     wanted = {f"{SENDER}_{number}" for number in range(PAGE_ROWS * 3)}
     for number, identifier in enumerate(sorted(wanted)):
         history.keep_body(written(identifier, float(number // at_once)), SENDER, b"{}")
@@ -55,7 +72,9 @@ def test_history_pagination_skips_no_message_with_an_equal_timestamp(history: Hi
     assert len(listed) == len(wanted) and set(listed) == wanted
 
 
-def test_reusing_the_message_id_of_another_client_reveals_nothing_in_the_history(history: History) -> None:
+def test_reusing_the_message_id_of_another_client_reveals_nothing_in_the_history(
+    history: History,
+) -> None:
     """He sees his own attempt alone, and its owner sees no change."""
     stolen, answer = f"{SENDER}_1", f"{RECIPIENT}_ack"
     history.keep_body(written(stolen, 1.0), SENDER, b"the owner's")
@@ -63,7 +82,9 @@ def test_reusing_the_message_id_of_another_client_reveals_nothing_in_the_history
     history.take([line(stolen, "forwarded"), line(answer, "forwarded", RECIPIENT, **back)])
     history.keep_body(written(stolen, 2.0, STRANGER), STRANGER, b"the stranger's")
     history.take([line(stolen, "refused", STRANGER, at=3.0)])
-    assert [message.publisher for message in history.messages("v", RECIPIENT)] == [SENDER], "he too sees the first one"
+    assert [message.publisher for message in history.messages("v", RECIPIENT)] == [SENDER], (
+        "he too sees the first one"
+    )
 
     own, attempt = (history.message("v", client, stolen) for client in (SENDER, STRANGER))
     assert own is not None and (own.recipient, own.state) == (RECIPIENT, State.ACKNOWLEDGED)
@@ -77,25 +98,39 @@ def test_reusing_the_message_id_of_another_client_reveals_nothing_in_the_history
     assert [message.id for message in history.messages("v", STRANGER)] == [stolen]
 
 
-def test_the_history_keeps_the_use_case_of_a_sent_message_that_the_hub_could_not_parse(history: History) -> None:
+def test_the_history_keeps_the_use_case_of_a_sent_message_that_the_hub_could_not_parse(
+    history: History,
+) -> None:
     identifier = f"{SENDER}_1"
-    history.keep_body(replace(written(identifier, 1.0), use_case="createCase", kind="Report"), SENDER, b"{}")
+    history.keep_body(
+        replace(written(identifier, 1.0), use_case="createCase", kind="Report"), SENDER, b"{}"
+    )
     history.take([line(identifier, "refused", status_code=300)])
     found = history.message("v", SENDER, identifier)
-    assert found is not None and (found.state, found.use_case, found.kind) == (State.REFUSED, "createCase", "Report")
+    assert found is not None and (found.state, found.use_case, found.kind) == (
+        State.REFUSED,
+        "createCase",
+        "Report",
+    )
 
 
 @pytest.mark.parametrize("last", ("received", "retried", "parked", "refused"))
-def test_the_history_hides_an_undelivered_message_from_its_recipient(history: History, last: str) -> None:
+def test_the_history_hides_an_undelivered_message_from_its_recipient(
+    history: History, last: str
+) -> None:
     history.keep_body(replace(written("sent", 1.0), title="Malaise, Nantes"), SENDER, b"{}")
     assert history.changed_since(0, "v", RECIPIENT) == []
     history.take([line("sent", "received"), line("sent", last)])
     assert history.messages("v", RECIPIENT) == history.changed_since(0, "v", RECIPIENT) == []
     assert history.message("v", RECIPIENT, "sent") is None
-    assert [message.title for message in history.messages("v", SENDER, "nantes")] == ["Malaise, Nantes"]
+    assert [message.title for message in history.messages("v", SENDER, "nantes")] == [
+        "Malaise, Nantes"
+    ]
 
 
-def test_the_history_hides_from_the_recipient_a_refused_body_that_reuses_a_delivered_id(history: History) -> None:
+def test_the_history_hides_from_the_recipient_a_refused_body_that_reuses_a_delivered_id(
+    history: History,
+) -> None:
     history.take([line("sent", "forwarded")])
     history.keep_body(replace(written("sent", 1.0), title="delivered"), RECIPIENT, b"{}")
     history.keep_body(replace(written("sent", 2.0), title="secret"), SENDER, b"{}")
@@ -108,22 +143,44 @@ def test_the_history_hides_from_the_recipient_a_refused_body_that_reuses_a_deliv
 def test_the_history_hides_from_the_recipient_refusal_events_that_reuse_a_delivered_id(
     history: History, refused_at: float, addressed_to: str
 ) -> None:
-    secret: dict[str, Any] = {"at": refused_at, "recipient": addressed_to, "use_case": "RS-EDA", "case_id": "secret"}
+    secret: dict[str, Any] = {
+        "at": refused_at,
+        "recipient": addressed_to,
+        "use_case": "RS-EDA",
+        "case_id": "secret",
+    }
     shared: dict[str, Any] = {"at": 2.0, "use_case": "RC-EDA", "case_id": "shared"}
     history.take([line("sent", "received", **shared), line("sent", "forwarded", **shared)])
-    history.take([line("sent", "received", **secret), line("sent", "refused", status_code=501, reason="X", **secret)])
+    history.take(
+        [
+            line("sent", "received", **secret),
+            line("sent", "refused", status_code=501, reason="X", **secret),
+        ]
+    )
     (row,) = history.messages("v", RECIPIENT)
-    assert (row.state, row.code, row.reason, row.use_case, row.case_id) == (State.DELIVERED, 0, "", "RC-EDA", "shared")
+    assert (row.state, row.code, row.reason, row.use_case, row.case_id) == (
+        State.DELIVERED,
+        0,
+        "",
+        "RC-EDA",
+        "shared",
+    )
     assert actions(history, row, RECIPIENT) == ["received", "forwarded"]
     assert history.messages("v", RECIPIENT, "secret") == []
     assert "refused" in actions(history, row, SENDER)
 
 
-def test_the_history_lists_a_refused_message_without_an_id_for_its_publisher(history: History) -> None:
+def test_the_history_lists_a_refused_message_without_an_id_for_its_publisher(
+    history: History,
+) -> None:
     unread: dict[str, Any] = {"sender": "", "recipient": "", "body_sha256": "ab" * 32}
     history.take([line("", "received", **unread), line("", "refused", **unread)])
     (found,) = history.messages("v", SENDER)
-    assert (found.id, found.sender, found.state) == (id_of_digest(SENDER, "ab" * 32), SENDER, State.REFUSED)
+    assert (found.id, found.sender, found.state) == (
+        id_of_digest(SENDER, "ab" * 32),
+        SENDER,
+        State.REFUSED,
+    )
 
 
 @pytest.mark.parametrize("by_page", (True, False))
@@ -131,7 +188,13 @@ def test_messages_sent_through_the_web_ui_do_not_count_as_client_software_activi
     history: History, by_page: bool
 ) -> None:
     back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "sent"}
-    history.take([line("sent", "forwarded"), line("ack", "forwarded", RECIPIENT, 2.0, **back), line("no", "refused")])
+    history.take(
+        [
+            line("sent", "forwarded"),
+            line("ack", "forwarded", RECIPIENT, 2.0, **back),
+            line("no", "refused"),
+        ]
+    )
     for client in (SENDER, RECIPIENT) if by_page else ():
         history.keep_body(written("sent", 1.0), client, b"{}")
         history.keep_body(written("ack", 2.0, RECIPIENT), client, b"{}")
@@ -139,7 +202,9 @@ def test_messages_sent_through_the_web_ui_do_not_count_as_client_software_activi
     assert history.by_software("v", RECIPIENT) == Software(False, not by_page, False)
 
 
-def test_history_polling_misses_no_change_after_another_process_has_written(history: History, tmp_path: Path) -> None:
+def test_history_polling_misses_no_change_after_another_process_has_written(
+    history: History, tmp_path: Path
+) -> None:
     with closing(History(tmp_path / "history")) as other:
         for identifier in ("first", "second"):
             other.keep_body(written(identifier, 1.0), SENDER, b"{}")
@@ -163,7 +228,9 @@ def test_the_history_deletes_its_oldest_messages_above_its_size_limit(
     """Also where there are states alone, of clients with software of their own."""
     monkeypatch.setattr(history_module, "MAX_BYTES", 600_000)
     ids = [f"{SENDER}_{number}" for number in range(1000)]
-    history.take([line(identifier, "forwarded", at=float(number)) for number, identifier in enumerate(ids)])
+    history.take(
+        [line(identifier, "forwarded", at=float(number)) for number, identifier in enumerate(ids)]
+    )
     for number, identifier in enumerate(ids if with_bodies else ()):
         history.keep_body(written(identifier, float(number)), SENDER, b"{}")
     history.trim(0.0)
@@ -177,24 +244,44 @@ def test_the_history_shows_the_state_of_a_cross_vhost_message_to_sender_and_reci
 ) -> None:
     sent = f"{SENDER}_1"
     history.take([line(sent, "received"), line(sent, "forwarded", inbox_vhost="w")])
-    back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": sent, "inbox_vhost": "v"}
+    back = {
+        "sender": RECIPIENT,
+        "recipient": SENDER,
+        "kind": "Ack",
+        "references": sent,
+        "inbox_vhost": "v",
+    }
     answer = line(f"{RECIPIENT}_ack", "forwarded", RECIPIENT, 2.0, vhost="w", **back)
     dead = line(sent, "refused", at=2.0, vhost="w", dead_in=f"{RECIPIENT}.in.message")
     history.take([answer if state is State.ACKNOWLEDGED else dead])
     for vhost, client in (("v", SENDER), ("w", RECIPIENT)):
-        assert [(message.id, message.state) for message in history.messages(vhost, client)] == [(sent, state)]
+        assert [(message.id, message.state) for message in history.messages(vhost, client)] == [
+            (sent, state)
+        ]
 
 
-def test_the_history_matches_a_cross_vhost_acknowledgement_that_arrives_before_its_message(history: History) -> None:
-    back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": "sent", "inbox_vhost": "v"}
+def test_the_history_matches_a_cross_vhost_acknowledgement_that_arrives_before_its_message(
+    history: History,
+) -> None:
+    back = {
+        "sender": RECIPIENT,
+        "recipient": SENDER,
+        "kind": "Ack",
+        "references": "sent",
+        "inbox_vhost": "v",
+    }
     history.take([line("answer", "forwarded", RECIPIENT, 2.0, vhost="w", **back)])
     history.take([line("sent", "forwarded", inbox_vhost="w")])
     assert [message.state for message in history.messages("v", SENDER)] == [State.ACKNOWLEDGED]
 
 
-def test_reusing_a_message_id_for_another_vhost_does_not_overwrite_its_history_row(history: History) -> None:
+def test_reusing_a_message_id_for_another_vhost_does_not_overwrite_its_history_row(
+    history: History,
+) -> None:
     history.take([line("sent", "forwarded", case_id="first")])
-    history.take([line("sent", "forwarded", at=2.0, case_id="second", recipient=STRANGER, inbox_vhost="w")])
+    history.take(
+        [line("sent", "forwarded", at=2.0, case_id="second", recipient=STRANGER, inbox_vhost="w")]
+    )
     assert [message.case_id for message in history.messages("v", RECIPIENT)] == ["first"]
 
 
@@ -202,7 +289,12 @@ def test_a_flood_of_replies_is_capped_in_the_history_and_evicts_no_reply_of_anot
     history: History, tmp_path: Path
 ) -> None:
     def answer(client: str, at: float) -> MessageEvent:
-        ids: dict[str, Any] = {"sender": client, "recipient": SENDER, "references": f"{SENDER}_1", "kind": "Ack"}
+        ids: dict[str, Any] = {
+            "sender": client,
+            "recipient": SENDER,
+            "references": f"{SENDER}_1",
+            "kind": "Ack",
+        }
         return line(f"{client}_1", "forwarded", client, at, **ids)
 
     flood = [answer(STRANGER, 3.0 + number) for number in range(3 * EVENTS_MAX)]
@@ -216,13 +308,18 @@ def test_a_flood_of_replies_is_capped_in_the_history_and_evicts_no_reply_of_anot
         assert database.execute(*count).fetchone() == (0,)
 
 
-def test_the_test_robot_copy_of_a_message_is_private_to_its_client_and_deleted_with_it(history: History) -> None:
+def test_the_test_robot_copy_of_a_message_is_private_to_its_client_and_deleted_with_it(
+    history: History,
+) -> None:
     message = written("sent", 1.0)
     history.keep_robot_copy(message, SENDER, b"{}")
     assert history.messages("v", SENDER) == []
     history.take([line("sent", "received"), line("sent", "forwarded")])
     assert history.by_software("v", SENDER).has_sent
-    assert [history.copy(message, client) for client in (SENDER, RECIPIENT)] == [Copy("v", b"{}", True), None]
+    assert [history.copy(message, client) for client in (SENDER, RECIPIENT)] == [
+        Copy("v", b"{}", True),
+        None,
+    ]
     history.trim(KEPT_SECONDS + 2.0)
     assert history.copy(message, SENDER) is None
 
@@ -240,14 +337,18 @@ def test_purging_the_history_deletes_only_the_older_contents_of_the_given_client
         assert found == [("new", b"{}"), old]
 
 
-def test_the_history_shows_a_sender_no_title_of_what_only_its_recipient_has_read(history: History) -> None:
+def test_the_history_shows_a_sender_no_title_of_what_only_its_recipient_has_read(
+    history: History,
+) -> None:
     for _ in range(2):  # a new row, then a known one
         history.keep_body(replace(written("sent", 1.0), title="Malaise, Nantes"), RECIPIENT, b"{}")
         assert [message.title for message in history.messages("v", SENDER)] == [""]
 
 
 @pytest.mark.parametrize("notice", ["noticed", "unreported"])
-def test_the_history_marks_a_message_as_overdue_from_its_notice_until_its_answer(history: History, notice: str) -> None:
+def test_the_history_marks_a_message_as_overdue_from_its_notice_until_its_answer(
+    history: History, notice: str
+) -> None:
     history.take([line("late", "forwarded")])
     assert [message.reason for message in history.messages("v", SENDER)] == [""]
     history.take([line("late", notice, at=2.0)])
@@ -258,7 +359,9 @@ def test_the_history_marks_a_message_as_overdue_from_its_notice_until_its_answer
     assert [message.reason for message in history.messages("v", SENDER)] == [""]
 
 
-def test_the_history_finds_the_parts_of_a_converted_message_and_no_similar_id(history: History) -> None:
+def test_the_history_finds_the_parts_of_a_converted_message_and_no_similar_id(
+    history: History,
+) -> None:
     for identifier in ("a:hub-10", "a", "a:hub-2", "a1", "a:x", "a:hub-x"):
         history.keep_body(written(identifier, 1.0), RECIPIENT, identifier.encode())
     copies = history.copies_at(written("a:hub-2", 1.0), RECIPIENT)
@@ -266,7 +369,9 @@ def test_the_history_finds_the_parts_of_a_converted_message_and_no_similar_id(hi
     assert history.copies_at(written("a", 1.0), STRANGER) == []
 
 
-def test_the_history_lists_a_message_that_a_conversion_has_split_only_once(history: History) -> None:
+def test_the_history_lists_a_message_that_a_conversion_has_split_only_once(
+    history: History,
+) -> None:
     history.take([line("a", "forwarded", case_id="case")])
     for identifier in ("a", "a:hub-2"):
         history.keep_body(replace(written(identifier, 1.0), case_id="case"), RECIPIENT, b"{}")

@@ -12,8 +12,13 @@ from web.shared.requests import answer
 
 def test_the_message_preview_shows_the_delivered_message_or_the_refusal_cause() -> None:
     sender = next(client for client in RULES.directory.clients if client.is_health)
-    good, late = (message(sender.id, sender.id, expires_in_seconds=seconds) for seconds in (3600, -3600))
-    told = [json.loads(bytes(answer(preview_of(RULES, sender, encoded(each))).body)) for each in (good, late)]
+    good, late = (
+        message(sender.id, sender.id, expires_in_seconds=seconds) for seconds in (3600, -3600)
+    )
+    told = [
+        json.loads(bytes(answer(preview_of(RULES, sender, encoded(each))).body))
+        for each in (good, late)
+    ]
     assert (told[0]["refused"], told[0]["messages"]) == ("", [good])
     assert "dateTimeExpires" in told[1]["refused"] and told[1]["messages"] == []
     assert "blocked" in preview_of(RULES, replace(sender, blocked=True), encoded(good)).refused

@@ -66,7 +66,9 @@ def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> lis
     monkeypatch.setattr(partner, "publish", publish)
     monkeypatch.setattr(partner, "VEHICLE_SECONDS", 0)
     config = SimpleNamespace(delivery=SimpleNamespace(max_message_bytes=LIMIT_BYTES))
-    around: Any = SimpleNamespace(removed_at={}, packs={"v": pack()}, config=config, directory=directory)
+    around: Any = SimpleNamespace(
+        removed_at={}, packs={"v": pack()}, config=config, directory=directory
+    )
     around.keep_robot_copy = lambda *_: None
     inbox: Any = Inbox(messages)
     robots, robot = partner.Robots(around, around), Party(ROBOT, "v", "v3", True)
@@ -76,8 +78,12 @@ def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> lis
     return sent
 
 
-def test_the_test_robot_answers_a_guest_promptly_while_another_floods_it(monkeypatch: pytest.MonkeyPatch) -> None:
-    floods, other = (stories.message("technical", pack(), guest, ROBOT.id) or b"" for guest in (FLOODS, OTHER))
+def test_the_test_robot_answers_a_guest_promptly_while_another_floods_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    floods, other = (
+        stories.message("technical", pack(), guest, ROBOT.id) or b"" for guest in (FLOODS, OTHER)
+    )
     messages = [*(received(FLOODS, floods, tag) for tag in range(1, 601)), received(OTHER, other)]
     answered = [summary(body).recipient for body in answers_to(messages, monkeypatch)]
     assert answered.index(OTHER) <= 3
@@ -86,13 +92,25 @@ def test_the_test_robot_answers_a_guest_promptly_while_another_floods_it(monkeyp
 
 def test_a_full_test_robot_queue_drops_the_newest_message_of_its_heaviest_guest() -> None:
     turns, half = Turns(), b" " * (MOST_WAITING // 2 - 2) * PLACE_BYTES
-    messages = [received(FLOODS, half, 1), received(FLOODS, half, 2), *(received(OTHER, b"", tag) for tag in (3, 4, 5))]
-    assert [[each.tag for each in turns.add(message)] for message in messages] == [[], [], [], [], [2]]
+    messages = [
+        received(FLOODS, half, 1),
+        received(FLOODS, half, 2),
+        *(received(OTHER, b"", tag) for tag in (3, 4, 5)),
+    ]
+    assert [[each.tag for each in turns.add(message)] for message in messages] == [
+        [],
+        [],
+        [],
+        [],
+        [2],
+    ]
     assert [turns.take().tag for _ in range(4)] == [1, 3, 4, 5] and not turns
     assert turns.add(received(FLOODS, half * 3)) == [], "a guest's only message always has room"
 
 
-@pytest.mark.parametrize("story", ("chest-request", "chest-case"), ids=("its answer", "its vehicles"))
+@pytest.mark.parametrize(
+    "story", ("chest-request", "chest-case"), ids=("its answer", "its vehicles")
+)
 def test_the_test_robot_sends_one_error_report_when_its_reply_would_be_too_large(
     story: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -107,4 +125,7 @@ def test_the_test_robot_sends_one_error_report_when_its_reply_would_be_too_large
 @pytest.mark.parametrize("version", ("v1", "v2", "v3"))
 def test_the_oversized_reply_report_of_the_test_robot_is_schema_valid(version: str) -> None:
     read = summary(stories.message("technical", pack(), OTHER, ROBOT.id) or b"")
-    assert pack(version).check_message(too_large_to_answer(ROBOT, pack(version), read, LIMIT_BYTES)) == ()
+    assert (
+        pack(version).check_message(too_large_to_answer(ROBOT, pack(version), read, LIMIT_BYTES))
+        == ()
+    )

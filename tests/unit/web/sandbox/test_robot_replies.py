@@ -11,9 +11,16 @@ from web.sandbox import stories
 from web.sandbox.robot.replies import vehicles_for
 
 
-@pytest.mark.parametrize(("name", "models"), [(HEALTH, ["RS-RI", "RS-SR"]), (FIRE, ["RC-RI", "RC-RI"])])
-def test_the_test_robot_sends_vehicles_only_in_use_cases_that_its_vhost_allows(name: str, models: list[str]) -> None:
-    robot, perimeter = Client("fr.health.robot"), next(each for each in SHIPPED_PERIMETERS if each.name == name)
+@pytest.mark.parametrize(
+    ("name", "models"), [(HEALTH, ["RS-RI", "RS-SR"]), (FIRE, ["RC-RI", "RC-RI"])]
+)
+def test_the_test_robot_sends_vehicles_only_in_use_cases_that_its_vhost_allows(
+    name: str, models: list[str]
+) -> None:
+    robot, perimeter = (
+        Client("fr.health.robot"),
+        next(each for each in SHIPPED_PERIMETERS if each.name == name),
+    )
     directory = Directory([robot], "v", perimeter=perimeter)
     read = summary(stories.message("chest-request", pack(), "fr.health.samu050", robot.id) or b"")
     bodies = vehicles_for(robot, directory, pack(), read, {"caseId": "fr.health.samu050.EX1"})

@@ -8,7 +8,12 @@ from web.sandbox.sheet import checklist
 
 @pytest.mark.parametrize(
     ("readers", "is_done"),
-    [({"15-15": 3, "15-18": 3}, True), ({"15-15": 3, "15-18": 0}, False), ({"15-15": 2}, False), ({}, False)],
+    [
+        ({"15-15": 3, "15-18": 3}, True),
+        ({"15-15": 3, "15-18": 0}, False),
+        ({"15-15": 2}, False),
+        ({}, False),
+    ],
 )
 def test_the_checklist_ticks_reading_only_if_each_inbox_of_each_vhost_is_read(
     readers: dict[str, int], is_done: bool

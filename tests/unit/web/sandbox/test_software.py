@@ -15,9 +15,25 @@ def test_client_software_connections_exclude_the_web_ui_and_are_unknown_if_the_a
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     listed = [
-        {"name": "1", "user": "a", "vhost": "v", "client_properties": {"connection_name": PAGE_CONNECTION_NAME}},
-        {"name": "2", "user": "a", "vhost": "v", "client_properties": {"connection_name": "hubex client a"}},
-        {"name": "3", "user": "a", "vhost": "w", "ssl": True, "client_properties": {"product": "LRM", "version": 4}},
+        {
+            "name": "1",
+            "user": "a",
+            "vhost": "v",
+            "client_properties": {"connection_name": PAGE_CONNECTION_NAME},
+        },
+        {
+            "name": "2",
+            "user": "a",
+            "vhost": "v",
+            "client_properties": {"connection_name": "hubex client a"},
+        },
+        {
+            "name": "3",
+            "user": "a",
+            "vhost": "w",
+            "ssl": True,
+            "client_properties": {"product": "LRM", "version": 4},
+        },
         {"name": "4", "user": "b", "vhost": "v"},
         {"name": "still opening"},
     ]

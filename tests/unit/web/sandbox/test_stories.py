@@ -1,4 +1,5 @@
-"""The stories to write from: one for each model, each accepted by the hub, and those of a group are one case."""
+"""The stories to write from: one for each model, each accepted by the hub, and those of a group are
+one case."""
 
 import re
 import time
@@ -18,7 +19,10 @@ from tests.unit.validators.support import PACK_FOLDER, PACKS, pack
 from validators.documents import judge
 from web.sandbox import stories
 
-XML_SDIS, XML_SAMU = Client("fr.fire.xml", format=Format.XML), Client("fr.health.xml", format=Format.XML)
+XML_SDIS, XML_SAMU = (
+    Client("fr.fire.xml", format=Format.XML),
+    Client("fr.health.xml", format=Format.XML),
+)
 GROUPS = stories.groups()
 CARDS = {card["name"]: card for group in GROUPS for card in group["stories"]}
 DRAWN_ON = ("fait", "lieu", "motif", "risque")
@@ -26,7 +30,13 @@ MADE_ELSEWHERE = {"RC-REF", "RS-ERROR", "RC-DE"}
 """Acknowledgements, error reports, and the header that all others have."""
 
 
-def message(name: str, pack_name: str = "v3", sender: Client = SAMU, recipient: Client = SDIS, case: str = "") -> bytes:
+def message(
+    name: str,
+    pack_name: str = "v3",
+    sender: Client = SAMU,
+    recipient: Client = SDIS,
+    case: str = "",
+) -> bytes:
     made = stories.message(name, pack(pack_name), sender.id, recipient.id, case)
     assert made is not None
     return made
@@ -46,7 +56,9 @@ def test_each_use_case_has_a_message_template() -> None:
 @pytest.mark.parametrize("name", CARDS)
 def test_each_message_template_is_valid_in_exactly_the_schema_packs_it_lists(name: str) -> None:
     judged = {pack_name: judge(pack(pack_name), message(name, pack_name)) for pack_name in PACKS}
-    assert [pack_name for pack_name, document in judged.items() if not document.faults] == CARDS[name]["packs"]
+    assert [pack_name for pack_name, document in judged.items() if not document.faults] == CARDS[
+        name
+    ]["packs"]
     assert judged["v3"].models == (CARDS[name]["model"],)
     assert [document.warnings for document in judged.values() if document.warnings] == []
 
@@ -58,7 +70,9 @@ def test_the_hub_forwards_each_message_template_to_the_recipients_offered_for_it
 
 
 @pytest.mark.parametrize("group", GROUPS, ids=lambda group: group["name"])
-def test_message_templates_of_one_group_continue_the_same_case_for_any_sender(group: dict[str, Any]) -> None:
+def test_message_templates_of_one_group_continue_the_same_case_for_any_sender(
+    group: dict[str, Any],
+) -> None:
     first, *others = (card["name"] for card in group["stories"])
     begun = first_id(message(first), CASE_ID)
     assert begun != first_id(message(first), CASE_ID) or not begun
@@ -72,7 +86,9 @@ def test_each_use_of_a_message_template_gets_fresh_ids_and_dates(name: str) -> N
     assert re.search(r"fr\.exemple|\bEX0\b|0000-4000", one) is None
     assert orjson.loads(one)["distributionID"] != orjson.loads(other)["distributionID"]
     for moment in re.findall(r"\d{4}-\d\d-\d\dT[^\"]+", one):
-        assert abs(datetime.fromisoformat(moment) - datetime.now().astimezone()) <= timedelta(days=1, minutes=1)
+        assert abs(datetime.fromisoformat(moment) - datetime.now().astimezone()) <= timedelta(
+            days=1, minutes=1
+        )
 
 
 def labelled(value: Any) -> Iterator[tuple[str, str]]:
@@ -87,7 +103,10 @@ def labelled(value: Any) -> Iterator[tuple[str, str]]:
 
 
 def test_code_labels_in_message_templates_match_the_code_lists() -> None:
-    lists = [orjson.loads((PACK_FOLDER / f"nomenclatures/HubSante.{name}.json").read_bytes()) for name in DRAWN_ON]
+    lists = [
+        orjson.loads((PACK_FOLDER / f"nomenclatures/HubSante.{name}.json").read_bytes())
+        for name in DRAWN_ON
+    ]
     labels = {each["code"]: each["label"] for found in lists for each in found["codes"]}
     given = {pair for name in CARDS for pair in labelled(orjson.loads(message(name)))}
     diagnoses = {code for code, _ in given} - labels.keys()

@@ -42,7 +42,9 @@ def test_the_overview_shows_a_broker_outage_as_one_row_and_keeps_unrelated_fault
     parts = (*NO_WORKER, NO_PORT, degraded(PartKind.DIRECTORY), *unknown)
     assert rows(*parts, broker=AWAY, watch="hears nothing") == ["none", "broker"]
     assert rows(*parts, degraded(PartKind.FILE), broker=AWAY) == ["none", "broker", "file"]
-    assert rows(NO_PORT, broker=AWAY) == ["none", "broker"], "frozen: the workers have not noticed yet"
+    assert rows(NO_PORT, broker=AWAY) == ["none", "broker"], (
+        "frozen: the workers have not noticed yet"
+    )
 
 
 def test_the_overview_does_not_report_the_broker_down_on_a_single_failed_check() -> None:
@@ -51,11 +53,17 @@ def test_the_overview_does_not_report_the_broker_down_on_a_single_failed_check()
     assert rows(*NO_WORKER, watch="hears nothing") == ["none", "hub"]
 
 
-def test_the_overview_says_messages_pass_without_its_own_router_only_if_another_one_forwards() -> None:
+def test_the_overview_says_messages_pass_without_its_own_router_only_if_another_one_forwards() -> (
+    None
+):
     read = BrokerView(queues=(QueueDepth("dispatch.fr.health.a", "v", consumers=1),))
-    assert rows(NO_ROUTER, broker=read) == ["unproven", "hub"], "a frozen router is still a consumer"
+    assert rows(NO_ROUTER, broker=read) == ["unproven", "hub"], (
+        "a frozen router is still a consumer"
+    )
     assert find_causes(report([NO_ROUTER]), read, "", others_forward=True)[0] == "all"
-    assert rows(NO_ROUTER, broker=BrokerView(queues=(QueueDepth("dispatch.fr.health.a", "v"),))) == ["none", "hub"]
+    assert rows(
+        NO_ROUTER, broker=BrokerView(queues=(QueueDepth("dispatch.fr.health.a", "v"),))
+    ) == ["none", "hub"]
 
 
 def test_the_overview_shows_a_broker_alarm_as_the_single_cause_of_stalled_queues() -> None:
@@ -72,13 +80,21 @@ def test_the_overview_does_not_mistake_an_expired_crl_for_a_broker_outage() -> N
 def test_the_overview_shows_no_extra_queue_replica_row_for_an_unresponsive_node() -> None:
     nodes = [Node(f"rabbit@{name}", running=True) for name in "abc"]
     members = list(member_parts(nodes, ["v"]))
-    assert rows(*Nodes().parts(nodes, 0.0), *members) == ["all", "management"], "it has just started"
-    assert rows(*(degraded(PartKind.NODE, node.name) for node in nodes), *members) == ["all", "broker node"]
+    assert rows(*Nodes().parts(nodes, 0.0), *members) == ["all", "management"], (
+        "it has just started"
+    )
+    assert rows(*(degraded(PartKind.NODE, node.name) for node in nodes), *members) == [
+        "all",
+        "broker node",
+    ]
     assert rows(*members) == ["all", "members"]
 
 
 def test_the_overview_groups_health_faults_of_one_kind_in_one_row() -> None:
-    assert rows(degraded(PartKind.QUEUES, "v"), degraded(PartKind.QUEUES, "w")) == ["some", "queues"]
+    assert rows(degraded(PartKind.QUEUES, "v"), degraded(PartKind.QUEUES, "w")) == [
+        "some",
+        "queues",
+    ]
     assert rows(degraded(PartKind.HUB), NO_WORKER[1]) == ["all", "replica"]
     assert rows(degraded(PartKind.WATCH), watch="no answer") == ["all", "watch"]
 
@@ -124,7 +140,9 @@ def test_the_overview_lists_a_flooding_sender_until_it_stops_and_reads_its_repor
     seconds: int, reports: int, found: list[tuple[str, int]]
 ) -> None:
     day = ClientDay(A.id, 0, 0, 0, 0, {BY_QUOTA: 7, "300": 1}, 0, None, None, 3, 100.0, 100.0)
-    broker = BrokerView(queues=(QueueDepth(A.inbox("info"), "v", reports), QueueDepth(A.inbox("info"), "w", 0)))
+    broker = BrokerView(
+        queues=(QueueDepth(A.inbox("info"), "v", reports), QueueDepth(A.inbox("info"), "w", 0))
+    )
     made = find_sender_calls(Content((A,)), broker, {A.id: day}, 100.0 + seconds)
     assert [(call.reason, call.count) for call in made] == found
 

@@ -22,7 +22,10 @@ from web.shared.database import IHM_STEPS, RECETTE_STEPS, open_database
 
 DUMPS = Path(__file__).with_name("files_of_1_0_0")
 FILES = {"ihm": IHM_STEPS, "ihm-recette": RECETTE_STEPS}
-STEPS = ("CREATE TABLE word (text TEXT); INSERT INTO word VALUES ('a;b');", "ALTER TABLE word ADD count DEFAULT 7")
+STEPS = (
+    "CREATE TABLE word (text TEXT); INSERT INTO word VALUES ('a;b');",
+    "ALTER TABLE word ADD count DEFAULT 7",
+)
 A, B = "fr.health.a", "fr.fire.b"
 EDITOR = "fr.health.samu094"
 """The client of the acceptance run in the dumps."""
@@ -40,11 +43,21 @@ def rows(file: Path, query: str) -> list[Any]:
         return database.execute(query).fetchall()
 
 
-def test_web_ui_databases_of_the_first_release_are_migrated_without_data_loss(tmp_path: Path) -> None:
+def test_web_ui_databases_of_the_first_release_are_migrated_without_data_loss(
+    tmp_path: Path,
+) -> None:
     file, _ = (old_file(tmp_path, name) for name in FILES)
-    with closing(Access(file)) as access, closing(Players(file)) as players, closing(History(file)) as history:
+    with (
+        closing(Access(file)) as access,
+        closing(Players(file)) as players,
+        closing(History(file)) as history,
+    ):
         guest = access.guest("cookie")
-        assert guest and (guest.name, guest.clients) == ("Ada", (A,)) and access.bearer("token") == guest
+        assert (
+            guest
+            and (guest.name, guest.clients) == ("Ada", (A,))
+            and access.bearer("token") == guest
+        )
         assert players.get(A) is Player.SOFTWARE
         (message,) = history.messages("v", B)
         status = history.status(message, A)
@@ -58,7 +71,9 @@ def test_web_ui_databases_of_the_first_release_are_migrated_without_data_loss(tm
 
 
 @pytest.mark.parametrize("name", FILES)
-def test_a_migrated_database_has_the_same_schema_and_version_as_a_new_one(tmp_path: Path, name: str) -> None:
+def test_a_migrated_database_has_the_same_schema_and_version_as_a_new_one(
+    tmp_path: Path, name: str
+) -> None:
     """Fails when somebody edits a step instead of adding one."""
     files = old_file(tmp_path, name), tmp_path / "new.sqlite"
     for file in files:
@@ -82,12 +97,17 @@ def test_a_failed_database_migration_is_rolled_back_completely(tmp_path: Path) -
 
 
 @pytest.mark.parametrize("journal", ["WAL", "DELETE"])
-def test_a_database_of_a_newer_release_is_refused_and_left_unchanged(tmp_path: Path, journal: str) -> None:
+def test_a_database_of_a_newer_release_is_refused_and_left_unchanged(
+    tmp_path: Path, journal: str
+) -> None:
     file = tmp_path / "a.sqlite"
     with closing(open_database(file, STEPS)) as database:
         database.execute(f"PRAGMA journal_mode = {journal}")
     before = file.read_bytes()
-    with pytest.raises(SettingsError, match=r"ihm\.file: a\.sqlite is of a newer release \(its version is 2, .* 1\)"):
+    with pytest.raises(
+        SettingsError,
+        match=r"ihm\.file: a\.sqlite is of a newer release \(its version is 2, .* 1\)",
+    ):
         open_database(file, STEPS[:1])
     assert file.read_bytes() == before
 
@@ -111,11 +131,16 @@ def open_together(files: list[Path], barrier: Barrier) -> None:
 
 
 def test_processes_opening_a_database_concurrently_run_each_migration_once(tmp_path: Path) -> None:
-    files, context = [tmp_path / str(number) for number in range(40)], multiprocessing.get_context("spawn")
+    files, context = (
+        [tmp_path / str(number) for number in range(40)],
+        multiprocessing.get_context("spawn"),
+    )
     for file in files[::2]:
         open_database(file, STEPS[:1]).close()
     barrier = context.Barrier(3)
-    processes = [context.Process(target=open_together, args=(files, barrier)) for _ in range(barrier.parties)]
+    processes = [
+        context.Process(target=open_together, args=(files, barrier)) for _ in range(barrier.parties)
+    ]
     for process in processes:
         process.start()
     for process in processes:
@@ -124,7 +149,9 @@ def test_processes_opening_a_database_concurrently_run_each_migration_once(tmp_p
     assert all(rows(file, "SELECT * FROM word") == [("a;b", 7)] for file in files)
 
 
-def test_opening_a_new_database_waits_for_another_process_that_holds_its_lock(tmp_path: Path) -> None:
+def test_opening_a_new_database_waits_for_another_process_that_holds_its_lock(
+    tmp_path: Path,
+) -> None:
     other = sqlite3.connect(tmp_path / "a", isolation_level=None, check_same_thread=False)
     other.execute("BEGIN IMMEDIATE")
     ending = threading.Timer(0.2, other.close)
@@ -133,9 +160,14 @@ def test_opening_a_new_database_waits_for_another_process_that_holds_its_lock(tm
     ending.join()
 
 
-def test_purging_acceptance_runs_deletes_only_the_older_runs_of_the_given_client(tmp_path: Path) -> None:
+def test_purging_acceptance_runs_deletes_only_the_older_runs_of_the_given_client(
+    tmp_path: Path,
+) -> None:
     file, _ = (old_file(tmp_path, name) for name in FILES)
     with closing(Store(file)) as store:
-        for before, left in (({EDITOR: 0.0, "fr.health.other": float("inf")}, 1), ({EDITOR: float("inf")}, 0)):
+        for before, left in (
+            ({EDITOR: 0.0, "fr.health.other": float("inf")}, 1),
+            ({EDITOR: float("inf")}, 0),
+        ):
             store.forget(before)
             assert len(store.latest(EDITOR, 9)) == left

@@ -40,14 +40,22 @@ def test_an_invalid_oidc_discovery_document_prevents_the_login_redirect(
     def about(request: Request) -> Response:
         return Response(body.replace("URL", issuer), status)
 
-    with served([Route("/.well-known/openid-configuration", about)]) as port, pytest.raises(LoginError) as raised:
+    with (
+        served([Route("/.well-known/openid-configuration", about)]) as port,
+        pytest.raises(LoginError) as raised,
+    ):
         issuer = f"http://127.0.0.1:{port}"
-        Provider(LoginConfig(issuer=issuer), "http://localhost/back").login_url(Attempt("s", "n", "v" * 43))
+        Provider(LoginConfig(issuer=issuer), "http://localhost/back").login_url(
+            Attempt("s", "n", "v" * 43)
+        )
     assert raised.value.refusal is refusal
 
 
 KEY, STRANGER = (RSAKey.generate_key(2048, {"kid": "one"}) for _ in range(2))
-CURVE, EDWARDS = ECKey.generate_key("P-256", {"kid": "one"}), OKPKey.generate_key("Ed25519", {"kid": "one"})
+CURVE, EDWARDS = (
+    ECKey.generate_key("P-256", {"kid": "one"}),
+    OKPKey.generate_key("Ed25519", {"kid": "one"}),
+)
 SHARED = OctKey.generate_key(256, {"kid": "one"})
 PUBLIC = KEY.as_dict(private=False)
 ATTEMPT = Attempt("s", "the-nonce", "v" * 43)
@@ -67,28 +75,47 @@ def unsigned(claims: dict[str, Any]) -> str:
 
 @pytest.fixture(scope="module")
 def identify(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Identify]:
-    """A login at a provider with the given habits. A firewall in front of it refuses Python's name."""
+    """A login at a provider with the given habits. A firewall in front of it refuses Python's
+    name."""
     habits: dict[str, Any] = {}
     secret = secret_file(tmp_path_factory.mktemp("login"), "s")
 
     def answer(request: Request) -> Response:
         if "python" in request.headers["user-agent"].lower():
             return Response(status_code=403)
-        person = {"iss": issuer, "aud": "hubex", "sub": "id-7", "preferred_username": "marie", "groups": ["operators"]}
+        person = {
+            "iss": issuer,
+            "aud": "hubex",
+            "sub": "id-7",
+            "preferred_username": "marie",
+            "groups": ["operators"],
+        }
         match request.url.path:
             case "/jwks_uri":
                 return JSONResponse({"keys": habits.get("keys", [PUBLIC])})
             case "/token_endpoint":
-                if ("basic" if "authorization" in request.headers else "post") != habits.get("secret_by", "basic"):
+                if ("basic" if "authorization" in request.headers else "post") != habits.get(
+                    "secret_by", "basic"
+                ):
                     return JSONResponse({"error": "invalid_client"}, 401)
                 now = int(time.time())
-                claims = person | {"iat": now, "exp": now + 300, "nonce": ATTEMPT.nonce} | habits.get("token", {})
-                token = habits.get("sign", signer())({name: each for name, each in claims.items() if each is not None})
+                claims = (
+                    person
+                    | {"iat": now, "exp": now + 300, "nonce": ATTEMPT.nonce}
+                    | habits.get("token", {})
+                )
+                token = habits.get("sign", signer())(
+                    {name: each for name, each in claims.items() if each is not None}
+                )
                 return JSONResponse({"access_token": "a", "id_token": token})
             case "/userinfo_endpoint":
                 habits.update(habits.get("then", {}))
                 told, sign = person | habits.get("info", {}), habits.get("sign_info")
-                return Response(sign(told), media_type="application/jwt") if sign else JSONResponse(told)
+                return (
+                    Response(sign(told), media_type="application/jwt")
+                    if sign
+                    else JSONResponse(told)
+                )
         names = "authorization_endpoint", "token_endpoint", "userinfo_endpoint", "jwks_uri"
         return JSONResponse({"issuer": issuer} | {name: f"{issuer}/{name}" for name in names})
 
@@ -96,7 +123,8 @@ def identify(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Identify]:
         habits.clear()
         habits.update(given)
         provider = Provider(
-            LoginConfig(issuer=issuer, client_secret_file=secret, acr_values=levels), "http://localhost/back"
+            LoginConfig(issuer=issuer, client_secret_file=secret, acr_values=levels),
+            "http://localhost/back",
         )
         assert parse_qs(provider.login_url(ATTEMPT)).get("acr_values", [""]) == [" ".join(levels)]
         return provider.identify("code", ATTEMPT)
@@ -106,7 +134,14 @@ def identify(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Identify]:
         yield log_in
 
 
-UNKNOWN_KEYS = [{"kty": "AKP"}, {"kty": "EC", "crv": "BP-256", "x": "AA", "y": "AA"}, {"kty": "RSA"}, {}, None, "x"]
+UNKNOWN_KEYS = [
+    {"kty": "AKP"},
+    {"kty": "EC", "crv": "BP-256", "x": "AA", "y": "AA"},
+    {"kty": "RSA"},
+    {},
+    None,
+    "x",
+]
 CONFORMING: dict[str, dict[str, Any]] = {
     "plain user info": IN_INFO,
     "signed user info": {**IN_INFO, "sign_info": signer()},
@@ -115,12 +150,18 @@ CONFORMING: dict[str, dict[str, Any]] = {
         "sign_info": signer(CURVE, "ES256"),
         "then": {"keys": [CURVE.as_dict()]},
     },
-    "the name in the user info only": {"token": {"preferred_username": None}, "info": {"groups": ["others"]}},
+    "the name in the user info only": {
+        "token": {"preferred_username": None},
+        "info": {"groups": ["others"]},
+    },
     "one group as a text": {"token": {"groups": "operators"}},
     "x5c": {"sign": signer(x5c=["A" * 2000] * 3), "keys": [PUBLIC | {"x5c": ["A" * 2000]}]},
     "unknown keys": {"keys": [*UNKNOWN_KEYS, PUBLIC | {"use": "tls"}, PUBLIC]},
     "two keys with one id": {"keys": [CURVE.as_dict(private=False), PUBLIC]},
-    "no key id": {"sign": signer(kid=None), "keys": [STRANGER.as_dict(private=False, use="enc"), PUBLIC]},
+    "no key id": {
+        "sign": signer(kid=None),
+        "keys": [STRANGER.as_dict(private=False, use="enc"), PUBLIC],
+    },
     "Ed25519": {"sign": signer(EDWARDS, "Ed25519"), "keys": [EDWARDS.as_dict(private=False)]},
     "the secret in the form only": {"secret_by": "post"},
     "a level that was asked for": {"levels": ("eidas2", "eidas3"), "token": {"acr": "eidas3"}},
@@ -128,36 +169,63 @@ CONFORMING: dict[str, dict[str, Any]] = {
 WRONG: dict[str, tuple[Refusal, dict[str, Any]]] = {
     "user info by a stranger": (Refusal.SIGNATURE, {**IN_INFO, "sign_info": signer(STRANGER)}),
     "user info with alg none": (Refusal.SIGNATURE, {**IN_INFO, "sign_info": unsigned}),
-    "user info of another person": (Refusal.CLAIMS, {**IN_INFO, "sign_info": signer(), "info": {"sub": "x"}}),
+    "user info of another person": (
+        Refusal.CLAIMS,
+        {**IN_INFO, "sign_info": signer(), "info": {"sub": "x"}},
+    ),
     "user info of nobody": (Refusal.CLAIMS, {**IN_INFO, "info": {"sub": None}}),
-    "user info of another issuer": (Refusal.ISSUER, {**IN_INFO, "sign_info": signer(), "info": {"iss": "x"}}),
-    "user info for another client": (Refusal.AUDIENCE, {**IN_INFO, "sign_info": signer(), "info": {"aud": "x"}}),
+    "user info of another issuer": (
+        Refusal.ISSUER,
+        {**IN_INFO, "sign_info": signer(), "info": {"iss": "x"}},
+    ),
+    "user info for another client": (
+        Refusal.AUDIENCE,
+        {**IN_INFO, "sign_info": signer(), "info": {"aud": "x"}},
+    ),
     "old user info": (Refusal.EXPIRED, {**IN_INFO, "sign_info": signer(), "info": {"exp": 1}}),
-    "a key in the header": (Refusal.SIGNATURE, {"sign": signer(STRANGER, jwk=STRANGER.as_dict(private=False))}),
+    "a key in the header": (
+        Refusal.SIGNATURE,
+        {"sign": signer(STRANGER, jwk=STRANGER.as_dict(private=False))},
+    ),
     "another key's id": (Refusal.SIGNATURE, {"sign": signer(kid="two")}),
-    "a key for encryption": (Refusal.SIGNATURE, {"sign": signer(kid=None), "keys": [PUBLIC | {"use": "enc"}]}),
-    "a shared key": (Refusal.SIGNATURE, {"sign": signer(SHARED, "HS256"), "keys": [SHARED.as_dict(private=True)]}),
+    "a key for encryption": (
+        Refusal.SIGNATURE,
+        {"sign": signer(kid=None), "keys": [PUBLIC | {"use": "enc"}]},
+    ),
+    "a shared key": (
+        Refusal.SIGNATURE,
+        {"sign": signer(SHARED, "HS256"), "keys": [SHARED.as_dict(private=True)]},
+    ),
     "no key": (Refusal.SIGNATURE, {"keys": []}),
     "a wrong secret": (Refusal.CLIENT, {"secret_by": "neither"}),
     "a lower level": (Refusal.LEVEL, {"levels": ("eidas2",), "token": {"acr": "eidas1"}}),
-    "no level in the token": (Refusal.LEVEL, {**IN_INFO, "levels": ("eidas2",), "info": {"acr": "eidas2"}}),
+    "no level in the token": (
+        Refusal.LEVEL,
+        {**IN_INFO, "levels": ("eidas2",), "info": {"acr": "eidas2"}},
+    ),
 }
 
 
 @pytest.mark.parametrize("habit", CONFORMING)
-def test_login_works_with_each_variant_of_a_conforming_oidc_provider(identify: Identify, habit: str) -> None:
+def test_login_works_with_each_variant_of_a_conforming_oidc_provider(
+    identify: Identify, habit: str
+) -> None:
     assert identify(**CONFORMING[habit]) == MARIE
 
 
 @pytest.mark.parametrize("fault", WRONG)
-def test_an_invalid_oidc_response_is_refused_with_the_matching_reason(identify: Identify, fault: str) -> None:
+def test_an_invalid_oidc_response_is_refused_with_the_matching_reason(
+    identify: Identify, fault: str
+) -> None:
     refusal, habits = WRONG[fault]
     with pytest.raises(LoginError) as raised:
         identify(**habits)
     assert raised.value.refusal is refusal
 
 
-def test_invalid_oidc_user_info_is_ignored_when_only_the_display_name_was_needed(identify: Identify) -> None:
+def test_invalid_oidc_user_info_is_ignored_when_only_the_display_name_was_needed(
+    identify: Identify,
+) -> None:
     assert identify(token={"preferred_username": None}, info={"sub": "x"}).name == MARIE.subject
 
 
@@ -171,17 +239,28 @@ def test_login_logs_the_names_of_oidc_claims_but_not_their_values(
 ) -> None:
     identify(**IN_INFO)
     assert capfd.readouterr().err.splitlines() == [
-        "hubex: login: the ID token has the claims ['aud', 'exp', 'iat', 'iss', 'nonce', 'preferred_username', 'sub']",
-        "hubex: login: the user info has the claims ['aud', 'groups', 'iss', 'preferred_username', 'sub']",
+        "hubex: login: the ID token has the claims ['aud', 'exp', 'iat', 'iss', 'nonce', "
+        "'preferred_username', 'sub']",
+        "hubex: login: the user info has the claims ['aud', 'groups', 'iss', "
+        "'preferred_username', 'sub']",
     ]
 
 
 def test_a_dotted_claim_name_selects_a_nested_claim_unless_it_exists_literally() -> None:
     claims = {"realm_access": {"roles": ["a"]}, "https://id.example/groups": ["b"], "sub": "x"}
-    assert _claim(claims, "realm_access.roles") == ["a"] and _claim(claims, "https://id.example/groups") == ["b"]
-    assert [_claim(claims, name) for name in ("sub.x", "realm_access.other", "groups")] == [None] * 3
+    assert _claim(claims, "realm_access.roles") == ["a"] and _claim(
+        claims, "https://id.example/groups"
+    ) == ["b"]
+    assert [_claim(claims, name) for name in ("sub.x", "realm_access.other", "groups")] == [
+        None
+    ] * 3
 
 
-def test_an_operator_session_ends_when_the_oidc_provider_is_removed_from_the_configuration() -> None:
+def test_an_operator_session_ends_when_the_oidc_provider_is_removed_from_the_configuration() -> (
+    None
+):
     operator = Guest("marie", (), True, 1.0, NameOrigin.PROVIDER)
-    assert (in_force(operator, has_provider=True), in_force(operator, has_provider=False)) == (operator, None)
+    assert (in_force(operator, has_provider=True), in_force(operator, has_provider=False)) == (
+        operator,
+        None,
+    )

@@ -41,13 +41,17 @@ def test_a_revocation_holds_on_a_machine_that_never_saw_the_invitation(machine: 
     assert second.enter(first.invite("Bob", (), is_operator=True)) is not None
 
 
-def test_a_replaced_machine_accepts_no_invitation_that_it_might_have_revoked(machine: Machine) -> None:
+def test_a_replaced_machine_accepts_no_invitation_that_it_might_have_revoked(
+    machine: Machine,
+) -> None:
     token = machine("1").invite("Bob", (), is_operator=True)
     time.sleep(0.005)
     assert machine("replaced").enter(token) is None
 
 
-def test_no_machine_accepts_a_forged_an_expired_or_a_guests_invitation_of_another(machine: Machine) -> None:
+def test_no_machine_accepts_a_forged_an_expired_or_a_guests_invitation_of_another(
+    machine: Machine,
+) -> None:
     own, other, foreign = machine("1"), machine("2"), machine("foreign", b"x" * 32)
     tokens = [
         foreign.invite("Eve", (), is_operator=True),

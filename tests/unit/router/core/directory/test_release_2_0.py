@@ -24,8 +24,12 @@ def test_a_version_of_release_2_0_without_the_key_shards_has_eight_shared_queues
     assert upgraded["shared_queues"]["v"] == [f"dispatch.0{number}" for number in range(8)]
 
 
-@pytest.mark.parametrize("version", ({"has_client_queues": True, "content": CONTENT}, {}, {"content": 1}))
-def test_a_version_of_this_release_and_a_malformed_one_stay_as_they_are(version: dict[str, Any]) -> None:
+@pytest.mark.parametrize(
+    "version", ({"has_client_queues": True, "content": CONTENT}, {}, {"content": 1})
+)
+def test_a_version_of_this_release_and_a_malformed_one_stay_as_they_are(
+    version: dict[str, Any],
+) -> None:
     assert upgraded_version(version) is version
 
 

@@ -1,4 +1,5 @@
-"""One route for each party and vhost, which only the directory changes (docs/protocol.md#routes)."""
+"""One route for each party and vhost, which only the directory changes
+(docs/protocol.md#routes)."""
 
 from datetime import UTC, datetime
 from functools import cache
@@ -56,12 +57,18 @@ def rules_in(vhost: str, now: Version, without: str = "") -> Rules:
 
 def routes_to(party: str, now: Version) -> dict[str, str | None]:
     """Return the vhost in which a party gets what is sent in each vhost."""
-    found = {name: each.route(party) for name, each in now.directories(names.DEFAULT_HUB_ID).items()}
+    found = {
+        name: each.route(party) for name, each in now.directories(names.DEFAULT_HUB_ID).items()
+    }
     return {name: route and route.vhost for name, route in found.items()}
 
 
 def sent(rules: Rules, sender: str, recipient: str, model: str = "") -> Decision:
-    payload = whole(SAMPLES[model], sender, recipient, f"{sender}_1") if model else body(sender, recipient)
+    payload = (
+        whole(SAMPLES[model], sender, recipient, f"{sender}_1")
+        if model
+        else body(sender, recipient)
+    )
     return decide(delivery(payload, f"{sender}.out.message"), rules, NOW)
 
 
@@ -96,7 +103,9 @@ def test_a_client_on_several_vhosts_receives_on_the_senders_vhost_or_else_on_its
     assert routes_to(A, now) == expected
     assert routes_to(A, version(on(A, "v1", "v3", "v2"), after=now, vhosts=vhosts)) == expected
     for name, directory in now.directories(names.DEFAULT_HUB_ID).items():
-        assert name == "gps" or directory.report_route(now.content.clients[0]).vhost == expected[name]
+        assert (
+            name == "gps" or directory.report_route(now.content.clients[0]).vhost == expected[name]
+        )
 
 
 def test_a_vhost_with_its_own_list_of_use_cases_refuses_the_others() -> None:
@@ -105,11 +114,16 @@ def test_a_vhost_with_its_own_list_of_use_cases_refuses_the_others() -> None:
     assert isinstance(sent(rules_in("v3", now), A, B, "RS-EDA"), Forward)
     assert isinstance(sent(rules_in("v2", now), A, A, "RS-RI"), Forward)
     refused = sent(rules_in("v3", now), A, B, "RS-RI")
-    assert isinstance(refused, Refuse) and "On v3, the perimeter 15-15 does not carry RS-RI" in refused.cause
+    assert (
+        isinstance(refused, Refuse)
+        and "On v3, the perimeter 15-15 does not carry RS-RI" in refused.cause
+    )
     assert isinstance(refused.cause, Cause) and refused.cause.logged == refused.cause
 
 
-@pytest.mark.parametrize(("declines", "passes"), (("RC-EDA", False), ("RS-EDA", False), ("RS-RI", True)))
+@pytest.mark.parametrize(
+    ("declines", "passes"), (("RC-EDA", False), ("RS-EDA", False), ("RS-RI", True))
+)
 def test_a_use_case_that_the_recipient_declines_is_refused_before_and_after_conversion(
     declines: str, passes: bool
 ) -> None:
@@ -134,7 +148,9 @@ def test_a_message_is_routed_out_of_a_vhost_where_its_recipient_only_sends() -> 
 def test_a_message_to_a_client_outside_the_perimeter_is_refused_with_501() -> None:
     decision = sent(rules_in("v3", version(on(A, "gps"), on(B, "v3"))), B, A)
     assert (
-        isinstance(decision, Refuse) and decision.code == 501 and "does not receive in the perimeter" in decision.cause
+        isinstance(decision, Refuse)
+        and decision.code == 501
+        and "does not receive in the perimeter" in decision.cause
     )
 
 
@@ -155,7 +171,9 @@ def test_the_sharing_policy_uses_the_current_groups_of_a_moved_client_in_its_old
     assert isinstance(decision, Refuse) and decision.rule == "no"
 
 
-@pytest.mark.parametrize(("vhosts", "expected"), ((("v3",), "v3"), (("fire",), "fire"), (("gps",), "gps"), ((), "")))
+@pytest.mark.parametrize(
+    ("vhosts", "expected"), ((("v3",), "v3"), (("fire",), "fire"), (("gps",), "gps"), ((), ""))
+)
 def test_an_error_report_goes_to_the_vhost_where_the_sender_now_receives(
     vhosts: tuple[str, ...], expected: str
 ) -> None:
@@ -173,7 +191,9 @@ def test_the_report_about_an_omitted_vehicle_uses_a_code_from_the_senders_schema
 ) -> None:
     rules = rules_in("v3", version(on(A, "v2", "v3", receives=(receives,)), on(F, "fire")))
     listed = SAMPLES["RS-RI"]["resourcesInfo"]
-    private = {"resourcesInfo": listed | {"resource": [listed["resource"][0] | {"vehicleType": "TSU.AMB"}]}}
+    private = {
+        "resourcesInfo": listed | {"resource": [listed["resource"][0] | {"vehicleType": "TSU.AMB"}]}
+    }
     decision = decide(delivery(whole(private, A, F, f"{A}_1"), f"{A}.out.message"), rules, NOW)
     assert isinstance(decision, Convert)
     relay = convert_for_reader(decision, None, rules)
@@ -184,7 +204,11 @@ def test_only_the_partner_hub_that_routes_to_a_party_may_send_on_its_behalf() ->
     wide = replace(on("fr.fire.hub", "v3"), speaks_for=("fr.fire",))
     narrow = replace(on("fr.fire.paris", "fire"), speaks_for=("fr.fire.idf",))
     routes = version(wide, narrow, on(F, "fire")).content.routes(names.DEFAULT_HUB_ID)
-    assert [routes.speaks_for(wide, party) for party in ("fr.fire.x", "fr.fire.idf.75", F)] == [True, False, False]
+    assert [routes.speaks_for(wide, party) for party in ("fr.fire.x", "fr.fire.idf.75", F)] == [
+        True,
+        False,
+        False,
+    ]
 
 
 def test_a_message_for_a_vhost_whose_schema_pack_is_missing_is_retried() -> None:
@@ -193,8 +217,16 @@ def test_a_message_for_a_vhost_whose_schema_pack_is_missing_is_retried() -> None
 
 
 def test_the_route_diff_lists_each_changed_route_and_omits_new_clients() -> None:
-    before = version(on(A, "v2", "v3", receives=("v2",)), replace(on("fr.fire.hub", "fire"), speaks_for=("fr.fire",)))
-    after = version(on(A, "v2", "v3", receives=("v3", "v2")), before.content.clients[1], on(B, "v3"), on(F, "fire"))
+    before = version(
+        on(A, "v2", "v3", receives=("v2",)),
+        replace(on("fr.fire.hub", "fire"), speaks_for=("fr.fire",)),
+    )
+    after = version(
+        on(A, "v2", "v3", receives=("v3", "v2")),
+        before.content.clients[1],
+        on(B, "v3"),
+        on(F, "fire"),
+    )
     was, now = (each.content.routes(names.DEFAULT_HUB_ID) for each in (before, after))
     assert list(changed_routes(was, now)) == [
         f"{A}, 15-15: v2 -> v3 and v2",
@@ -218,17 +250,29 @@ def test_a_retried_error_report_has_the_same_cause_as_the_first_attempt(
     given = delivery(body(A, B), died_in, role=role, queue=queue, exchange=queue, headers=headers)
     for _ in range(6):
         report = report_for(given, decide(given, rules, NOW), rules, NOW)
-        assert report is not None and said.encode() in report.body and f"{A}_1".encode() in report.body
+        assert (
+            report is not None and said.encode() in report.body and f"{A}_1".encode() in report.body
+        )
         copy = outputs.retry(given, names.REASON_REPORT_FAILED, NOW)
         assert copy is not None and copy.queue == queue
-        headers = decoded(copy.first, copy.last).headers | {"x-death": [{"reason": "expired", "queue": copy.exchange}]}
-        given = delivery(copy.body, queue, role=role, queue=queue, exchange=names.SHARD_EXCHANGE, headers=headers)
+        headers = decoded(copy.first, copy.last).headers | {
+            "x-death": [{"reason": "expired", "queue": copy.exchange}]
+        }
+        given = delivery(
+            copy.body, queue, role=role, queue=queue, exchange=names.SHARD_EXCHANGE, headers=headers
+        )
 
 
 def test_a_lost_field_with_a_name_invented_by_the_sender_is_listed_as_a_question_mark() -> None:
     rules = rules_in("v3", version(on(A, "v3"), on(F, "fire")))
-    payload = whole(SAMPLES["RS-EDA"], A, F).replace(b'"messageId"', b'"Dupont_Jean":"x","messageId"', 1)
+    payload = whole(SAMPLES["RS-EDA"], A, F).replace(
+        b'"messageId"', b'"Dupont_Jean":"x","messageId"', 1
+    )
     decision = decide(delivery(payload, f"{A}.out.message"), rules, NOW)
     assert isinstance(decision, Convert)
     made = convert_for_reader(decision, None, rules)
-    assert isinstance(made, Relay) and {"?", "patient"} <= set(made.lost) and "Dupont" not in str(made.lost)
+    assert (
+        isinstance(made, Relay)
+        and {"?", "patient"} <= set(made.lost)
+        and "Dupont" not in str(made.lost)
+    )

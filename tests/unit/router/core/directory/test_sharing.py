@@ -18,14 +18,28 @@ from router.core.directory.sharing import (
 from router.core.protocol.error_codes import Code
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Forward, Refuse
-from tests.unit.router.core.making import CLIENTS, NOW, SAMU, SAMU2, SDIS, EasyPack, body, delivery, rules
+from tests.unit.router.core.making import (
+    CLIENTS,
+    NOW,
+    SAMU,
+    SAMU2,
+    SDIS,
+    EasyPack,
+    body,
+    delivery,
+    rules,
+)
 
 A, B, FIRE = "fr.health.a", "fr.health.b", "fr.fire.hub"
 HERE = (Client(A, groups=("north", "all")), Client(B, groups=("all",)), Client(FIRE))
 
 
 def rule(
-    allow: bool = False, senders: Parties = None, recipients: Parties = None, cases: Parties = None, name: str = "r"
+    allow: bool = False,
+    senders: Parties = None,
+    recipients: Parties = None,
+    cases: Parties = None,
+    name: str = "r",
 ) -> SharingRule:
     return SharingRule(name, allow, senders, recipients, cases)
 
@@ -34,8 +48,20 @@ def sharing(*rules: SharingRule, exercise: Parties = None) -> Sharing:
     return Sharing(Policy(exercise, rules), HERE)
 
 
-def may(policy: Sharing, sender: str, recipient: str, *cases: str, through: str = "", exercise: bool = False) -> bool:
-    return policy.refused(through or sender, sender, recipient, recipient, cases or ("RC-EDA",), exercise) is None
+def may(
+    policy: Sharing,
+    sender: str,
+    recipient: str,
+    *cases: str,
+    through: str = "",
+    exercise: bool = False,
+) -> bool:
+    return (
+        policy.refused(
+            through or sender, sender, recipient, recipient, cases or ("RC-EDA",), exercise
+        )
+        is None
+    )
 
 
 def test_an_empty_sharing_policy_allows_all_messages() -> None:
@@ -67,7 +93,12 @@ def test_a_party_pattern_in_a_sharing_rule_matches_senders_and_recipients_alike(
 def test_a_sharing_rule_applies_only_when_sender_recipient_and_use_case_all_match() -> None:
     policy = sharing(rule(senders=(A,), recipients=(B,), cases=("RC-EDA", "EMSI")))
     assert policy.refused(A, A, B, B, ("EMSI",), False) == Refused("r", "EMSI")
-    assert may(policy, A, B, "RC-REF") and may(policy, B, A) and may(policy, A, FIRE) and may(policy, FIRE, B)
+    assert (
+        may(policy, A, B, "RC-REF")
+        and may(policy, B, A)
+        and may(policy, A, FIRE)
+        and may(policy, FIRE, B)
+    )
 
 
 def test_the_first_matching_sharing_rule_decides() -> None:
@@ -101,7 +132,9 @@ def test_exercise_messages_pass_only_between_the_listed_parties() -> None:
     policy = sharing(exercise=("group:north", "fr.fire.*"))
     assert may(policy, A, FIRE, exercise=True) and may(policy, FIRE, A, exercise=True)
     for sender, recipient in ((A, B), (B, A), (B, FIRE)):
-        assert policy.refused(sender, sender, recipient, recipient, ("RC-EDA",), True) == Refused("exercise", "")
+        assert policy.refused(sender, sender, recipient, recipient, ("RC-EDA",), True) == Refused(
+            "exercise", ""
+        )
         assert may(policy, sender, recipient)
     assert not may(sharing(exercise=()), A, B, exercise=True)
     assert not may(sharing(rule(), exercise=(A, B)), A, B, exercise=True)
@@ -118,8 +151,16 @@ def test_the_sharing_policy_matches_an_id_of_half_a_million_segments_by_its_pref
 @pytest.mark.parametrize(
     "policy, path, told",
     [
-        (Policy(exercise=("group:south",)), "sharing.exercise[0]", "no client is in the group 'south'"),
-        (Policy(rule=(rule(senders=(A, "fr.health.c")),)), "sharing.rule[0].from[1]", "not in the directory"),
+        (
+            Policy(exercise=("group:south",)),
+            "sharing.exercise[0]",
+            "no client is in the group 'south'",
+        ),
+        (
+            Policy(rule=(rule(senders=(A, "fr.health.c")),)),
+            "sharing.rule[0].from[1]",
+            "not in the directory",
+        ),
         (Policy(rule=(rule(recipients=("*",)),)), "sharing.rule[0].to[0]", "no client id"),
         (Policy(rule=(rule(recipients=("fr.health*",)),)), "sharing.rule[0].to[0]", "no client id"),
         (Policy(rule=(rule(recipients=("",)),)), "sharing.rule[0].to[0]", "no client id"),
@@ -129,13 +170,22 @@ def test_the_sharing_policy_matches_an_id_of_half_a_million_segments_by_its_pref
         (Policy(rule=(rule(name="exercise"),)), "sharing.rule[0].name", "the hub's own word"),
     ],
 )
-def test_an_invalid_sharing_policy_is_reported_with_the_path_of_the_error(policy: Policy, path: str, told: str) -> None:
+def test_an_invalid_sharing_policy_is_reported_with_the_path_of_the_error(
+    policy: Policy, path: str, told: str
+) -> None:
     (fault,) = policy_faults(policy, HERE)
-    assert fault.path == path and told in fault.detail and str(fault) == f"{fault.path}: {fault.detail}"
+    assert (
+        fault.path == path
+        and told in fault.detail
+        and str(fault) == f"{fault.path}: {fault.detail}"
+    )
 
 
 def test_a_sharing_rule_may_name_a_remote_party_that_is_not_in_the_directory() -> None:
-    assert policy_faults(Policy((), (rule(senders=("fr.fire.behind", "fr.police.*", FIRE, A)),)), HERE) == ()
+    assert (
+        policy_faults(Policy((), (rule(senders=("fr.fire.behind", "fr.police.*", FIRE, A)),)), HERE)
+        == ()
+    )
 
 
 def test_a_sharing_rule_with_an_unknown_use_case_is_rejected() -> None:
@@ -156,7 +206,11 @@ def decided(sharing: Sharing, *told: object, **changes: object) -> object:
 
 def test_a_sharing_refusal_names_rule_use_case_sender_and_recipient_in_both_languages() -> None:
     refused = decided(SHUT)
-    assert isinstance(refused, Refuse) and refused.code is Code.UNROUTABLE_MESSAGE and refused.rule == "shut"
+    assert (
+        isinstance(refused, Refuse)
+        and refused.code is Code.UNROUTABLE_MESSAGE
+        and refused.rule == "shut"
+    )
     french, _, english = refused.cause.partition(" / ")
     for text in (french, english):
         assert all(word in text for word in ("shut", "RC-REF", SAMU.id, SDIS.id)), text
@@ -167,7 +221,10 @@ def test_a_sharing_refusal_names_rule_use_case_sender_and_recipient_in_both_lang
 def test_an_exercise_message_to_a_party_outside_the_exercise_is_refused() -> None:
     confined = Sharing(Policy(exercise=(SAMU.id, SAMU2.id)), CLIENTS)
     refused = decided(confined, distributionStatus="Exercise")
-    assert isinstance(refused, Refuse) and (refused.code, refused.rule) == (Code.UNROUTABLE_MESSAGE, "exercise")
+    assert isinstance(refused, Refuse) and (refused.code, refused.rule) == (
+        Code.UNROUTABLE_MESSAGE,
+        "exercise",
+    )
     assert "exercice" in refused.cause and "Exercise traffic" in refused.cause
     assert isinstance(decided(confined, SAMU, SAMU2, distributionStatus="Exercise"), Forward)
     assert isinstance(decided(confined), Forward)
@@ -177,12 +234,17 @@ def test_an_exercise_message_to_a_party_outside_the_exercise_is_refused() -> Non
     "spoil, code",
     [
         (lambda: decided(SHUT, SAMU2), Code.SENDER_INCONSISTENCY),
-        (lambda: decided(SHUT, dateTimeExpires="2020-01-01T00:00:00+00:00"), Code.EXPIRED_MESSAGE_BEFORE_ROUTING),
+        (
+            lambda: decided(SHUT, dateTimeExpires="2020-01-01T00:00:00+00:00"),
+            Code.EXPIRED_MESSAGE_BEFORE_ROUTING,
+        ),
         (lambda: decided(SHUT, distributionID="x_1"), Code.INVALID_MESSAGE),
         (lambda: decided(SHUT, distributionKind="Ack"), Code.INVALID_MESSAGE),
     ],
 )
-def test_the_sharing_policy_is_checked_after_the_checks_on_the_sender(spoil: Callable[[], Refuse], code: Code) -> None:
+def test_the_sharing_policy_is_checked_after_the_checks_on_the_sender(
+    spoil: Callable[[], Refuse], code: Code
+) -> None:
     refused = spoil()
     assert (refused.code, refused.rule) == (code, "")
 

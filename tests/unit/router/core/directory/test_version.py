@@ -36,7 +36,9 @@ def test_a_directory_version_survives_a_json_round_trip() -> None:
     assert whole.number == 2 and whole.former == (Former(B, AT),)
 
 
-@pytest.mark.parametrize("place", ["", "content", "client", "vhost", "perimeter", "link", "former", "changes"])
+@pytest.mark.parametrize(
+    "place", ["", "content", "client", "vhost", "perimeter", "link", "former", "changes"]
+)
 def test_a_directory_version_with_an_unknown_field_is_rejected(place: str) -> None:
     """The next version of this release would be without it."""
     whole = version(A, after=version(B), links=(LINK,), perimeters=(Perimeter("15-X", ()),))
@@ -63,7 +65,11 @@ def test_a_directory_version_records_the_last_change_of_each_client() -> None:
 def test_a_directory_version_keeps_only_the_most_recent_removals() -> None:
     many = tuple(Client(f"c{number}") for number in range(REMOVALS_KEPT + 1))
     later = version(C, after=version(after=version(*many)))
-    assert [change.name for change in later.changes] == ["vhost v", *(client.id for client in many[1:]), C.id]
+    assert [change.name for change in later.changes] == [
+        "vhost v",
+        *(client.id for client in many[1:]),
+        C.id,
+    ]
 
 
 def test_reordering_clients_in_the_input_keeps_their_order_in_the_directory() -> None:
@@ -71,7 +77,7 @@ def test_reordering_clients_in_the_input_keeps_their_order_in_the_directory() ->
     assert version(C, NEW, A, B, after=first).content.clients == (A, B, C, NEW)
 
 
-# ---- who has left something -----------------------------------------------------------------------
+# ---- who has left something ----------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -91,12 +97,16 @@ def test_a_client_that_leaves_queues_behind_is_kept_as_a_former_client_for_a_day
     assert former == ((Former(A, AT + timedelta(hours=1)),) if leaves else ())
     day = timedelta(seconds=FORMER_SECONDS)
     for each in former:
-        assert is_due(each, each.until + day) and not is_due(each, each.until + day - timedelta(seconds=1))
+        assert is_due(each, each.until + day) and not is_due(
+            each, each.until + day - timedelta(seconds=1)
+        )
 
 
 def test_adding_a_vhost_to_a_client_creates_no_former_client_entry() -> None:
     for receives in (("v",), ("w",)):
-        assert version(replace(A, vhosts=("v", "w"), receives=receives), after=version(A)).former == ()
+        assert (
+            version(replace(A, vhosts=("v", "w"), receives=receives), after=version(A)).former == ()
+        )
 
 
 def test_a_client_entry_without_vhosts_keeps_its_routes_when_a_vhost_is_added() -> None:
@@ -115,7 +125,7 @@ def test_a_cleaned_up_former_client_is_dropped_from_the_next_directory_version()
     assert next_version(first, content(), by="x@y", at=AT, gone=[gone]).former == (stays,)
 
 
-# ---- in words -------------------------------------------------------------------------------------
+# ---- in words ------------------------------------------------------------------------------------
 
 
 def test_the_directory_diff_names_every_kind_of_change() -> None:
@@ -135,7 +145,9 @@ def test_the_directory_diff_names_every_kind_of_change() -> None:
     assert content_of(None) == Content()
     grown = content(vhosts="vw", links=(LINK,))
     assert changes(content(), grown) == ("+ vhost w", "+ link fr.fire.hub (v)")
-    assert changes(content(), Content(vhosts=(replace(grown.vhosts[0], pack="v2"),))) == ("~ vhost v (pack)",)
+    assert changes(content(), Content(vhosts=(replace(grown.vhosts[0], pack="v2"),))) == (
+        "~ vhost v (pack)",
+    )
 
 
 def test_a_client_in_the_directory_can_be_blocked_and_unblocked() -> None:

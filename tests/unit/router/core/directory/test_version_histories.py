@@ -1,4 +1,5 @@
-"""Whatever was written before: what others changed is never undone by accident, and nobody is forgotten early."""
+"""Whatever was written before: what others changed is never undone by accident, and nobody is
+forgotten early."""
 
 from datetime import UTC, datetime, timedelta
 from itertools import pairwise
@@ -25,13 +26,16 @@ clients_of = st.builds(
     ordering=st.sampled_from(Ordering),
     vhosts=st.sampled_from((("v",), ("w",), ("v", "w"))),
 )
-policies = st.sampled_from((Policy(), Policy(rule=(NO,)), Policy(rule=(YES, NO)), Policy(exercise=("fr.*",))))
+policies = st.sampled_from(
+    (Policy(), Policy(rule=(NO,)), Policy(rule=(YES, NO)), Policy(exercise=("fr.*",)))
+)
 contents = st.builds(
     Content,
     st.lists(clients_of, max_size=4, unique_by=lambda client: client.id).map(tuple),
     policies,
     st.tuples(
-        st.just(Vhost("v", "v3", HEALTH)), st.sampled_from([Vhost("w", pack, "15-GPS") for pack in ("v2", "v3")])
+        st.just(Vhost("v", "v3", HEALTH)),
+        st.sampled_from([Vhost("w", pack, "15-GPS") for pack in ("v2", "v3")]),
     ),
     links=st.sampled_from(((), (LINK,))),
 )
@@ -51,38 +55,50 @@ def names_in(*held: Content) -> set[str]:
     return {name for content in held for name in content.entries()}
 
 
-# ---- what the next version says --------------------------------------------------------------------
+# ---- what the next version says ------------------------------------------------------------------
 
 
 @given(histories)
-def test_each_directory_entry_records_the_last_version_that_changed_it(history: list[Content]) -> None:
+def test_each_directory_entry_records_the_last_version_that_changed_it(
+    history: list[Content],
+) -> None:
     expected: dict[str, int] = {}
     for number, (before, after) in enumerate(zip((Content(), *history), history, strict=False), 1):
         expected |= {
-            name: number for name in names_in(before, after) if before.entries().get(name) != after.entries().get(name)
+            name: number
+            for name in names_in(before, after)
+            if before.entries().get(name) != after.entries().get(name)
         }
     last = written(history)[-1]
     assert {change.name: change.number for change in last.changes} == expected
-    removed = {name for before, after in pairwise(history) for name in names_in(before) - names_in(after)}
+    removed = {
+        name for before, after in pairwise(history) for name in names_in(before) - names_in(after)
+    }
     assert last.removed_at.keys() == removed
     assert len(last.changes) == len(expected) + len(removed & names_in(last.content))
 
 
 @given(histories)
-def test_a_directory_version_with_any_history_survives_a_json_round_trip(history: list[Content]) -> None:
+def test_a_directory_version_with_any_history_survives_a_json_round_trip(
+    history: list[Content],
+) -> None:
     last = written(history)[-1]
     assert msgspec.json.decode(msgspec.json.encode(last), type=Version) == last
 
 
-# ---- who was on the hub ----------------------------------------------------------------------------
+# ---- who was on the hub --------------------------------------------------------------------------
 
 
 @given(histories)
-def test_the_directory_remembers_every_former_client_of_a_vhost_and_its_queues(history: list[Content]) -> None:
+def test_the_directory_remembers_every_former_client_of_a_vhost_and_its_queues(
+    history: list[Content],
+) -> None:
     """Until its time is over and its queues are empty, which `next_version` is told."""
     last = written(history)[-1]
     for vhost in VHOSTS:
-        ever = {client.id for content in history for client in content.clients if client.is_on(vhost)}
+        ever = {
+            client.id for content in history for client in content.clients if client.is_on(vhost)
+        }
         here = [client for client in history[-1].clients if client.is_on(vhost)]
         directory = last.directories("fr.health.hub")[vhost]
         assert set(directory.clients) == set(here)
@@ -90,23 +106,31 @@ def test_the_directory_remembers_every_former_client_of_a_vhost_and_its_queues(h
         assert all(directory.owners.get(client_id) is not None for client_id in ever)
         known = [*here, *(former.client for former in last.former if former.client.is_on(vhost))]
         queues = {
-            inbox for content in history for each in content.clients if each.is_on(vhost) for inbox in each.inboxes
+            inbox
+            for content in history
+            for each in content.clients
+            if each.is_on(vhost)
+            for inbox in each.inboxes
         }
         assert queues == {inbox for client in known for inbox in client.inboxes}
 
 
-# ---- changes for people ----------------------------------------------------------------------------
+# ---- changes for people --------------------------------------------------------------------------
 
 
 def test_the_directory_diff_shows_reordered_rules_as_well_as_an_added_rule() -> None:
     """The first rule that fits decides."""
-    before, after = (Content((), Policy(rule=rules)) for rules in ((NO, YES), (YES, NO, SharingRule("x", True))))
+    before, after = (
+        Content((), Policy(rule=rules)) for rules in ((NO, YES), (YES, NO, SharingRule("x", True)))
+    )
     assert changes(before, after) == ("+ rule x", "~ order of the rules")
     assert changes(after, before) == ("- rule x", "~ order of the rules")
 
 
 @given(contents, contents)
-def test_the_directory_diff_is_empty_exactly_when_no_entry_changed(before: Content, after: Content) -> None:
+def test_the_directory_diff_is_empty_exactly_when_no_entry_changed(
+    before: Content, after: Content
+) -> None:
     """The order of clients means nothing; that of rules does, for the first that fits decides."""
     same = before.entries() == after.entries()
     assert (changes(before, after) == ()) == same

@@ -30,23 +30,38 @@ def rules(*clients: Client, extra_ids: tuple[str, ...] = (), hub_id: str = HUB) 
 
 def test_the_directory_maps_routing_keys_of_both_naming_schemes_to_their_client() -> None:
     directory = Directory((SAMU, SDIS), "v")
-    assert directory.owners.get("fr.health.hub.samu050.out.ack") == KeyOwner(SAMU, "ack", is_own=True)
+    assert directory.owners.get("fr.health.hub.samu050.out.ack") == KeyOwner(
+        SAMU, "ack", is_own=True
+    )
     assert directory.owners.get("fr.fire.nexsis.sdis-50") == KeyOwner(SDIS, "", is_own=False)
-    for stranger in ("fr.health.hub.samu050.out.x", "fr.health.hub.samu050.in.ack", "fr.health.hub.samu05", ""):
+    for stranger in (
+        "fr.health.hub.samu050.out.x",
+        "fr.health.hub.samu050.in.ack",
+        "fr.health.hub.samu05",
+        "",
+    ):
         assert directory.owners.get(stranger) is None
 
 
 def test_the_directory_also_maps_the_routing_keys_of_the_other_naming_scheme_to_a_client() -> None:
     directory = Directory((SAMU, SDIS), "v")
     assert directory.owners.get("fr.health.hub.samu050") == KeyOwner(SAMU, "", is_own=True)
-    assert directory.owners.get("fr.fire.nexsis.sdis-50.out.ack") == KeyOwner(SDIS, "ack", is_own=False)
+    assert directory.owners.get("fr.fire.nexsis.sdis-50.out.ack") == KeyOwner(
+        SDIS, "ack", is_own=False
+    )
 
 
 def test_the_directory_keeps_a_removed_client_as_a_sender_but_not_as_a_recipient() -> None:
     strict = Client("fr.health.gone", ordering=Ordering.STRICT)
-    directory = Directory((SAMU,), "v", (strict, SDIS, Client("fr.health.elsewhere", vhosts=("w",)), SAMU))
+    directory = Directory(
+        (SAMU,), "v", (strict, SDIS, Client("fr.health.elsewhere", vhosts=("w",)), SAMU)
+    )
     assert directory.removed == {strict.id, SDIS.id, "fr.health.elsewhere"}
-    assert directory.clients == (SAMU,) and strict.id not in directory and directory.route(strict.id) is None
+    assert (
+        directory.clients == (SAMU,)
+        and strict.id not in directory
+        and directory.route(strict.id) is None
+    )
     assert directory.owners.get("fr.health.gone.out.ack") == KeyOwner(strict, "ack", is_own=True)
     assert directory.strict_ids == {strict.id}, "what it has sent keeps its order"
 
@@ -96,13 +111,22 @@ def test_the_directory_accepts_well_formed_client_ids(client_id: str) -> None:
 
 
 @pytest.mark.parametrize("client_id", ["9", "00", "unknown"])
-def test_the_directory_rejects_an_id_whose_dispatch_queue_would_be_one_of_the_hubs_own(client_id: str) -> None:
+def test_the_directory_rejects_an_id_whose_dispatch_queue_would_be_one_of_the_hubs_own(
+    client_id: str,
+) -> None:
     assert rules(Client(client_id)) == [Rule.RESERVED]
 
 
 def test_the_directory_accepts_capitals_in_ids_and_any_common_name_as_a_login() -> None:
     logins = ("SAMU_76 Rouen/é", SAMU.id)
-    assert rules(SAMU, Client("fr.health.samu76A", logins=logins), Client("fr.health.samu76a", logins=logins)) == []
+    assert (
+        rules(
+            SAMU,
+            Client("fr.health.samu76A", logins=logins),
+            Client("fr.health.samu76a", logins=logins),
+        )
+        == []
+    )
 
 
 @pytest.mark.parametrize("login", ["", " a", "a ", "a\nb", "a\0", "..", "\udcff", "é" * 128])
@@ -110,8 +134,12 @@ def test_the_directory_rejects_an_invalid_login_name(login: str) -> None:
     assert rules(Client(SAMU.id, logins=("fine", login))) == [Rule.LOGIN]
 
 
-@pytest.mark.parametrize("client_id", ["fr_x", "fr..x", ".fr", "fr.", "fr.-x", "fr.é", "fr/x", "a{b}"])
-def test_a_client_id_with_unusual_characters_is_rejected_unless_listed_in_extra_ids(client_id: str) -> None:
+@pytest.mark.parametrize(
+    "client_id", ["fr_x", "fr..x", ".fr", "fr.", "fr.-x", "fr.é", "fr/x", "a{b}"]
+)
+def test_a_client_id_with_unusual_characters_is_rejected_unless_listed_in_extra_ids(
+    client_id: str,
+) -> None:
     (fault,) = faults_of((Client(client_id),))
     assert fault.rule is Rule.CHARACTERS and client_id in str(fault) and "extra_ids" in str(fault)
     assert rules(Client(client_id), extra_ids=(client_id,)) == []
@@ -134,12 +162,16 @@ def test_a_client_id_reserved_for_the_hub_is_rejected(client_id: str) -> None:
 
 def test_the_id_of_another_hub_is_a_valid_client_id_but_that_of_this_hub_is_not() -> None:
     assert rules(Client(HUB, speaks_for=("fr.health",)), hub_id="fr.fire.hub") == []
-    assert rules(Client("fr.fire.hub", speaks_for=("fr.fire",)), hub_id="fr.fire.hub")[0] is Rule.RESERVED
+    assert (
+        rules(Client("fr.fire.hub", speaks_for=("fr.fire",)), hub_id="fr.fire.hub")[0]
+        is Rule.RESERVED
+    )
 
 
 @pytest.mark.parametrize("kind", ("message", "ack", "info"))
 def test_a_client_id_that_ends_like_a_publish_routing_key_is_rejected(kind: str) -> None:
-    """Its messages would be another client's: a key names its client whatever the directory says."""
+    """Its messages would be another client's: a key names its client whatever the directory
+    says."""
     for naming in Naming:
         (fault,) = faults_of((Client(f"fr.x.out.{kind}", naming=naming),))
         assert fault.rule is Rule.RESERVED and ".out." in str(fault)
@@ -155,7 +187,8 @@ def test_a_client_id_longer_than_243_characters_is_rejected() -> None:
 def test_an_inbox_name_collision_in_either_naming_scheme_is_reported_with_both_clients(
     namings: tuple[Naming, Naming],
 ) -> None:
-    """A client's naming may change, and its old queues stay for a while: nobody else may read them."""
+    """A client's naming may change, and its old queues stay for a while: nobody else may read
+    them."""
     clients = (Client("fr.x", naming=namings[0]), Client("fr.x.in", naming=namings[1]))
     faults = faults_of(clients)
     assert {fault.rule for fault in faults} == {Rule.COLLISION} and len(faults) == 3
@@ -189,15 +222,21 @@ def test_the_directory_rejects_invalid_id_prefixes_for_a_partner_hub(
     client_id: str, speaks_for: tuple[str, ...], said: str | None
 ) -> None:
     faults = faults_of([Client(client_id, speaks_for=speaks_for)])
-    assert [said in str(fault) for fault in faults if said] == [True] * (said is not None) and bool(faults) == bool(
-        said
-    )
+    assert [said in str(fault) for fault in faults if said] == [True] * (said is not None) and bool(
+        faults
+    ) == bool(said)
 
 
 def test_the_directory_rejects_two_partner_hubs_with_the_same_id_prefix() -> None:
     """A message has one way to its recipient."""
-    (fault,) = faults_of([Client("a", speaks_for=("fr.fire", "x")), Client("b", speaks_for=("fr.fire.sdis-50", "x"))])
-    assert (fault.client_id, fault.rule) == ("b", Rule.SPEAKS_FOR) and "'x'" in str(fault) and "'a'" in str(fault)
+    (fault,) = faults_of(
+        [Client("a", speaks_for=("fr.fire", "x")), Client("b", speaks_for=("fr.fire.sdis-50", "x"))]
+    )
+    assert (
+        (fault.client_id, fault.rule) == ("b", Rule.SPEAKS_FOR)
+        and "'x'" in str(fault)
+        and "'a'" in str(fault)
+    )
 
 
 def test_a_recipient_is_routed_to_the_partner_hub_with_the_longest_matching_prefix() -> None:

@@ -43,9 +43,13 @@ class Inbox:
 
     def measure(self, sender: str = "a") -> None:
         account = self.account(sender)
-        account.measured(account.snapshot(), QueueMeasurement(len(self.sizes), 1, sum(self.sizes)), self.now)
+        account.measured(
+            account.snapshot(), QueueMeasurement(len(self.sizes), 1, sum(self.sizes)), self.now
+        )
 
-    def send(self, size_bytes: int = MIB, traffic: Traffic = Traffic.CASE, sender: str = "a") -> Admission:
+    def send(
+        self, size_bytes: int = MIB, traffic: Traffic = Traffic.CASE, sender: str = "a"
+    ) -> Admission:
         account = self.account(sender)
         admission = account.admit(traffic, size_bytes, self.now, was_measured=False)
         if admission is Admission.MEASURE:
@@ -59,7 +63,11 @@ class Inbox:
 
     def flood(self, traffic: Traffic = Traffic.CASE, sender: str = "a") -> int:
         """Send messages of 1 MiB until one is turned away, and return how many passed."""
-        return next(passed for passed in range(2000) if self.send(MIB, traffic, sender) is not Admission.PASS)
+        return next(
+            passed
+            for passed in range(2000)
+            if self.send(MIB, traffic, sender) is not Admission.PASS
+        )
 
     def read(self, messages: int) -> None:
         for _ in range(min(messages, len(self.sizes))):
@@ -87,11 +95,16 @@ def test_a_sender_is_refused_only_beyond_its_quota_in_an_unread_inbox(traffic: T
 
 def test_small_messages_cause_one_measurement_for_each_batch() -> None:
     account = Inbox().account()
-    admissions = [account.admit(Traffic.CASE, 100, 100.0, was_measured=False) for _ in range(BATCH_MESSAGES + 1)]
+    admissions = [
+        account.admit(Traffic.CASE, 100, 100.0, was_measured=False)
+        for _ in range(BATCH_MESSAGES + 1)
+    ]
     assert admissions == [Admission.PASS] * BATCH_MESSAGES + [Admission.MEASURE]
 
 
-def test_nothing_is_refused_while_the_recipient_reads_behind_a_backlog_larger_than_the_quota(spent: Inbox) -> None:
+def test_nothing_is_refused_while_the_recipient_reads_behind_a_backlog_larger_than_the_quota(
+    spent: Inbox,
+) -> None:
     for _ in range(10_000):
         spent.now += 1
         spent.read(1)
@@ -151,7 +164,9 @@ def test_refusals_begin_again_once_the_recipient_has_stopped_reading(spent: Inbo
     assert spent.flood() <= BATCH_MIB
 
 
-@pytest.mark.parametrize("answer", [None, QueueMeasurement(0, 0)], ids=("no answer", "a queue that timed out"))
+@pytest.mark.parametrize(
+    "answer", [None, QueueMeasurement(0, 0)], ids=("no answer", "a queue that timed out")
+)
 def test_a_failed_measurement_refuses_nothing_and_forgets_nothing(
     spent: Inbox, answer: QueueMeasurement | None
 ) -> None:
@@ -187,32 +202,45 @@ def test_messages_confirmed_during_a_measurement_are_not_mistaken_for_reading(sp
 
 SMALL_LIMITS = QueueLimits(inbox_bytes=MIB)
 bursts = st.tuples(
-    st.sampled_from("abcd"), st.sampled_from(Traffic), st.sampled_from((10, 1000, 4000)), st.integers(1, 25)
+    st.sampled_from("abcd"),
+    st.sampled_from(Traffic),
+    st.sampled_from((10, 1000, 4000)),
+    st.integers(1, 25),
 )
 
 
 @given(
-    st.lists(st.tuples(st.lists(bursts, max_size=3), st.sampled_from((0.0, 0.1, 5.0, 3600.0))), max_size=60),
+    st.lists(
+        st.tuples(st.lists(bursts, max_size=3), st.sampled_from((0.0, 0.1, 5.0, 3600.0))),
+        max_size=60,
+    ),
     st.integers(0, 20),
 )
 def test_no_sender_is_turned_away_while_the_recipient_keeps_up(
     rounds: list[tuple[list[tuple[str, Traffic, int, int]], float]], lag_messages: int
 ) -> None:
-    """After each burst, which is smaller than a quota, the recipient reads all but a few messages."""
+    """After each burst, which is smaller than a quota, the recipient reads all but a few
+    messages."""
     inbox = Inbox(SMALL_LIMITS)
     for sent, seconds in rounds:
         for sender, traffic, size_bytes, messages in sent:
-            assert {inbox.send(size_bytes, traffic, sender) for _ in range(messages)} == {Admission.PASS}
+            assert {inbox.send(size_bytes, traffic, sender) for _ in range(messages)} == {
+                Admission.PASS
+            }
             inbox.read(len(inbox.sizes) - lag_messages // 4)
         inbox.now += seconds
 
 
 @settings(max_examples=25)
 @given(st.lists(bursts, min_size=30, max_size=120))
-def test_in_an_unread_inbox_the_estimate_is_exact_for_every_sender(sent: list[tuple[str, Traffic, int, int]]) -> None:
+def test_in_an_unread_inbox_the_estimate_is_exact_for_every_sender(
+    sent: list[tuple[str, Traffic, int, int]],
+) -> None:
     inbox, stored_bytes = Inbox(SMALL_LIMITS), dict.fromkeys("abcd", 0)
     for sender, traffic, size_bytes, messages in sent:
-        passed = sum(inbox.send(size_bytes, traffic, sender) is Admission.PASS for _ in range(messages))
+        passed = sum(
+            inbox.send(size_bytes, traffic, sender) is Admission.PASS for _ in range(messages)
+        )
         stored_bytes[sender] += passed * size_bytes
     for sender, size_bytes in stored_bytes.items():
         inbox.measure(sender)
@@ -246,15 +274,26 @@ def fill(
 
 
 @pytest.mark.parametrize(("queue", "quota_mib"), [(RETRY_QUEUE.name, 16), (names.PARKED, 32)])
-def test_each_pair_of_sender_and_recipient_has_an_eighth_of_a_shared_queue(queue: str, quota_mib: int) -> None:
+def test_each_pair_of_sender_and_recipient_has_an_eighth_of_a_shared_queue(
+    queue: str, quota_mib: int
+) -> None:
     quotas = Quotas()
-    assert [fill(quotas, queue, *pair) for pair in ("ax", "ay", "bx", "ax")] == [quota_mib] * 3 + [0]
+    assert [fill(quotas, queue, *pair) for pair in ("ax", "ay", "bx", "ax")] == [quota_mib] * 3 + [
+        0
+    ]
     assert quotas.used_ratios() == {("a", queue): 1.0, ("b", queue): 1.0}
 
 
 def test_positions_and_statuses_of_all_senders_together_get_a_sixteenth_of_a_shared_queue() -> None:
     quotas, updates = Quotas(), (Traffic.POSITION, Traffic.STATUS)
-    assert sum(fill(quotas, names.PARKED, f"s{n}", "x", traffic) for n in range(50) for traffic in updates) == 16
+    assert (
+        sum(
+            fill(quotas, names.PARKED, f"s{n}", "x", traffic)
+            for n in range(50)
+            for traffic in updates
+        )
+        == 16
+    )
     assert fill(quotas, names.PARKED, "s0") == 32
 
 
@@ -264,12 +303,16 @@ def test_tiny_messages_count_with_a_least_size_so_that_memory_stays_bounded() ->
 
 def test_the_quota_in_a_retry_queue_is_free_again_after_its_delay() -> None:
     quotas, delay_seconds = Quotas(), RETRY_QUEUE.ttl_ms / 1000
-    assert [fill(quotas, RETRY_QUEUE.name, now=now) for now in (0, delay_seconds - 1, delay_seconds)] == [16, 0, 16]
+    assert [
+        fill(quotas, RETRY_QUEUE.name, now=now) for now in (0, delay_seconds - 1, delay_seconds)
+    ] == [16, 0, 16]
     quotas.forget_idle(2 * delay_seconds)
     assert quotas.used_ratios() == {}
 
 
-def test_the_quota_in_parking_is_free_again_once_two_measurements_show_that_it_was_emptied() -> None:
+def test_the_quota_in_parking_is_free_again_once_two_measurements_show_that_it_was_emptied() -> (
+    None
+):
     quotas = Quotas()
     fill(quotas, names.PARKED)
     for messages in (0, 32, 0, 32, 10):
@@ -288,12 +331,16 @@ def test_a_sender_is_not_refused_while_its_recipient_reads_more_slowly_than_othe
         inbox.read(19)
 
 
-def test_a_flood_to_many_absent_recipients_is_bounded_in_all_and_leaves_a_small_quota_for_each() -> None:
+def test_a_flood_to_many_absent_recipients_is_bounded_in_all_and_leaves_a_small_quota_for_each() -> (
+    None
+):
     inboxes = [Inbox(name=f"x{number}.message") for number in range(30)]
     for inbox in inboxes:
         inbox.quotas = inboxes[0].quotas
     passed_mib = [inbox.flood() for inbox in inboxes]
-    assert min(passed_mib[:15]) >= QUOTA_MIB and all(8 <= each <= 8 + BATCH_MIB for each in passed_mib[17:])
+    assert min(passed_mib[:15]) >= QUOTA_MIB and all(
+        8 <= each <= 8 + BATCH_MIB for each in passed_mib[17:]
+    )
 
     for inbox in inboxes[:-1]:
         inbox.read(len(inbox.sizes))

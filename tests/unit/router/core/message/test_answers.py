@@ -1,4 +1,5 @@
-"""Answers pass a one-way rule, bare; and each of their references is known, also when the hub refuses them."""
+"""Answers pass a one-way rule, bare; and each of their references is known, also when the hub
+refuses them."""
 
 from typing import Any
 
@@ -33,7 +34,11 @@ from tests.unit.router.core.making import (
 )
 
 SECRET = "INVENTE Jean 1950"
-PROPERTIES: dict[str, Any] = {"correlation_id": SECRET, "message_id": SECRET, "headers": {"tracestate": SECRET}}
+PROPERTIES: dict[str, Any] = {
+    "correlation_id": SECRET,
+    "message_id": SECRET,
+    "headers": {"tracestate": SECRET},
+}
 ONE_WAY = SharingRule("one-way", False, senders=(SAMU.id,))
 CLIENTS = (SAMU, SAMU2, XML, SDIS)
 
@@ -75,7 +80,9 @@ ANSWERS = (
 def test_an_answer_against_a_one_way_rule_arrives_valid_and_without_any_free_text(
     to: Client, kind: str, key: str, content: dict[str, Any]
 ) -> None:
-    given = delivery(answer(to, smuggling(content), kind=kind), f"{SAMU.id}.out.{key}", **PROPERTIES)
+    given = delivery(
+        answer(to, smuggling(content), kind=kind), f"{SAMU.id}.out.{key}", **PROPERTIES
+    )
     decision = decide(given, in_force := ruled(ONE_WAY), NOW)
     assert isinstance(decision, Forward), decision
     output = outputs.forward(given, decision, in_force, NOW)
@@ -99,7 +106,9 @@ def test_an_answer_against_a_one_way_rule_is_bare_on_another_vhost_too() -> None
 
 def test_free_text_in_the_ids_of_an_answer_does_not_pass_a_one_way_rule() -> None:
     content = reference(distributionID=SECRET), error(referencedDistributionID=SECRET)
-    decision = decided(answer(SAMU2, *content, distributionID=f"{SAMU.id}_{SECRET}"), ruled(ONE_WAY))
+    decision = decided(
+        answer(SAMU2, *content, distributionID=f"{SAMU.id}_{SECRET}"), ruled(ONE_WAY)
+    )
     assert isinstance(decision, Forward) and SECRET.encode() not in decision.body
     assert decision.body.count(redact(SECRET).encode()) == 2
 
@@ -107,24 +116,34 @@ def test_free_text_in_the_ids_of_an_answer_does_not_pass_a_one_way_rule() -> Non
 def test_an_answer_that_the_policy_allows_arrives_unchanged() -> None:
     payload = answer(SAMU2, smuggling(reference()))
     decision = decided(payload, ruled(SharingRule("acks", True, use_cases=("RC-REF",)), ONE_WAY))
-    assert isinstance(decision, Forward) and decision.body == payload and not decision.drops_properties
+    assert (
+        isinstance(decision, Forward) and decision.body == payload and not decision.drops_properties
+    )
 
 
 def test_a_rule_that_allows_one_use_case_and_forbids_the_rest_allows_its_answer() -> None:
     cases = SharingRule("cases", True, senders=(SAMU2.id,), use_cases=("RS-EDA",))
-    assert isinstance(decided(answer(SAMU2, reference()), ruled(cases, SharingRule("rest", False))), Forward)
+    assert isinstance(
+        decided(answer(SAMU2, reference()), ruled(cases, SharingRule("rest", False))), Forward
+    )
 
 
 def test_no_other_content_passes_a_one_way_rule_with_an_answer() -> None:
     other = {"jsonContent": {"embeddedJsonContent": {"message": {"customContent": {"a": SECRET}}}}}
-    for payload, key in ((answer(SAMU2, reference(), other), "ack"), (body(SAMU, SAMU2), "message")):
+    for payload, key in (
+        (answer(SAMU2, reference(), other), "ack"),
+        (body(SAMU, SAMU2), "message"),
+    ):
         decision = decided(payload, ruled(ONE_WAY), key)
         assert isinstance(decision, Refuse) and decision.rule == ONE_WAY.name
 
 
 @pytest.mark.parametrize(
     "in_force",
-    (ruled(SharingRule("one-way", False)), ruled(ONE_WAY, clients=(SAMU, replace(SAMU2, blocked=True)))),
+    (
+        ruled(SharingRule("one-way", False)),
+        ruled(ONE_WAY, clients=(SAMU, replace(SAMU2, blocked=True))),
+    ),
     ids=("nothing may come the other way", "its recipient is blocked"),
 )
 def test_an_answer_is_refused_where_there_can_be_no_message_to_answer(in_force: Rules) -> None:
@@ -162,18 +181,33 @@ def test_the_references_of_the_largest_envelope_fit_into_a_batch_of_events() -> 
     assert BATCH_MAX_BYTES + REFERENCES_MAX_BYTES < 2**20 - 64 * 1024
 
 
-@pytest.mark.parametrize(("sent", "answered"), (("a_1", "\n  a_1\n"), ("a_1 ", "a_1"), (" a_é 1\n", "a_é 1")))
-def test_an_id_is_compared_without_the_blanks_that_xml_adds_or_takes(sent: str, answered: str) -> None:
-    assert decided(answer(SAMU2, reference(distributionID=answered)), ruled()).facts.references == redact(sent)
+@pytest.mark.parametrize(
+    ("sent", "answered"), (("a_1", "\n  a_1\n"), ("a_1 ", "a_1"), (" a_é 1\n", "a_é 1"))
+)
+def test_an_id_is_compared_without_the_blanks_that_xml_adds_or_takes(
+    sent: str, answered: str
+) -> None:
+    assert decided(
+        answer(SAMU2, reference(distributionID=answered)), ruled()
+    ).facts.references == redact(sent)
 
 
 @pytest.mark.parametrize("is_xml", (False, True))
 @pytest.mark.parametrize(
     ("right", "wrong"),
-    ((b"Actual", b"Bogus"), (b"2025-06-15T16", b"tomorrow"), (b"RECU", b"VU"), (b"fr.health.samu76", b"fr.health.x")),
+    (
+        (b"Actual", b"Bogus"),
+        (b"2025-06-15T16", b"tomorrow"),
+        (b"RECU", b"VU"),
+        (b"fr.health.samu76", b"fr.health.x"),
+    ),
 )
-def test_a_refused_acknowledgement_names_the_messages_that_it_answers(right: bytes, wrong: bytes, is_xml: bool) -> None:
-    payload = answer(SAMU2, reference(distributionID="a_1", step="RECU"), reference(distributionID="a_2"))
+def test_a_refused_acknowledgement_names_the_messages_that_it_answers(
+    right: bytes, wrong: bytes, is_xml: bool
+) -> None:
+    payload = answer(
+        SAMU2, reference(distributionID="a_1", step="RECU"), reference(distributionID="a_2")
+    )
     written = pack().xml.write_message(payload) if is_xml else orjson.dumps(orjson.loads(payload))
     content_type = "application/xml" if is_xml else "application/json"
     decision = decided(written.replace(right, wrong), ruled(), content_type=content_type)
@@ -197,9 +231,17 @@ def test_a_refused_answer_names_its_message_whatever_its_kind_and_its_escapes(
     assert isinstance(decision, Refuse) and referenced(decision.facts) == ["a/1"]
 
 
-def test_the_descriptor_and_the_status_code_of_an_answer_carry_nothing_past_a_one_way_rule() -> None:
+def test_the_descriptor_and_the_status_code_of_an_answer_carry_nothing_past_a_one_way_rule() -> (
+    None
+):
     content = error(errorCode={"statusCode": 150017512, "statusString": "X"})
     address = {"explicitAddressScheme": "Dupont", "explicitAddressValue": SAMU2.id}
-    payload = answer(SAMU2, content, kind="Error", descriptor={"language": "Dupont", "explicitAddress": address})
+    payload = answer(
+        SAMU2, content, kind="Error", descriptor={"language": "Dupont", "explicitAddress": address}
+    )
     decision = decided(payload, ruled(ONE_WAY), "info")
-    assert isinstance(decision, Forward) and b"Dupont" not in decision.body and b"150017512" not in decision.body
+    assert (
+        isinstance(decision, Forward)
+        and b"Dupont" not in decision.body
+        and b"150017512" not in decision.body
+    )

@@ -1,5 +1,6 @@
-"""The envelope: the fast path accepts only what the pack accepts, and the reference id is found in any bytes, in linear
-time."""
+"""The envelope: the fast path accepts only what the pack accepts, and the reference id is found in
+any bytes, in linear time.
+"""
 
 from typing import Any
 
@@ -40,13 +41,21 @@ def test_the_envelope_parser_reads_the_fields_and_leaves_the_content_bytes_uncha
     assert found is not None
     read, expires = found
     assert (read.distributionID, read.senderID, read.recipient) == (ID, SAMU.id, SDIS.id)
-    assert (read.distributionKind, read.distributionStatus, expires) == ("Report", "Actual", NOW + 3600)
-    assert bytes(read.content) in spaced and orjson.loads(bytes(read.content)) == envelope()["content"]
+    assert (read.distributionKind, read.distributionStatus, expires) == (
+        "Report",
+        "Actual",
+        NOW + 3600,
+    )
+    assert (
+        bytes(read.content) in spaced and orjson.loads(bytes(read.content)) == envelope()["content"]
+    )
 
 
 @pytest.mark.parametrize("kind", sorted(KIND_OF_DISTRIBUTION))
 @pytest.mark.parametrize("status", ("Actual", "Exercise"))
-def test_the_envelope_parser_accepts_every_distribution_kind_and_status_of_the_schema(kind: str, status: str) -> None:
+def test_the_envelope_parser_accepts_every_distribution_kind_and_status_of_the_schema(
+    kind: str, status: str
+) -> None:
     raw = body(distributionKind=kind, distributionStatus=status)
     assert read_or_none(raw) is not None
     assert pack().check_message(raw) == ()
@@ -71,16 +80,34 @@ def test_the_envelope_parser_accepts_every_distribution_kind_and_status_of_the_s
         {"content": None},
         {"descriptor": None},
         {"descriptor": {"language": "fr-FR"}},
-        {"descriptor": {"language": "fr-FR", "explicitAddress": {"explicitAddressScheme": "hubex"}}},
+        {
+            "descriptor": {
+                "language": "fr-FR",
+                "explicitAddress": {"explicitAddressScheme": "hubex"},
+            }
+        },
     ),
 )
-def test_the_fast_envelope_parser_rejects_envelopes_that_the_schema_rejects(changes: dict[str, Any]) -> None:
+def test_the_fast_envelope_parser_rejects_envelopes_that_the_schema_rejects(
+    changes: dict[str, Any],
+) -> None:
     raw = body(**changes)
     assert fast_read(raw) is None
     assert pack().check_message(raw) != ()
 
 
-NO_ENVELOPES = (b"", b"[]", b"null", b"{}", b"7", b'"x"', b"{", body()[:-1], b"\xff\xfe", body() + b"x")
+NO_ENVELOPES = (
+    b"",
+    b"[]",
+    b"null",
+    b"{}",
+    b"7",
+    b'"x"',
+    b"{",
+    body()[:-1],
+    b"\xff\xfe",
+    body() + b"x",
+)
 
 
 @pytest.mark.parametrize("raw", (*NO_ENVELOPES, b"\xef\xbb\xbf" + body()))
@@ -102,7 +129,10 @@ def test_a_deeply_nested_body_is_invalid_and_does_not_crash_the_envelope_parsers
         assert pack().check_message(raw) != ()
 
 
-@given(st.binary(max_size=300) | st.recursive(st.text(), lambda inner: st.lists(inner)).map(orjson.dumps))
+@given(
+    st.binary(max_size=300)
+    | st.recursive(st.text(), lambda inner: st.lists(inner)).map(orjson.dumps)
+)
 def test_random_bytes_do_not_crash_the_envelope_parsers(raw: bytes) -> None:
     assert fast_read(raw) is None
     assert slow_read(raw) is None
@@ -118,7 +148,9 @@ def accepted_fast(raw: bytes) -> bool:
 
 
 @given(st.data())
-def test_the_envelope_parsers_agree_with_the_schema_on_randomly_corrupted_messages(data: st.DataObject) -> None:
+def test_the_envelope_parsers_agree_with_the_schema_on_randomly_corrupted_messages(
+    data: st.DataObject,
+) -> None:
     spoilt = bytearray(body())
     for _ in range(data.draw(st.integers(1, 3))):
         spoilt[data.draw(st.integers(0, len(spoilt) - 1))] = data.draw(st.integers(0, 255))
@@ -130,11 +162,23 @@ def test_the_envelope_parsers_agree_with_the_schema_on_randomly_corrupted_messag
 
 
 @given(st.data())
-def test_the_envelope_parsing_shortcut_gives_the_same_result_as_the_full_parse(data: st.DataObject) -> None:
-    """Whatever stands in the place of a field or beside one: with a content that is valid, the short way and the long
-    one read the same."""
-    pieces = [b'"%s":%s' % (name.encode(), orjson.dumps(value)) for name, value in envelope().items()]
-    others = (*pieces, b'"content":[]', rb'"\u0063ontent":[]', b'"senderID":"content"', b'"senderID": "x"', b'"x":[]')
+def test_the_envelope_parsing_shortcut_gives_the_same_result_as_the_full_parse(
+    data: st.DataObject,
+) -> None:
+    """Whatever stands in the place of a field or beside one: with a content that is valid, the
+    short way and the long one read the same.
+    """
+    pieces = [
+        b'"%s":%s' % (name.encode(), orjson.dumps(value)) for name, value in envelope().items()
+    ]
+    others = (
+        *pieces,
+        b'"content":[]',
+        rb'"\u0063ontent":[]',
+        b'"senderID":"content"',
+        b'"senderID": "x"',
+        b'"x":[]',
+    )
     for _ in range(data.draw(st.integers(0, 3))):
         at = data.draw(st.integers(0, len(pieces)))
         pieces[at : at + data.draw(st.integers(0, 1))] = [data.draw(st.sampled_from(others))]
@@ -164,7 +208,10 @@ def test_the_slow_and_fast_envelope_parsers_give_the_same_result() -> None:
         fast, slow = fast_read(body(**changes)), slow_read(body(**changes))
         assert fast is not None and slow is not None
         assert slow[1] == fast[1] == NOW + 3600
-        assert slow[0].distributionID == fast[0].distributionID and slow[0].recipient == fast[0].recipient
+        assert (
+            slow[0].distributionID == fast[0].distributionID
+            and slow[0].recipient == fast[0].recipient
+        )
         assert pack().check(slow[0].content) == pack().check(fast[0].content)
 
 
@@ -205,7 +252,9 @@ def test_the_slow_and_fast_envelope_parsers_give_the_same_result() -> None:
         (b"[]", NO_REFERENCE),
     ),
 )
-def test_the_distribution_id_comes_from_the_envelope_or_else_from_a_scan_of_the_bytes(raw: bytes, found: str) -> None:
+def test_the_distribution_id_comes_from_the_envelope_or_else_from_a_scan_of_the_bytes(
+    raw: bytes, found: str
+) -> None:
     assert reference_id(raw) == found
 
 
@@ -220,7 +269,12 @@ def test_an_overlong_distribution_id_is_truncated_in_json_xml_and_broken_bodies(
         assert len(reference_id(raw)) == MAX_ID_CHARACTERS
 
 
-@given(st.text(st.characters(min_codepoint=32, exclude_characters='"\\<', exclude_categories=("Cs",)), min_size=1))
+@given(
+    st.text(
+        st.characters(min_codepoint=32, exclude_characters='"\\<', exclude_categories=("Cs",)),
+        min_size=1,
+    )
+)
 def test_the_distribution_id_is_found_in_a_truncated_body(identifier: str) -> None:
     found = scan_reference(f'{{"distributionID": "{identifier}", '.encode())
     assert found == identifier[:MAX_ID_CHARACTERS] or len(identifier.encode()) > 1024
@@ -252,7 +306,8 @@ HOSTILE = {
 
 @pytest.mark.parametrize("name", HOSTILE)
 def test_scanning_hostile_bytes_for_the_distribution_id_does_not_stall(name: str) -> None:
-    """It runs on poison, and on every unreadable body of a client: a quadratic scan would stop the worker."""
+    """It runs on poison, and on every unreadable body of a client: a quadratic scan would stop the
+    worker."""
     with no_stall():
         assert scan_reference(HOSTILE[name]) == NO_REFERENCE
         assert reference_id(HOSTILE[name]) == NO_REFERENCE
@@ -262,14 +317,24 @@ REPORTS = {
     "JSON": (b'{"distributionKind":"Error","content":[{"error":{}}]}', True),
     "JSON with blanks": (b'{"distributionKind" :\n "Error", "error" : null', True),
     "XML": (b"<distributionKind>Error</distributionKind><error>", True),
-    "XML with prefixes": (b"<edxl-de:distributionKind> Error </edxl-de:distributionKind><ns0:error a='b'>", True),
+    "XML with prefixes": (
+        b"<edxl-de:distributionKind> Error </edxl-de:distributionKind><ns0:error a='b'>",
+        True,
+    ),
     "XML with attributes": (b"<distributionKind xmlns='x'>Error</distributionKind><error/>", True),
     "of another kind": (b'{"distributionKind":"Report","error":{}}', False),
     "a case sent as an error": (b'{"distributionKind":"Error","createCase":{}}', False),
-    "a case sent as an error, in XML": (b"<distributionKind>Error</distributionKind><errors>", False),
-    "a quoted one": (b'{"distributionKind":"Report","x":{"distributionKind":"Error","error":{}}}', False),
+    "a case sent as an error, in XML": (
+        b"<distributionKind>Error</distributionKind><errors>",
+        False,
+    ),
+    "a quoted one": (
+        b'{"distributionKind":"Report","x":{"distributionKind":"Error","error":{}}}',
+        False,
+    ),
     "a quoted one, in XML": (
-        b"<distributionKind>Ack</distributionKind><distributionKind>Error</distributionKind><error>",
+        b"<distributionKind>Ack</distributionKind><distributionKind>"
+        b"Error</distributionKind><error>",
         False,
     ),
     "no message": (b"error", False),

@@ -1,4 +1,5 @@
-"""Each recipient in its own format: what is converted, what leaves as it came, and what neither format can carry."""
+"""Each recipient in its own format: what is converted, what leaves as it came, and what neither
+format can carry."""
 
 from pathlib import Path
 
@@ -60,7 +61,10 @@ def test_a_recipient_gets_its_configured_format_whether_the_sender_wrote_json_or
     text = body(sender, recipient)
     payload = text if written_in is Format.JSON else xml(text)
     given = delivery(
-        payload, sender.publish_keys[0], content_type=f"application/{written_in}", content_encoding="utf-8"
+        payload,
+        sender.publish_keys[0],
+        content_type=f"application/{written_in}",
+        content_encoding="utf-8",
     )
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Forward)
@@ -69,8 +73,14 @@ def test_a_recipient_gets_its_configured_format_whether_the_sender_wrote_json_or
     assert decision.body == (text if wanted is Format.JSON else xml(text))
     output = outputs.forward(given, decision, RULES, NOW)
     read = decoded(output.first, output.last)
-    assert (output.body, read.content_type, read.content_encoding) == (decision.body, f"application/{wanted}", None)
-    assert read.headers.get(names.HEADER_CONVERSION) == (None if wanted is written_in else wanted.value)
+    assert (output.body, read.content_type, read.content_encoding) == (
+        decision.body,
+        f"application/{wanted}",
+        None,
+    )
+    assert read.headers.get(names.HEADER_CONVERSION) == (
+        None if wanted is written_in else wanted.value
+    )
     if wanted is written_in:
         assert decision.body is payload
 
@@ -88,7 +98,9 @@ def test_an_xml_sender_id_split_into_two_text_nodes_is_refused() -> None:
     assert isinstance(decided(given, XML, "application/xml"), Forward)
     written = f"<senderID>{XML.id}<".encode()
     assert written in given
-    decision = decided(given.replace(written, written[:-2] + b"<!-- -->" + written[-2:]), XML, "application/xml")
+    decision = decided(
+        given.replace(written, written[:-2] + b"<!-- -->" + written[-2:]), XML, "application/xml"
+    )
     assert isinstance(decision, Refuse) and decision.code is Code.INVALID_MESSAGE
     french, english = decision.cause.split(" / ")
     assert french.startswith("/edxlDistribution/senderID : texte coupé")
@@ -97,7 +109,9 @@ def test_an_xml_sender_id_split_into_two_text_nodes_is_refused() -> None:
 
 @pytest.mark.parametrize("declared", ("utf-16", "UTF-16", "utf8", "US-ASCII", "UTF-8"))
 @pytest.mark.parametrize("mark", (b"", b"\xef\xbb\xbf"))
-def test_the_byte_order_mark_and_encoding_declaration_of_xml_are_normalised(declared: str, mark: bytes) -> None:
+def test_the_byte_order_mark_and_encoding_declaration_of_xml_are_normalised(
+    declared: str, mark: bytes
+) -> None:
     plain = xml(body(XML, XML))
     given = mark + plain.replace(b"UTF-8", declared.encode())
     decision = decided(given, XML, "application/xml")
@@ -105,11 +119,17 @@ def test_the_byte_order_mark_and_encoding_declaration_of_xml_are_normalised(decl
     assert decision.body is given or given != plain
 
 
-@pytest.mark.parametrize("content_type", ("text/xml", "text/xml; charset=utf-8", "Text/XML", None, ""))
-def test_alternative_xml_content_types_are_accepted_from_partner_hubs_only(content_type: str | None) -> None:
+@pytest.mark.parametrize(
+    "content_type", ("text/xml", "text/xml; charset=utf-8", "Text/XML", None, "")
+)
+def test_alternative_xml_content_types_are_accepted_from_partner_hubs_only(
+    content_type: str | None,
+) -> None:
     """Its recipient gets the one name that the national libraries know."""
     for recipient in (XML, SAMU):
-        given = delivery(xml(body(SDIS, recipient)), SDIS.publish_keys[0], content_type=content_type)
+        given = delivery(
+            xml(body(SDIS, recipient)), SDIS.publish_keys[0], content_type=content_type
+        )
         decision = decide(given, RULES, NOW)
         assert isinstance(decision, Forward)
         output = outputs.forward(given, decision, RULES, NOW)
@@ -121,7 +141,9 @@ def test_alternative_xml_content_types_are_accepted_from_partner_hubs_only(conte
 
 def test_xml_elements_without_a_json_equivalent_reach_only_xml_recipients() -> None:
     for recipient, left_out in ((XML, 0), (SAMU, 1)):
-        given = xml(body(XML, recipient)).replace(b"</language>", b"</language><keyword><a/></keyword>")
+        given = xml(body(XML, recipient)).replace(
+            b"</language>", b"</language><keyword><a/></keyword>"
+        )
         decision = decided(given, XML, "application/xml")
         assert isinstance(decision, Forward) and len(decision.warnings) == left_out
         assert decision.body == (given if recipient is XML else body(XML, SAMU))
@@ -134,7 +156,9 @@ def test_an_older_xml_namespace_is_accepted_with_a_warning() -> None:
     assert [warning.rule for warning in decision.warnings] == ["namespace_alias"]
 
 
-@pytest.mark.parametrize("payload", (b"", b"<", b"<a/>", b"\xff", body(XML, SAMU), b"<!DOCTYPE a><a/>"))
+@pytest.mark.parametrize(
+    "payload", (b"", b"<", b"<a/>", b"\xff", body(XML, SAMU), b"<!DOCTYPE a><a/>")
+)
 def test_a_body_declared_as_xml_that_is_no_xml_message_is_refused_with_300(payload: bytes) -> None:
     refused = decided(payload, XML, "application/xml")
     assert isinstance(refused, Refuse) and refused.code is Code.INVALID_MESSAGE
@@ -145,8 +169,16 @@ def test_xml_errors_and_schema_errors_are_listed_in_the_same_refusal() -> None:
     spoiled = xml(body(XML, SAMU)).replace(b"<reference xmlns", b'<reference mine="1" xmlns', 1)
     spoiled = spoiled.replace(b"<status>Actual", b"<status>Later", 1)
     refused = decided(spoiled, XML, "application/xml")
-    assert isinstance(refused, Refuse) and refused.code is Code.INVALID_MESSAGE and refused.reference == ID
-    assert "@mine" in refused.cause and "message/status" in refused.cause and "Later" not in refused.cause
+    assert (
+        isinstance(refused, Refuse)
+        and refused.code is Code.INVALID_MESSAGE
+        and refused.reference == ID
+    )
+    assert (
+        "@mine" in refused.cause
+        and "message/status" in refused.cause
+        and "Later" not in refused.cause
+    )
     assert (refused.facts.sender, refused.facts.recipient) == (XML.id, SAMU.id)
 
 
@@ -164,11 +196,15 @@ def test_a_field_without_an_xml_equivalent_is_refused_with_600_and_its_path() ->
     refused = decided(text, SAMU, "application/json")
     assert isinstance(refused, Refuse) and refused.code is Code.MESSAGE_CONVERSION_ERROR
     assert "message.beside" in refused.cause and "bell" not in refused.cause
-    assert isinstance(decided(text.replace(XML.id.encode(), SAMU2.id.encode()), SAMU, "application/json"), Forward)
+    assert isinstance(
+        decided(text.replace(XML.id.encode(), SAMU2.id.encode()), SAMU, "application/json"), Forward
+    )
 
 
 @pytest.mark.parametrize(("version", "code"), [("v1", 501), ("v2", 501), ("v3", 600)])
-def test_the_conversion_error_code_is_one_that_the_schema_version_defines(version: str, code: int) -> None:
+def test_the_conversion_error_code_is_one_that_the_schema_version_defines(
+    version: str, code: int
+) -> None:
     """The model libraries 1.0 and 2.0 cannot read a report with a code above 501."""
     assert conversion_code(load_pack(SCHEMAS / version)) == code
 
@@ -201,7 +237,11 @@ def test_xml_nested_to_the_maximum_depth_is_converted_to_json(levels: int) -> No
     content = [{"jsonContent": {"embeddedJsonContent": {"message": {"error": error}}}}]
     text = xml(body(XML, SAMU, distributionKind="Error", content=content))
     deep = b"<a>1</a><a>" * levels + b"x" + b"</a>" * levels
-    given = delivery(text.replace(b"<free>here</free>", deep), XML.publish_keys[2], content_type="application/xml")
+    given = delivery(
+        text.replace(b"<free>here</free>", deep),
+        XML.publish_keys[2],
+        content_type="application/xml",
+    )
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Forward) and decision.body.count(b'"a":["1"') == levels
 
@@ -211,22 +251,35 @@ def test_an_expired_message_for_an_xml_recipient_is_refused_as_expired() -> None
     assert isinstance(refused, Refuse) and refused.code is Code.EXPIRED_MESSAGE_BEFORE_ROUTING
 
 
-# ---- reports, dead letters, parking ---------------------------------------------------------------
+# ---- reports, dead letters, parking --------------------------------------------------------------
 
 
 def test_an_error_report_for_an_xml_client_is_valid_xml() -> None:
     told = Report(XML, XML.id, Code.INVALID_MESSAGE, "cause", "id \a & \ud7ff<")
-    content_type, payload = report(told, report_id(names.DEFAULT_HUB_ID, b"x", "key", NOW), pack(), NOW)
+    content_type, payload = report(
+        told, report_id(names.DEFAULT_HUB_ID, b"x", "key", NOW), pack(), NOW
+    )
     reading = pack().xml.read_message(payload)
-    assert content_type == "application/xml" and reading.faults == () and pack().check_message(reading.json) == ()
-    error = orjson.loads(reading.json)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]["error"]
+    assert (
+        content_type == "application/xml"
+        and reading.faults == ()
+        and pack().check_message(reading.json) == ()
+    )
+    error = orjson.loads(reading.json)["content"][0]["jsonContent"]["embeddedJsonContent"][
+        "message"
+    ]["error"]
     assert error["referencedDistributionID"] == "id \ufffd & \ud7ff<"
 
 
 def dead(payload: bytes, sender: Client) -> Discard | Refuse:
-    headers = {**published_by(sender.publish_keys[0]), "x-death": [{"reason": "rejected", "queue": "q", "count": 1}]}
+    headers = {
+        **published_by(sender.publish_keys[0]),
+        "x-death": [{"reason": "rejected", "queue": "q", "count": 1}],
+    }
     place = {"role": Role.DEAD_INBOX, "queue": names.DEAD_INBOX, "exchange": names.DEAD_INBOX}
-    found = decide(delivery(payload, "q", headers=headers, content_type="application/xml", **place), RULES, NOW)
+    found = decide(
+        delivery(payload, "q", headers=headers, content_type="application/xml", **place), RULES, NOW
+    )
     assert isinstance(found, Discard | Refuse)
     return found
 
@@ -234,9 +287,15 @@ def dead(payload: bytes, sender: Client) -> Discard | Refuse:
 def test_a_dead_lettered_xml_message_is_reported_and_a_dead_lettered_report_is_discarded() -> None:
     refused = dead(xml(body(SAMU, XML)), SAMU)
     assert isinstance(refused, Refuse) and refused.code is Code.DEAD_LETTER_QUEUED
-    assert (refused.reference, refused.client, refused.facts.kind) == (f"{SAMU.id}_1", SAMU, "Report")
+    assert (refused.reference, refused.client, refused.facts.kind) == (
+        f"{SAMU.id}_1",
+        SAMU,
+        "Report",
+    )
     told = Report(XML, XML.id, Code.INVALID_MESSAGE, "cause", "id")
-    found = dead(report(told, report_id(names.DEFAULT_HUB_ID, b"x", "key", NOW), pack(), NOW)[1], SAMU)
+    found = dead(
+        report(told, report_id(names.DEFAULT_HUB_ID, b"x", "key", NOW), pack(), NOW)[1], SAMU
+    )
     assert isinstance(found, Discard) and found.reason == "dead_report"
 
 

@@ -10,7 +10,11 @@ from msgspec.structs import replace
 
 from examples import MESSAGES
 from router.core.message.envelope import ValidMessage, read_json
-from router.core.message.id_lengths import CONTENT_ID_MAX_CHARACTERS, ENVELOPE_ID_MAX_CHARACTERS, find_long_id
+from router.core.message.id_lengths import (
+    CONTENT_ID_MAX_CHARACTERS,
+    ENVELOPE_ID_MAX_CHARACTERS,
+    find_long_id,
+)
 from router.core.routing.decisions import Forward, Refuse
 from tests.support.decisions import decided, forwarded, refused
 from tests.unit.router.core.making import SAMU, SAMU2, SDIS, body, envelope, error, pack, reference
@@ -29,12 +33,18 @@ def long_field(text: bytes) -> str | None:
 
 @pytest.mark.parametrize("content_type", ["application/json", "application/xml"])
 @pytest.mark.parametrize("is_in_content", [False, True])
-def test_an_id_passes_at_its_limit_and_is_refused_with_300_above_it(content_type: str, is_in_content: bool) -> None:
+def test_an_id_passes_at_its_limit_and_is_refused_with_300_above_it(
+    content_type: str, is_in_content: bool
+) -> None:
     limit = CONTENT_ID_MAX_CHARACTERS if is_in_content else ENVELOPE_ID_MAX_CHARACTERS
 
     def payload(characters: int) -> bytes:
         long_id = f"{SAMU.id}_".ljust(characters, "é")
-        text = body(content=[reference(distributionID=long_id)]) if is_in_content else body(distributionID=long_id)
+        text = (
+            body(content=[reference(distributionID=long_id)])
+            if is_in_content
+            else body(distributionID=long_id)
+        )
         return text if content_type.endswith("json") else pack().xml.write_message(text)
 
     forwarded(payload(limit), content_type=content_type)
@@ -46,7 +56,9 @@ def test_an_id_passes_at_its_limit_and_is_refused_with_300_above_it(content_type
 
 @pytest.mark.parametrize("field", ["senderID", "explicitAddressValue"])
 def test_a_long_party_in_the_envelope_is_refused(field: str) -> None:
-    text = body(senderID=TOO_LONG) if field == "senderID" else body(recipient=f"{SDIS.id}.{TOO_LONG}")
+    text = (
+        body(senderID=TOO_LONG) if field == "senderID" else body(recipient=f"{SDIS.id}.{TOO_LONG}")
+    )
     assert f"The id in {field} has more than" in refused(text).cause
 
 
@@ -65,9 +77,14 @@ def test_every_id_that_an_answer_may_repeat_is_bounded(field: str) -> None:
 
 
 @given(st.text('x"\\/é\n', min_size=1, max_size=5), st.integers(0, 600))
-def test_a_long_id_is_found_whatever_it_escapes_and_wherever_it_begins(piece: str, indent: int) -> None:
+def test_a_long_id_is_found_whatever_it_escapes_and_wherever_it_begins(
+    piece: str, indent: int
+) -> None:
     long_id = (piece * len(TOO_LONG))[: len(TOO_LONG)]
-    assert long_field(b" " * indent + body(content=[reference(distributionID=long_id)])) == "distributionID"
+    assert (
+        long_field(b" " * indent + body(content=[reference(distributionID=long_id)]))
+        == "distributionID"
+    )
     assert long_field(b" " * indent + body(content=[reference(distributionID=long_id[1:])])) is None
 
 
@@ -80,13 +97,17 @@ def test_a_long_id_is_found_whatever_it_escapes_and_wherever_it_begins(piece: st
     ids=("escaped key", "repeated key"),
 )
 def test_a_long_id_cannot_be_hidden_by_the_spelling_of_its_key(written: str) -> None:
-    text = body(content=[reference(distributionID="LONG")]).replace(b'"distributionID":"LONG"', written.encode())
+    text = body(content=[reference(distributionID="LONG")]).replace(
+        b'"distributionID":"LONG"', written.encode()
+    )
     assert isinstance(decided(text.replace(b"LONG", TOO_LONG.encode())), Refuse)
 
 
 def test_the_acknowledgement_of_the_longest_id_passes() -> None:
     forwarded(body(SAMU, SAMU2, distributionID=LONGEST_ID))
-    answer = body(SAMU2, SAMU, distributionKind="Ack", content=[reference(distributionID=LONGEST_ID)])
+    answer = body(
+        SAMU2, SAMU, distributionKind="Ack", content=[reference(distributionID=LONGEST_ID)]
+    )
     forwarded(answer, SAMU2.publish_keys[1])
 
 
@@ -96,26 +117,34 @@ def test_an_error_report_may_quote_a_message_with_a_long_id_and_have_a_long_caus
 
 
 @pytest.mark.parametrize("value", [b"1e999", b"1" * 400, b'"\\ud800"', b"[" * 200 + b"]" * 200])
-def test_an_odd_value_beside_a_long_text_does_not_break_the_search_for_long_ids(value: bytes) -> None:
+def test_an_odd_value_beside_a_long_text_does_not_break_the_search_for_long_ids(
+    value: bytes,
+) -> None:
     content = error(errorCause=TOO_LONG, sourceMessage={"odd": "VALUE"})
-    text = orjson.dumps(envelope(distributionKind="Error", content=[content])).replace(b'"VALUE"', value)
+    text = orjson.dumps(envelope(distributionKind="Error", content=[content])).replace(
+        b'"VALUE"', value
+    )
     assert isinstance(decided(text, SAMU.publish_keys[2]), Forward | Refuse)
 
 
 def test_no_shipped_sample_has_too_long_an_id() -> None:
-    """Most samples are bare use cases, so each one is searched as the content of a valid envelope."""
+    """Most samples are bare use cases, so each one is searched as the content of a valid
+    envelope."""
     reading = read_json(body(), pack())
     assert isinstance(reading, ValidMessage)
     samples = [*MESSAGES.rglob("*.json"), *(REFERENCE / "samples" / "examples").rglob("*.json")]
     assert len(samples) > 100
-    assert [path for path in samples if find_long_id(replace(reading, text=path.read_bytes()))] == []
+    assert [
+        path for path in samples if find_long_id(replace(reading, text=path.read_bytes()))
+    ] == []
     assert long_field(orjson.dumps(own_message())) is None
 
 
 def test_a_long_id_is_refused_even_if_a_repeated_key_follows_it() -> None:
     text = body(content=[reference(distributionID="short")])
     repeated = text.replace(
-        b'"distributionID":"short"', b'"distributionID":"%b","distributionID":"short"' % TOO_LONG.encode()
+        b'"distributionID":"short"',
+        b'"distributionID":"%b","distributionID":"short"' % TOO_LONG.encode(),
     )
     assert repeated != text and long_field(repeated) == "distributionID"
 

@@ -56,7 +56,9 @@ def content(message: Any, **beside: Any) -> list[Any]:
     return [{"jsonContent": {"embeddedJsonContent": {**beside, "message": message}}}]
 
 
-def decided(parts: list[Any], recipient: Client | str = SDIS, name: str = "v3", **changes: Any) -> Decision:
+def decided(
+    parts: list[Any], recipient: Client | str = SDIS, name: str = "v3", **changes: Any
+) -> Decision:
     sender = changes.pop("sender", SAMU)
     kind = changes.pop("kind", "Report")
     text = body(sender, recipient, content=parts, distributionKind=kind)
@@ -76,7 +78,9 @@ def refused(decision: Decision, name: str = "v3") -> str:
 
 
 @pytest.mark.parametrize(("name", "model", "root"), HEALTH_ONLY, ids=lambda value: str(value))
-def test_a_health_only_use_case_is_delivered_only_to_health_recipients(name: str, model: str, root: str) -> None:
+def test_a_health_only_use_case_is_delivered_only_to_health_recipients(
+    name: str, model: str, root: str
+) -> None:
     case = full(pack(name)._use_cases[root].node, Random(1))
     parts = content({**header(), root: case})
     assert "patient" not in case or CANARY in json.dumps(case["patient"])
@@ -91,7 +95,9 @@ def test_a_health_only_use_case_is_delivered_only_to_health_recipients(name: str
             french, english = text.split(" / ")
             instead = french.rpartition("envoyez ")[2].rstrip(".")
             assert model in french and f"send {instead} " in english
-            assert instead in MAY_LEAVE and instead in {case.model for case in pack(name).manifest.use_cases}
+            assert instead in MAY_LEAVE and instead in {
+                case.model for case in pack(name).manifest.use_cases
+            }
     own = rules(pack(name), open_hub)
     refused(decide(delivery(body(SAMU, SDIS, content=parts), SAMU.publish_keys[0]), own, NOW), name)
     refused(decided([reference(), *parts], SDIS, name), name)
@@ -102,10 +108,13 @@ def test_a_health_only_use_case_is_delivered_only_to_health_recipients(name: str
 def test_a_health_only_use_case_is_not_routed_through_a_non_health_partner_hub(
     name: str, model: str, root: str, hub_id: str
 ) -> None:
-    """Whichever hub it is, and whatever the hub behind which the recipient is says that it speaks for."""
+    """Whichever hub it is, and whatever the hub behind which the recipient is says that it speaks
+    for."""
     parts = content({**header(), root: full(pack(name)._use_cases[root].node, Random(1))})
     police = Client("fr.police.hub", speaks_for=("fr.police", "fr.health", "sga-nexsis"))
-    health = Client("fr.health.partner", format=Format.JSON, speaks_for=("fr.health", "fr.gendarmerie"))
+    health = Client(
+        "fr.health.partner", format=Format.JSON, speaks_for=("fr.health", "fr.gendarmerie")
+    )
     sender = SAMU if hub_id == "fr.health.hub" else SDIS
     for hub, recipient, may in (
         (police, "fr.police.pn75", False),
@@ -115,7 +124,9 @@ def test_a_health_only_use_case_is_not_routed_through_a_non_health_partner_hub(
         (health, "fr.health.samu", hub_id == "fr.fire.hub"),
     ):
         known = rules(pack(name), directory=Directory((sender, hub), "test", (), hub_id))
-        decision = decide(delivery(body(sender, recipient, content=parts), sender.publish_keys[0]), known, NOW)
+        decision = decide(
+            delivery(body(sender, recipient, content=parts), sender.publish_keys[0]), known, NOW
+        )
         there = isinstance(decision, Forward) and decision.queue in hub.inboxes
         assert there == may, (recipient, decision)
 
@@ -123,11 +134,17 @@ def test_a_health_only_use_case_is_not_routed_through_a_non_health_partner_hub(
 def reduced(decision: Decision) -> None:
     """Assert that a report is delivered with its code and id alone."""
     assert isinstance(decision, Forward) and CANARY.encode() not in decision.body
-    assert b"sourceMessage" not in decision.body and "errorCause" in decision.lost and "errorCause" in decision.filled
+    assert (
+        b"sourceMessage" not in decision.body
+        and "errorCause" in decision.lost
+        and "errorCause" in decision.filled
+    )
 
 
 def test_an_error_report_to_a_non_health_recipient_loses_its_texts_even_within_one_vhost() -> None:
-    report = error(errorCause=f"Patient(nom={CANARY})", errorCode={"statusCode": 300, "statusString": CANARY})
+    report = error(
+        errorCause=f"Patient(nom={CANARY})", errorCode={"statusCode": 300, "statusString": CANARY}
+    )
     report["jsonContent"]["embeddedJsonContent"]["beside"] = CANARY
     reduced(decided([report], SDIS, kind="Error"))
     from_fire = decided([report], SAMU, kind="Error", sender=SDIS)
@@ -146,9 +163,14 @@ CUSTOM = {"customMap": [{"key": "nom", "value": "Verdurel"}]}
 
 @pytest.mark.parametrize("sender", (SAMU, XML), ids=("from JSON", "from XML"))
 @pytest.mark.parametrize("recipient", (SDIS, XML_SDIS), ids=("to JSON", "to XML"))
-def test_a_case_sent_by_a_samu_to_a_fire_service_loses_its_custom_map(sender: Client, recipient: Client) -> None:
+def test_a_case_sent_by_a_samu_to_a_fire_service_loses_its_custom_map(
+    sender: Client, recipient: Client
+) -> None:
     made = decided(case_with(additionalInformation=CUSTOM), recipient, sender=sender)
-    assert isinstance(made, Forward) and (made.lost, made.filled) == (("additionalInformation",), ())
+    assert isinstance(made, Forward) and (made.lost, made.filled) == (
+        ("additionalInformation",),
+        (),
+    )
     assert made.converted_to is recipient.wire_format  # or no header would tell the loss
     text = made.body if recipient is SDIS else pack().xml.read_message(made.body).json
     assert orjson.loads(text)["content"] == case_with()
@@ -159,7 +181,11 @@ def test_unknown_fields_around_a_case_do_not_reach_a_fire_service() -> None:
     embedded = content[0]["jsonContent"]["embeddedJsonContent"]
     embedded["victime"] = embedded["message"]["nomPatient"] = "Dupont"
     made = decided(content, SDIS)
-    assert isinstance(made, Forward) and made.lost and orjson.loads(made.body)["content"] == case_with()
+    assert (
+        isinstance(made, Forward)
+        and made.lost
+        and orjson.loads(made.body)["content"] == case_with()
+    )
 
 
 def test_a_custom_map_is_removed_for_a_fire_service_however_its_json_is_written() -> None:
@@ -182,17 +208,25 @@ def test_a_duplicate_json_key_cannot_smuggle_patient_data_to_a_fire_service() ->
         assert isinstance(made, Forward) and orjson.loads(made.body) == orjson.loads(report)
         assert b"Verdurel" not in made.body and (made.converted_to is None) == (text is report)
     for hidden in (b'{"patient":"\\u00e9"}', b'{"p\\u0061tient":1}'):
-        text = body(SAMU, SDIS).replace(b'"reference":', b'"more":%b,"more":1,"reference":' % hidden)
+        text = body(SAMU, SDIS).replace(
+            b'"reference":', b'"more":%b,"more":1,"reference":' % hidden
+        )
         refused(decide(delivery(text), rules(), NOW))
 
 
 def test_a_custom_map_is_also_removed_between_two_vhosts_of_the_fire_perimeter() -> None:
     side = Side("v3", FIRE_PERIMETER)
     between = rules_between(side, side, (SAMU,), (SDIS,))
-    convert = decide(delivery(body(SAMU, SDIS, content=case_with(additionalInformation=CUSTOM))), between, NOW)
+    convert = decide(
+        delivery(body(SAMU, SDIS, content=case_with(additionalInformation=CUSTOM))), between, NOW
+    )
     assert isinstance(convert, Convert)
     made = convert_for_reader(convert, None, between)
-    assert isinstance(made, Relay) and b"Verdurel" not in made.bodies[0] and made.lost == ("additionalInformation",)
+    assert (
+        isinstance(made, Relay)
+        and b"Verdurel" not in made.bodies[0]
+        and made.lost == ("additionalInformation",)
+    )
 
 
 def test_a_case_is_forwarded_byte_for_byte_unless_its_custom_map_must_be_removed() -> None:
@@ -237,13 +271,18 @@ def test_patient_data_quoted_in_an_error_report_does_not_reach_a_fire_service(wa
     free = content({"customContent": quotes()[way]})
     refused(decided(free, SDIS))
     assert isinstance(decided(free, SAMU2), Forward)
-    reduced(decided([error(errorCause=f"refusé : {json.dumps(quotes()[way])}")], SDIS, kind="Error"))
+    reduced(
+        decided([error(errorCause=f"refusé : {json.dumps(quotes()[way])}")], SDIS, kind="Error")
+    )
 
 
 def test_an_acknowledgement_to_a_fire_service_with_added_patient_data_is_refused() -> None:
     ack = reference()["jsonContent"]["embeddedJsonContent"]
     patient = {"patient": [{"x": CANARY}]}
-    for parts in (content({**ack["message"], "quoted": patient}), content(ack["message"], quoted=patient)):
+    for parts in (
+        content({**ack["message"], "quoted": patient}),
+        content(ack["message"], quoted=patient),
+    ):
         refused(decided(parts, SDIS, kind="Ack"))
     escaped = body(SAMU, SDIS, content=content({**ack["message"], "quoted": patient})).replace(
         b"patient", b"p\\u0061tient"
@@ -254,7 +293,10 @@ def test_an_acknowledgement_to_a_fire_service_with_added_patient_data_is_refused
 def test_messages_without_patient_fields_are_forwarded_to_a_fire_service() -> None:
     own = {"createCase": {"caseId": "1", "freetext": ['le "patient" est <age inconnu>']}}
     assert isinstance(decided([error(sourceMessage=own)], SDIS, kind="Error"), Forward)
-    assert isinstance(decided([error(errorCause="un patient: identité inconnue")], XML_SDIS, kind="Error"), Forward)
+    assert isinstance(
+        decided([error(errorCause="un patient: identité inconnue")], XML_SDIS, kind="Error"),
+        Forward,
+    )
     assert isinstance(decided(content({"customContent": {"a": "b"}}), SDIS), Forward)
     assert isinstance(decided([reference()], SDIS, kind="Ack"), Forward)
 
@@ -273,7 +315,9 @@ def test_the_patient_data_check_also_covers_xml_comments_and_xml_only_elements()
         b"<!-- <a:birthName >x -->",
         b"<!-- &lt;Patient&gt; -->",
     ):
-        sent = delivery(text[:cut] + more + text[cut:], XML.publish_keys[0], content_type="application/xml")
+        sent = delivery(
+            text[:cut] + more + text[cut:], XML.publish_keys[0], content_type="application/xml"
+        )
         refused(decide(sent, rules(clients=HUBS), NOW))
     sent = delivery(text, XML.publish_keys[0], content_type="application/xml")
     assert isinstance(decide(sent, rules(clients=HUBS), NOW), Forward)
@@ -305,5 +349,7 @@ def test_the_lists_of_patient_fields_and_health_only_use_cases_match_the_schemas
                 private |= _names(cases[case.root], False, set(), set())
     assert set(HEALTH_ROOTS) == roots
     assert set(PATIENT_FIELDS) == private - may
-    assert not {name.lower() for name in (*PATIENT_FIELDS, *HEALTH_ROOTS)} & {name.lower() for name in may}
+    assert not {name.lower() for name in (*PATIENT_FIELDS, *HEALTH_ROOTS)} & {
+        name.lower() for name in may
+    }
     assert not roots & may

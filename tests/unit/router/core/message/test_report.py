@@ -1,4 +1,5 @@
-"""The error report: valid against the hub's own pack, to the client whose key it was, and never twice with one id."""
+"""The error report: valid against the hub's own pack, to the client whose key it was, and never
+twice with one id."""
 
 from datetime import UTC, datetime
 from uuid import UUID
@@ -16,8 +17,12 @@ from tests.unit.router.core.making import NOW, SAMU, pack
 texts = st.text(st.characters(exclude_categories=("Cs",)), max_size=300)
 
 
-def report(code: Code = Code.INVALID_MESSAGE, cause: str = "c", reference: str = "r", now: float = NOW) -> bytes:
-    return report_body(SAMU.id, code, cause, reference, report_id(DEFAULT_HUB_ID, b"body", "key", now), now)
+def report(
+    code: Code = Code.INVALID_MESSAGE, cause: str = "c", reference: str = "r", now: float = NOW
+) -> bytes:
+    return report_body(
+        SAMU.id, code, cause, reference, report_id(DEFAULT_HUB_ID, b"body", "key", now), now
+    )
 
 
 @pytest.mark.parametrize("code", Code)
@@ -28,7 +33,10 @@ def test_the_error_report_for_every_code_is_valid_against_the_schema(code: Code)
     assert pack().check(orjson.dumps(content)) == ("RS-ERROR",)
     error = content[0]["jsonContent"]["embeddedJsonContent"]["message"]["error"]
     assert error["errorCode"] == {"statusCode": int(code), "statusString": code.name}
-    assert (error["errorCause"], error["referencedDistributionID"]) == ("une cause / a cause", NO_REFERENCE)
+    assert (error["errorCause"], error["referencedDistributionID"]) == (
+        "une cause / a cause",
+        NO_REFERENCE,
+    )
 
 
 def test_the_error_codes_have_the_numbers_defined_by_the_protocol() -> None:
@@ -74,20 +82,30 @@ def test_an_error_report_id_is_the_hub_id_followed_by_a_uuid() -> None:
 
 @given(
     st.lists(
-        st.tuples(st.binary(max_size=20), st.text(st.characters(codec="utf-8"), max_size=255), st.floats(1.7e9, 1.8e9)),
+        st.tuples(
+            st.binary(max_size=20),
+            st.text(st.characters(codec="utf-8"), max_size=255),
+            st.floats(1.7e9, 1.8e9),
+        ),
         unique=True,
         max_size=30,
     )
 )
-def test_error_report_ids_differ_when_body_routing_key_or_time_differ(about: list[tuple[bytes, str, float]]) -> None:
+def test_error_report_ids_differ_when_body_routing_key_or_time_differ(
+    about: list[tuple[bytes, str, float]],
+) -> None:
     assert len({report_id(DEFAULT_HUB_ID, *one) for one in about}) == len(about)
 
 
 @pytest.mark.parametrize("length", (1, 40, 64, 100, 255))
 def test_error_report_ids_stay_distinct_for_long_routing_keys(length: int) -> None:
     key = "k" * length
-    assert report_id(DEFAULT_HUB_ID, b"body", key, NOW) != report_id(DEFAULT_HUB_ID, b"body", key, NOW + 0.000_001)
-    assert report_id(DEFAULT_HUB_ID, b"body", key, NOW) != report_id(DEFAULT_HUB_ID, b"body", key[:-1] + "x", NOW)
+    assert report_id(DEFAULT_HUB_ID, b"body", key, NOW) != report_id(
+        DEFAULT_HUB_ID, b"body", key, NOW + 0.000_001
+    )
+    assert report_id(DEFAULT_HUB_ID, b"body", key, NOW) != report_id(
+        DEFAULT_HUB_ID, b"body", key[:-1] + "x", NOW
+    )
 
 
 def test_an_error_report_id_can_be_made_for_a_non_utf8_routing_key() -> None:

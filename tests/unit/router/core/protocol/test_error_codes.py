@@ -22,9 +22,15 @@ def uses() -> dict[str, list[set[str]]]:
     found: dict[str, list[set[str]]] = {}
     for path in CORE.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_bytes())):
-            if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id == "cause":
+            if (
+                isinstance(node, ast.Call)
+                and isinstance(node.func, ast.Name)
+                and node.func.id == "cause"
+            ):
                 (name,) = node.args
-                assert isinstance(name, ast.Constant), f"{path.name}: a sentence must be named where it is used"
+                assert isinstance(name, ast.Constant), (
+                    f"{path.name}: a sentence must be named where it is used"
+                )
                 found.setdefault(name.value, []).append({word.arg or "" for word in node.keywords})
     return found
 
@@ -33,7 +39,9 @@ def uses() -> dict[str, list[set[str]]]:
 def test_each_error_text_exists_in_french_and_english_with_the_same_placeholders(name: str) -> None:
     french, english = _SENTENCES[name]
     assert french != english
-    assert all(text.strip() == text and len(text) > 20 and text.endswith(".") for text in (french, english))
+    assert all(
+        text.strip() == text and len(text) > 20 and text.endswith(".") for text in (french, english)
+    )
     assert placeholders(french) == placeholders(english)
     facts = {fact: f"<{fact}>" for fact in placeholders(french)}
     text = cause(name, **facts)
@@ -56,6 +64,8 @@ def test_braces_in_a_value_are_inserted_literally_into_an_error_text() -> None:
     assert text.count("{queue}{0}.in.message") == 2
 
 
-@pytest.mark.parametrize("length", (0, 1, MAX_ID_CHARACTERS - 1, MAX_ID_CHARACTERS, MAX_ID_CHARACTERS + 1, 10_000))
+@pytest.mark.parametrize(
+    "length", (0, 1, MAX_ID_CHARACTERS - 1, MAX_ID_CHARACTERS, MAX_ID_CHARACTERS + 1, 10_000)
+)
 def test_an_id_is_truncated_to_the_maximum_logged_length(length: int) -> None:
     assert cut("é" * length) == "é" * min(length, MAX_ID_CHARACTERS)

@@ -23,18 +23,31 @@ def content(message: object) -> Raw:
 def test_the_referenced_id_is_read_from_acknowledgements_and_error_reports() -> None:
     received = content({"messageId": "m", "reference": {"distributionID": "a_1", "step": "RECU"}})
     assert read_references(received) == [Reference("a_1", False, "RECU")]
-    assert read_references(content({"error": {"referencedDistributionID": "a_2:hub-3"}})) == [Reference("a_2")]
+    assert read_references(content({"error": {"referencedDistributionID": "a_2:hub-3"}})) == [
+        Reference("a_2")
+    ]
 
 
 def test_the_refused_flag_of_an_acknowledgement_is_read_and_an_unknown_step_is_dropped() -> None:
     refused = content({"reference": {"distributionID": "a_1", "refused": True, "step": "ERREUR"}})
     assert read_references(refused) == [Reference("a_1", True, "ERREUR")]
-    assert read_references(content({"reference": {"distributionID": "a_1", "step": "M. X, 3 rue Y"}}))[0].step == ""
+    assert (
+        read_references(content({"reference": {"distributionID": "a_1", "step": "M. X, 3 rue Y"}}))[
+            0
+        ].step
+        == ""
+    )
 
 
 @pytest.mark.parametrize(
     "found",
-    [content({}), content({"reference": {}}), content({"reference": {"distributionID": 3}}), Raw(b"[{}]"), Raw(b"[")],
+    [
+        content({}),
+        content({"reference": {}}),
+        content({"reference": {"distributionID": 3}}),
+        Raw(b"[{}]"),
+        Raw(b"["),
+    ],
 )
 def test_content_that_references_no_message_gives_no_reference(found: Raw) -> None:
     assert not any(each.about for each in read_references(found))
@@ -49,31 +62,53 @@ def test_the_routing_decision_carries_the_reference_and_step_of_an_acknowledgeme
 
 
 def test_the_case_id_and_message_id_are_found_at_any_depth_of_the_content() -> None:
-    content = b'[{"a":"caseId","b":{"caseId" : "fr.health.case-1","x":{"caseId":"other"}},"messageId":"m_1"}]'
-    assert (first_id(content, CASE_ID), first_id(content, MESSAGE_ID)) == ("fr.health.case-1", "m_1")
+    content = (
+        b'[{"a":"caseId","b":{"caseId" : '
+        b'"fr.health.case-1","x":{"caseId":"other"}},"messageId":"m_1"}]'
+    )
+    assert (first_id(content, CASE_ID), first_id(content, MESSAGE_ID)) == (
+        "fr.health.case-1",
+        "m_1",
+    )
     assert (first_id(b"[{}]", CASE_ID), first_id(b"", MESSAGE_ID)) == ("", "")
 
 
-@pytest.mark.parametrize("value", [b"a" * 257, b"with \\u00e9", b"", b'\\"', b"Jeanne, 12 rue X", "é".encode()])
+@pytest.mark.parametrize(
+    "value", [b"a" * 257, b"with \\u00e9", b"", b'\\"', b"Jeanne, 12 rue X", "é".encode()]
+)
 def test_a_case_id_that_is_unsafe_to_log_is_skipped(value: bytes) -> None:
     assert first_id(b'{"caseId":"' + value + b'"}', CASE_ID) == ""
     assert first_id(b'{"caseId":"' + value + b'","y":{"caseId":"c"}}', CASE_ID) == "c"
 
 
 def test_redaction_keeps_ids_and_replaces_free_text_with_a_hash() -> None:
-    for identifier in ("", "fr.health.samu050_2608323d-507d-4cbf-bf74-52007f8124ea", "urn:uuid:1/2"):
+    for identifier in (
+        "",
+        "fr.health.samu050_2608323d-507d-4cbf-bf74-52007f8124ea",
+        "urn:uuid:1/2",
+    ):
         assert redact(identifier) == identifier
     assert redact("a" * 300) == "a" * 256
     sentence = "fr.health.samu050_M. Dupont"
-    assert redact(sentence) == "sha256:" + sha256(sentence.encode()).hexdigest()[:16] == redact(redact(sentence))
+    assert (
+        redact(sentence)
+        == "sha256:" + sha256(sentence.encode()).hexdigest()[:16]
+        == redact(redact(sentence))
+    )
     assert redact("fr.health.samu050_Dupont\nJean").startswith("sha256:")
-    assert redact("fr.health.samu050_1\n") == "fr.health.samu050_1", "as a recipient of XML reads it"
+    assert redact("fr.health.samu050_1\n") == "fr.health.samu050_1", (
+        "as a recipient of XML reads it"
+    )
     assert redact("\ud800").startswith("sha256:"), "from a command line that is no UTF-8"
 
 
-@pytest.mark.parametrize("end", (":hub-2", ":hub-2x", ":hub-2:hub-3", ":hub-" + "2" * 300, ":hub-\u0662"))
+@pytest.mark.parametrize(
+    "end", (":hub-2", ":hub-2x", ":hub-2:hub-3", ":hub-" + "2" * 300, ":hub-\u0662")
+)
 @pytest.mark.parametrize("start", ("a", "a b", "a" * 250, "a" * 253, "a" * 300), ids=len)
-def test_an_acknowledgement_references_the_same_redacted_id_as_its_message(start: str, end: str) -> None:
+def test_an_acknowledgement_references_the_same_redacted_id_as_its_message(
+    start: str, end: str
+) -> None:
     ack = body(distributionKind="Ack", content=[reference(distributionID=start + end)])
     facts = decide(delivery(ack, SAMU.publish_keys[1]), rules(EasyPack()), NOW).facts
     assert facts.references == own_id(redact(start + end))

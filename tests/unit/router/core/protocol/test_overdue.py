@@ -1,4 +1,5 @@
-"""When a sender is told that its message is overdue, and what it is told (docs/delivery.md#overdue)."""
+"""When a sender is told that its message is overdue, and what it is told
+(docs/delivery.md#overdue)."""
 
 import msgspec
 import orjson
@@ -7,7 +8,14 @@ import pytest
 from router import names
 from router.core.directory.clients import Client, Format
 from router.core.protocol.message_ids import redact
-from router.core.protocol.overdue import Deadline, Overdue, Reason, deadline_seconds, has_deadlines, overdue_cause
+from router.core.protocol.overdue import (
+    Deadline,
+    Overdue,
+    Reason,
+    deadline_seconds,
+    has_deadlines,
+    overdue_cause,
+)
 from router.core.publishing import outputs
 from router.core.routing.decide import decide
 from router.core.routing.decisions import Discard, Forward
@@ -29,21 +37,38 @@ from tests.unit.router.core.making import (
 )
 
 SENDER, RECIPIENT = "fr.fire.sdis", "fr.health.samu"
-VERDICTS = [reason for reason in Reason if reason not in (Reason.SERVED, Reason.LOST, Reason.ACK_REFUSED)]
+VERDICTS = [
+    reason for reason in Reason if reason not in (Reason.SERVED, Reason.LOST, Reason.ACK_REFUSED)
+]
 
 
 def test_configured_acknowledgement_deadlines_override_the_defaults() -> None:
     own = (Deadline("*", 0), Deadline("RS-*", 30), Deadline("RS-EDA", 5))
     assert [deadline_seconds(own, each) for each in ("RC-EDA", "RS-RI", "RS-EDA")] == [0, 30, 5]
-    assert [deadline_seconds((), each) for each in ("RC-EDA", "RS-EDA", "RS-DR", "EMSI", "RS-RI")] == [60] * 4 + [0]
-    assert [deadline_seconds((Deadline("*", 9),), each) for each in ("RC-REF", "RS-ERROR", "RS-RI")] == [0, 0, 9]
+    assert [
+        deadline_seconds((), each) for each in ("RC-EDA", "RS-EDA", "RS-DR", "EMSI", "RS-RI")
+    ] == [60] * 4 + [0]
+    assert [
+        deadline_seconds((Deadline("*", 9),), each) for each in ("RC-REF", "RS-ERROR", "RS-RI")
+    ] == [0, 0, 9]
     assert has_deadlines(()) and has_deadlines(own) and not has_deadlines(own[:1])
 
 
-def asked(request: bytes, version: str = "v3", form: Format = Format.JSON, now: float = NOW) -> outputs.Output:
-    clients = (Client(SENDER, format=form, speaks_for=("fr.fire",)), Client(RECIPIENT, phone="02 33 00 00 15"))
+def asked(
+    request: bytes, version: str = "v3", form: Format = Format.JSON, now: float = NOW
+) -> outputs.Output:
+    clients = (
+        Client(SENDER, format=form, speaks_for=("fr.fire",)),
+        Client(RECIPIENT, phone="02 33 00 00 15"),
+    )
     in_force = rules(pack(version), clients)
-    given = delivery(request, "", role=Role.OVERDUE, exchange=names.OVERDUE, headers={names.HEADER_CLIENT: SENDER})
+    given = delivery(
+        request,
+        "",
+        role=Role.OVERDUE,
+        exchange=names.OVERDUE,
+        headers={names.HEADER_CLIENT: SENDER},
+    )
     given.decision = decision = decide(given, in_force, now)
     assert isinstance(decision, Discard) and decision.report is not None
     made = report_for(given, decision, in_force, now)
@@ -51,8 +76,15 @@ def asked(request: bytes, version: str = "v3", form: Format = Format.JSON, now: 
     return made
 
 
-def notice(reason: Reason, version: str, form: Format, now: float = NOW, sender: str = SENDER) -> outputs.Output:
-    return asked(msgspec.json.encode(Overdue("its-id", sender, RECIPIENT, reason, int(NOW))), version, form, now)
+def notice(
+    reason: Reason, version: str, form: Format, now: float = NOW, sender: str = SENDER
+) -> outputs.Output:
+    return asked(
+        msgspec.json.encode(Overdue("its-id", sender, RECIPIENT, reason, int(NOW))),
+        version,
+        form,
+        now,
+    )
 
 
 @pytest.mark.parametrize("reason", VERDICTS)
@@ -66,7 +98,10 @@ def test_an_overdue_notice_is_a_valid_500_report_flagged_as_provisional(
     error = error_of(orjson.loads(text))
     assert pack(version).check_message(text) == () and made.queue == f"{SENDER}.in.info"
     assert (error["errorCode"]["statusCode"], error["referencedDistributionID"]) == (500, "its-id")
-    assert all(word in error["errorCause"] for word in (RECIPIENT, "may still arrive", "Téléphone : 02 33 00 00 15"))
+    assert all(
+        word in error["errorCause"]
+        for word in (RECIPIENT, "may still arrive", "Téléphone : 02 33 00 00 15")
+    )
     assert (decoded(made.first, made.last).headers or {})[names.HEADER_NOT_FINAL] is True
 
 
@@ -80,9 +115,13 @@ def test_a_repeated_overdue_notice_keeps_its_id_and_addresses_the_original_sende
 
 
 @pytest.mark.parametrize("reason", (Reason.NOT_ACKNOWLEDGING, Reason.UNKNOWN))
-def test_an_overdue_notice_says_that_the_hub_has_no_record_of_an_acknowledgement(reason: Reason) -> None:
+def test_an_overdue_notice_says_that_the_hub_has_no_record_of_an_acknowledgement(
+    reason: Reason,
+) -> None:
     text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason), "")
-    assert "n'a pas trace d'un acquittement" in text and "has no record of an acknowledgement" in text
+    assert (
+        "n'a pas trace d'un acquittement" in text and "has no record of an acknowledgement" in text
+    )
 
 
 @pytest.mark.parametrize(
@@ -90,7 +129,10 @@ def test_an_overdue_notice_says_that_the_hub_has_no_record_of_an_acknowledgement
     [
         (Reason.NOT_CONNECTED, "is not connected, at least since 1970-01-01 00:01:30 UTC"),
         (Reason.BLOCKED, "is not connected, at least since 1970-01-01 00:01:30 UTC"),
-        (Reason.LINK_DOWN, f"The link to {RECIPIENT} is down or blocked, at least since 1970-01-01 00:01:30 UTC"),
+        (
+            Reason.LINK_DOWN,
+            f"The link to {RECIPIENT} is down or blocked, at least since 1970-01-01 00:01:30 UTC",
+        ),
         (Reason.NOT_READING, "is connected and does not read"),
         (Reason.NOT_ACKNOWLEDGING, "is connected. The hub has no record"),
     ],
@@ -104,8 +146,12 @@ def test_an_overdue_notice_gives_its_reason_and_never_claims_the_message_was_con
 
 @pytest.mark.parametrize("has_expired", (False, True))
 @pytest.mark.parametrize("reason", VERDICTS)
-def test_an_overdue_notice_asks_to_resend_a_message_that_has_left_the_inbox(reason: Reason, has_expired: bool) -> None:
-    text = overdue_cause(Overdue("its-id", SENDER, RECIPIENT, reason, has_expired=has_expired, has_left=True), "")
+def test_an_overdue_notice_asks_to_resend_a_message_that_has_left_the_inbox(
+    reason: Reason, has_expired: bool
+) -> None:
+    text = overdue_cause(
+        Overdue("its-id", SENDER, RECIPIENT, reason, has_expired=has_expired, has_left=True), ""
+    )
     assert "no longer in the inbox" in text and "send it again" in text and "arrive" not in text
 
 
@@ -116,21 +162,42 @@ def test_broker_data_loss_gives_a_final_500_report_that_asks_to_send_again(recip
     assert pack("v3").check_message(made.body) == () and error["errorCode"]["statusCode"] == 500
     assert names.HEADER_NOT_FINAL not in (decoded(made.first, made.last).headers or {})
     text = error["errorCause"]
-    assert all(word in text for word in ("lost data", "no record of an acknowledgement", "Send it again", recipient))
+    assert all(
+        word in text
+        for word in ("lost data", "no record of an acknowledgement", "Send it again", recipient)
+    )
     assert not [word for word in ("arrive", "deliver", " .") if word in text]
 
 
 def test_a_data_loss_report_has_a_stable_id_that_differs_from_the_overdue_notice_id() -> None:
     def report_id(reason: Reason, delivered_at: int, now: float) -> str:
         request = Overdue("its-id", SENDER, RECIPIENT, reason, delivered_at=delivered_at)
-        return str(orjson.loads(asked(msgspec.json.encode(request), now=now).body)["distributionID"])
+        return str(
+            orjson.loads(asked(msgspec.json.encode(request), now=now).body)["distributionID"]
+        )
 
     assert report_id(Reason.LOST, 1, NOW) == report_id(Reason.LOST, 1, NOW + 30)
-    assert len({report_id(Reason.LOST, 1, NOW), report_id(Reason.LOST, 2, NOW), report_id(Reason.UNKNOWN, 1, NOW)}) == 3
+    assert (
+        len(
+            {
+                report_id(Reason.LOST, 1, NOW),
+                report_id(Reason.LOST, 2, NOW),
+                report_id(Reason.UNKNOWN, 1, NOW),
+            }
+        )
+        == 3
+    )
 
 
-def test_an_overdue_request_from_an_older_watch_gives_a_notice_without_the_obsolete_reason() -> None:
-    request = {"distributionID": "its-id", "senderID": SENDER, "recipient": RECIPIENT, "reason": "taken"}
+def test_an_overdue_request_from_an_older_watch_gives_a_notice_without_the_obsolete_reason() -> (
+    None
+):
+    request = {
+        "distributionID": "its-id",
+        "senderID": SENDER,
+        "recipient": RECIPIENT,
+        "reason": "taken",
+    }
     text = error_of(orjson.loads(asked(orjson.dumps(request)).body))["errorCause"]
     assert "no record of an acknowledgement" in text and "taken" not in text
 
@@ -149,12 +216,22 @@ def test_an_overdue_notice_says_when_the_message_has_expired() -> None:
 @pytest.mark.parametrize("case_id", ("", "fr.health.case-1"))
 def test_an_overdue_notice_describes_a_message_whose_id_is_redacted(case_id: str) -> None:
     known = Overdue(
-        "its-id", SENDER, RECIPIENT, Reason.NOT_ACKNOWLEDGING, use_case="RS-DR", case_id=case_id, delivered_at=90
+        "its-id",
+        SENDER,
+        RECIPIENT,
+        Reason.NOT_ACKNOWLEDGING,
+        use_case="RS-DR",
+        case_id=case_id,
+        delivered_at=90,
     )
     hidden = msgspec.structs.replace(known, distributionID=redact("its id"))
     for language in overdue_cause(hidden, "").split(" / "):
-        assert all(word in language for word in ("RS-DR", "1970-01-01 00:01:30 UTC", "SHA-256", case_id))
-    assert ("Case:" in overdue_cause(hidden, "")) is bool(case_id) and "RS-DR" not in overdue_cause(known, "")
+        assert all(
+            word in language for word in ("RS-DR", "1970-01-01 00:01:30 UTC", "SHA-256", case_id)
+        )
+    assert ("Case:" in overdue_cause(hidden, "")) is bool(case_id) and "RS-DR" not in overdue_cause(
+        known, ""
+    )
 
 
 def test_a_client_cannot_forge_a_request_for_an_overdue_notice() -> None:
@@ -164,24 +241,34 @@ def test_a_client_cannot_forge_a_request_for_an_overdue_notice() -> None:
 
 
 def test_an_overdue_notice_gives_no_connection_state_for_a_party_behind_a_partner_hub() -> None:
-    made = asked(msgspec.json.encode(Overdue("its-id", SENDER, "fr.fire.behind", Reason.NOT_ACKNOWLEDGING)))
+    made = asked(
+        msgspec.json.encode(Overdue("its-id", SENDER, "fr.fire.behind", Reason.NOT_ACKNOWLEDGING))
+    )
     text = error_of(orjson.loads(made.body))["errorCause"]
     assert "no record of an acknowledgement by fr.fire.behind" in text and "connect" not in text
 
 
-@pytest.mark.parametrize(("deadlines", "use_case"), (((), "RC-EDA"), ((Deadline("RC-EDA", 0),), "RC-REF")))
+@pytest.mark.parametrize(
+    ("deadlines", "use_case"), (((), "RC-EDA"), ((Deadline("RC-EDA", 0),), "RC-REF"))
+)
 def test_a_case_gets_its_acknowledgement_deadline_even_when_it_is_not_the_first_content(
     deadlines: tuple[Deadline, ...], use_case: str
 ) -> None:
     contents = [reference(), *message(SAMU.id, SAMU2.id)["content"]]
-    decision = decide(delivery(body(SAMU, SAMU2, content=contents)), rules(deadlines=deadlines), NOW)
+    decision = decide(
+        delivery(body(SAMU, SAMU2, content=contents)), rules(deadlines=deadlines), NOW
+    )
     assert isinstance(decision, Forward) and decision.facts.use_case == use_case
 
 
 @pytest.mark.parametrize("speaks_for", ((), ("fr.police",)))
-def test_a_retry_keeps_the_overdue_notice_header_only_if_a_partner_hub_set_it(speaks_for: tuple[str, ...]) -> None:
+def test_a_retry_keeps_the_overdue_notice_header_only_if_a_partner_hub_set_it(
+    speaks_for: tuple[str, ...],
+) -> None:
     in_force = rules(clients=(msgspec.structs.replace(SAMU, speaks_for=speaks_for), SAMU2))
-    retried = outputs.retry(delivery(body(SAMU, SAMU2), headers={names.HEADER_NOT_FINAL: True}), "nacked", NOW)
+    retried = outputs.retry(
+        delivery(body(SAMU, SAMU2), headers={names.HEADER_NOT_FINAL: True}), "nacked", NOW
+    )
     assert retried is not None
     back = from_hub(retried.body, headers=decoded(retried.first, retried.last).headers)
     assert isinstance(decision := decide(back, in_force, NOW), Forward)

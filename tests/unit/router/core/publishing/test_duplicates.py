@@ -1,4 +1,5 @@
-"""Which messages get the mark: a repeated id, and a message that comes behind a newer one. Memory is bounded."""
+"""Which messages get the mark: a repeated id, and a message that comes behind a newer one. Memory
+is bounded."""
 
 from collections import deque
 from itertools import count
@@ -23,10 +24,14 @@ IDS = map(str, count())
 
 
 def repeated(window: DuplicateWindow, client: str, distribution_id: str, now: float) -> bool:
-    return window.must_mark(client, Facts(distribution_id, client, sent_at=NOW + now), now, NOW + now)
+    return window.must_mark(
+        client, Facts(distribution_id, client, sent_at=NOW + now), now, NOW + now
+    )
 
 
-def late(window: DuplicateWindow, sent: float, came: float, sender: str = "a", client: str = "a") -> bool:
+def late(
+    window: DuplicateWindow, sent: float, came: float, sender: str = "a", client: str = "a"
+) -> bool:
     """Return whether a message with a new id is marked. Times are seconds after NOW."""
     return window.must_mark(client, Facts(next(IDS), sender, sent_at=NOW + sent), came, NOW + came)
 
@@ -89,12 +94,17 @@ def test_the_duplicate_window_drops_the_ids_of_idle_clients_only() -> None:
 
 
 arrivals = st.lists(
-    st.tuples(st.sampled_from("ab"), st.integers(0, 6), st.sampled_from((0.0, 0.0, 1.0, 200.0, 601.0))), max_size=60
+    st.tuples(
+        st.sampled_from("ab"), st.integers(0, 6), st.sampled_from((0.0, 0.0, 1.0, 200.0, 601.0))
+    ),
+    max_size=60,
 )
 
 
 @given(arrivals)
-def test_the_duplicate_window_agrees_with_a_naive_reference_implementation(sent: list[tuple[str, int, float]]) -> None:
+def test_the_duplicate_window_agrees_with_a_naive_reference_implementation(
+    sent: list[tuple[str, int, float]],
+) -> None:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(duplicates, "WINDOW_IDS", 5)
         window, now = DuplicateWindow(), 0.0
@@ -183,7 +193,13 @@ def test_order_tracking_keeps_the_last_send_date_of_an_idle_client_for_a_day() -
 
 def test_after_a_takeover_a_worker_marks_old_messages_as_possible_duplicates() -> None:
     window = DuplicateWindow(started_at=NOW)
-    assert [late(window, sent, 50) for sent in (10, 11, 12, 50 - LATE_SECONDS, 50)] == [True, True, True, False, False]
+    assert [late(window, sent, 50) for sent in (10, 11, 12, 50 - LATE_SECONDS, 50)] == [
+        True,
+        True,
+        True,
+        False,
+        False,
+    ]
 
 
 def test_after_a_new_channel_a_worker_marks_old_messages_as_possible_duplicates() -> None:
@@ -199,7 +215,9 @@ def test_the_backlog_after_a_restart_is_not_marked_as_possible_duplicates() -> N
     assert not any(late(window, sent, 2) for sent in range(-300, 3))
 
 
-def test_a_sender_with_a_slow_clock_is_marked_as_out_of_order_only_briefly_after_a_takeover() -> None:
+def test_a_sender_with_a_slow_clock_is_marked_as_out_of_order_only_briefly_after_a_takeover() -> (
+    None
+):
     window = DuplicateWindow(started_at=NOW - 86_400)
     assert [late(window, came - 60, came) for came in (0, 30, 60, 90)] == [True, True, False, False]
     assert not late(window, 90 - 3600, 90, "an hour behind")

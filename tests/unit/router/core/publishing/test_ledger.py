@@ -1,4 +1,5 @@
-"""The ledgers against naive models: what is settled, what is open, and confirms that do not add up."""
+"""The ledgers against naive models: what is settled, what is open, and confirms that do not add
+up."""
 
 from typing import Any
 
@@ -72,7 +73,9 @@ class InputsMachine(RuleBasedStateMachine):
     @invariant()
     def what_is_open_is_counted(self) -> None:
         assert len(self.ledger) == sum(thing.tag > self.acknowledged for thing in self.all)
-        unsettled_bytes = sum(len(thing.body) for thing in self.all if thing.place is DeliveryState.UNSETTLED)
+        unsettled_bytes = sum(
+            len(thing.body) for thing in self.all if thing.place is DeliveryState.UNSETTLED
+        )
         assert (self.sizes.pending_bytes, self.sizes.unsettled_bytes) == (0, unsettled_bytes)
 
 
@@ -108,7 +111,8 @@ class Outputs(RuleBasedStateMachine):
     @precondition(lambda self: self.open)
     @rule(data=st.data())
     def confirm_up_to(self, data: st.DataObject) -> None:
-        """The broker names a number that is open; all open ones up to it are closed, in their order."""
+        """The broker names a number that is open; all open ones up to it are closed, in their
+        order."""
         number = data.draw(st.sampled_from(sorted(self.open)))
         closed = [self.open.pop(one) for one in sorted(self.open) if one <= number]
         assert self.ledger.take(number, True) == closed
@@ -126,7 +130,8 @@ class Outputs(RuleBasedStateMachine):
         closed = sorted(set(range(1, self.published + 1)) - set(self.open))
         oldest = min(self.open, default=self.published + 1)
         wrong = [-1, 0, self.published + 1, self.published + 2**40]
-        # One that was closed out of turn may still be named by a confirm of several; it is not open itself.
+        # One that was closed out of turn may still be named by a confirm of several; it is not open
+        # itself.
         wrong += [number for number in closed if number < oldest or not multiple]
         with pytest.raises(FrameError):
             self.ledger.take(data.draw(st.sampled_from(wrong)), multiple)
@@ -142,7 +147,9 @@ class Outputs(RuleBasedStateMachine):
         before = {number: thing.published_at for number, thing in self.open.items()}
         self.ledger.shift(seconds)
         self.now += seconds
-        assert {number: thing.published_at - seconds for number, thing in self.open.items()} == before
+        assert {
+            number: thing.published_at - seconds for number, thing in self.open.items()
+        } == before
 
     @rule()
     def lose_the_channel(self) -> None:
@@ -163,7 +170,8 @@ TestOutputs = Outputs.TestCase
 
 
 def test_the_confirm_ledger_handles_multiple_and_out_of_order_confirms() -> None:
-    """Measured: 2, 25, 171 with `multiple`, singles out of order between them, nacks coalesced too."""
+    """Measured: 2, 25, 171 with `multiple`, singles out of order between them, nacks coalesced
+    too."""
     ledger = UnconfirmedOutputs(1)
     things = [made() for _ in range(10)]
     for thing in things:
@@ -200,14 +208,19 @@ def test_the_confirm_ledger_settles_twenty_thousand_publishes_confirmed_out_of_o
     assert len(ledger.take(19_999, True)) == 10_000
 
 
-# ---- what a channel publishes, and which nacks it believes ------------------------------------------
+# ---- what a channel publishes, and which nacks it believes ---------------------------------------
 
 INPUT = delivery(b"{}")
 
 
-def publish_to(on: UnconfirmedOutputs, queue: str, now: float = 0.0) -> tuple[Output, Basic.Publish]:
+def publish_to(
+    on: UnconfirmedOutputs, queue: str, now: float = 0.0
+) -> tuple[Output, Basic.Publish]:
     """The output, and its method as the broker reads it."""
-    output, frames = Output(OutputKind.FORWARD, INPUT, "hub.inbox", queue, b"", b"", b"x"), list[bytes]()
+    output, frames = (
+        Output(OutputKind.FORWARD, INPUT, "hub.inbox", queue, b"", b"", b"x"),
+        list[bytes](),
+    )
     on.publish(output, now, 4096, frames)
     _, number, method = frame.unmarshal(frames[0])
     assert number == on.channel and isinstance(method, Basic.Publish)

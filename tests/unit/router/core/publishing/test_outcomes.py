@@ -1,4 +1,5 @@
-"""The outcome table: no empty cell, and what the law says of each column. (session/test_flow walks each cell.)"""
+"""The outcome table: no empty cell, and what the law says of each column. (session/test_flow walks
+each cell.)"""
 
 from itertools import product
 
@@ -25,7 +26,9 @@ def test_the_outcome_table_covers_every_kind_of_publish_and_every_outcome() -> N
 
 
 @pytest.mark.parametrize("kind", OutputKind)
-def test_a_publish_is_complete_only_when_confirmed_unless_it_is_an_undeliverable_report(kind: OutputKind) -> None:
+def test_a_publish_is_complete_only_when_confirmed_unless_it_is_an_undeliverable_report(
+    kind: OutputKind,
+) -> None:
     more_follows = kind in (OutputKind.PARK, OutputKind.RELAY, OutputKind.RECORD)
     assert TABLE[kind, Outcome.CONFIRMED] is (Step.PUBLISH_NEXT if more_follows else Step.DONE)
     for outcome in set(Outcome) - {Outcome.CONFIRMED}:
@@ -52,7 +55,9 @@ def test_a_confirm_timeout_on_an_inbox_opens_its_circuit_breaker(kind: OutputKin
 
 @pytest.mark.parametrize("kind", OF_THE_INPUT)
 @pytest.mark.parametrize("outcome", (Outcome.SILENT, Outcome.RETURNED))
-def test_an_unresponsive_or_missing_retry_queue_makes_the_session_reconnect(kind: OutputKind, outcome: Outcome) -> None:
+def test_an_unresponsive_or_missing_retry_queue_makes_the_session_reconnect(
+    kind: OutputKind, outcome: Outcome
+) -> None:
     assert TABLE[kind, outcome] is Step.RECONNECT
 
 
@@ -72,18 +77,21 @@ def test_a_broker_alarm_restarts_nothing_and_a_channel_failure_restarts_only_its
 
 
 @pytest.mark.parametrize(
-    "failure", (Failure.CONNECTION_LOST, Failure.HEARTBEAT_MISSED, Failure.SILENT, Failure.NOT_STORED)
+    "failure",
+    (Failure.CONNECTION_LOST, Failure.HEARTBEAT_MISSED, Failure.SILENT, Failure.NOT_STORED),
 )
 def test_a_broker_timeout_or_lost_connection_restarts_the_session(failure: Failure) -> None:
     assert SCOPES[failure] is Scope.SESSION
 
 
-# ---- circuit breakers -----------------------------------------------------------------------------
+# ---- circuit breakers ----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("failure", [Outcome.NACKED, Outcome.SILENT, Outcome.FAILED])
 @pytest.mark.parametrize("success", [Outcome.CONFIRMED, Outcome.RETURNED])
-def test_only_a_confirmed_or_returned_probe_closes_the_breaker_of_its_inbox(failure: Outcome, success: Outcome) -> None:
+def test_only_a_confirmed_or_returned_probe_closes_the_breaker_of_its_inbox(
+    failure: Outcome, success: Outcome
+) -> None:
     breaker = CircuitBreaker()
     breaker.open |= {"a", "b"}
     assert breaker.may_probe()
@@ -103,7 +111,11 @@ def test_the_circuit_breaker_allows_one_half_open_probe_at_a_time_across_all_inb
 
 @pytest.mark.parametrize(
     "outcome, seconds, meaning",
-    ((Outcome.NACKED, 0.1, Outcome.NACKED), (Outcome.NACKED, 15, Outcome.FAILED), (Outcome.SILENT, 30, Outcome.FAILED)),
+    (
+        (Outcome.NACKED, 0.1, Outcome.NACKED),
+        (Outcome.NACKED, 15, Outcome.FAILED),
+        (Outcome.SILENT, 30, Outcome.FAILED),
+    ),
 )
 def test_only_a_fast_nack_of_a_half_open_probe_is_taken_as_a_full_inbox(
     outcome: Outcome, seconds: float, meaning: Outcome

@@ -1,4 +1,5 @@
-"""What is published for a decision: where to, with which properties; and a retry is the input, not an output."""
+"""What is published for a decision: where to, with which properties; and a retry is the input, not
+an output."""
 
 from typing import Any
 
@@ -78,33 +79,64 @@ def forwarded(given: Delivery) -> Output:
 
 def test_a_forwarded_message_reaches_the_inbox_with_its_body_and_ids_unchanged() -> None:
     payload = orjson.dumps(envelope(SAMU, SAMU2), option=orjson.OPT_INDENT_2)
-    output = forwarded(delivery(payload, headers=FORGED, user_id="u", expiration="5", reply_to="r", **CLIENTS_OWN))
-    assert (output.kind, output.exchange, output.queue) == (OutputKind.FORWARD, names.INBOX_EXCHANGE, SAMU2.inboxes[0])
+    output = forwarded(
+        delivery(payload, headers=FORGED, user_id="u", expiration="5", reply_to="r", **CLIENTS_OWN)
+    )
+    assert (output.kind, output.exchange, output.queue) == (
+        OutputKind.FORWARD,
+        names.INBOX_EXCHANGE,
+        SAMU2.inboxes[0],
+    )
     assert output.body is payload
     read = decoded(output.first, output.last)
     assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN
-    assert (read.delivery_mode, read.user_id, read.reply_to, read.expiration) == (2, None, None, "3600000")
+    assert (read.delivery_mode, read.user_id, read.reply_to, read.expiration) == (
+        2,
+        None,
+        None,
+        "3600000",
+    )
     assert read.headers == {"x-hub-client": SAMU.id, "x-hub-first-seen": NOW_MS, "x-hub-publish": 1}
 
 
 def test_a_forwarded_message_keeps_only_the_text_headers_on_the_allow_list() -> None:
-    sent = {"traceparent": "p", "tracestate": 7, "x-request-id": "é", "__TypeId__": "fr.Case", "elapsed": 40_000}
-    given = delivery(body(SAMU, SAMU2), headers=sent, content_type="application/JSON; charset=utf-8")
+    sent = {
+        "traceparent": "p",
+        "tracestate": 7,
+        "x-request-id": "é",
+        "__TypeId__": "fr.Case",
+        "elapsed": 40_000,
+    }
+    given = delivery(
+        body(SAMU, SAMU2), headers=sent, content_type="application/JSON; charset=utf-8"
+    )
     listing = rules(EasyPack(), forwarded_headers=(*names.TRACE_HEADERS, "x-request-id", "elapsed"))
-    for in_use, wanted in ((RULES, {"traceparent": "p"}), (listing, {"traceparent": "p", "x-request-id": "é"})):
+    for in_use, wanted in (
+        (RULES, {"traceparent": "p"}),
+        (listing, {"traceparent": "p", "x-request-id": "é"}),
+    ):
         output = outputs.forward(given, decide(given, in_use, NOW), in_use, NOW)
-        assert {name: value for name, value in headers(output).items() if not name.startswith("x-hub-")} == wanted
+        assert {
+            name: value for name, value in headers(output).items() if not name.startswith("x-hub-")
+        } == wanted
         assert decoded(output.first, output.last).content_type == "application/json"
 
 
 def test_a_redelivered_or_retried_message_is_forwarded_with_the_possible_duplicate_header() -> None:
-    for given in (delivery(body(), redelivered=True), from_hub(body()), from_hub(body(), headers={"x-hub-attempt": 1})):
+    for given in (
+        delivery(body(), redelivered=True),
+        from_hub(body()),
+        from_hub(body(), headers={"x-hub-attempt": 1}),
+    ):
         assert headers(forwarded(given))["x-hub-possible-duplicate"] is True
 
 
 def test_the_first_seen_header_is_kept_from_a_retry_and_otherwise_set_to_now() -> None:
     seen = NOW_MS - 70_000
-    assert headers(forwarded(from_hub(body(), headers={"x-hub-first-seen": seen})))["x-hub-first-seen"] == seen
+    assert (
+        headers(forwarded(from_hub(body(), headers={"x-hub-first-seen": seen})))["x-hub-first-seen"]
+        == seen
+    )
     assert headers(forwarded(from_hub(body())))["x-hub-first-seen"] == NOW_MS
 
 
@@ -113,7 +145,9 @@ def test_the_first_seen_header_is_kept_from_a_retry_and_otherwise_set_to_now() -
 
 def test_a_refusal_publishes_a_report_to_the_info_inbox_of_the_routing_key_owner() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", FLAT, FLAT.id, Facts())
-    output = report_for(delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW)
+    output = report_for(
+        delivery(b"x", FLAT.id, headers=FORGED, message_id="m"), decision, RULES, NOW
+    )
     assert output is not None
     assert (output.kind, output.exchange, output.queue) == (
         OutputKind.REPORT,
@@ -124,7 +158,10 @@ def test_a_refusal_publishes_a_report_to_the_info_inbox_of_the_routing_key_owner
     assert (read.content_type, read.delivery_mode, read.message_id) == ("application/json", 2, None)
     assert read.headers == {"x-hub-publish": 1}
     assert pack().check_message(output.body) == ()
-    assert orjson.loads(output.body)["descriptor"]["explicitAddress"]["explicitAddressValue"] == FLAT.id
+    assert (
+        orjson.loads(output.body)["descriptor"]["explicitAddress"]["explicitAddressValue"]
+        == FLAT.id
+    )
 
 
 def test_a_refusal_with_nobody_to_report_to_publishes_nothing() -> None:
@@ -143,13 +180,25 @@ def test_the_report_about_a_redelivered_message_has_the_possible_duplicate_heade
 def test_repeated_reports_about_one_message_have_distinct_ids() -> None:
     decision = Refuse(Code.SENDER_INCONSISTENCY, "c / c", "the-id", SAMU, KEY, Facts())
     reports = [report_for(delivery(b"x"), decision, RULES, NOW + at / 1000) for at in range(100)]
-    assert len({orjson.loads(report.body)["distributionID"] for report in reports if report is not None}) == 100
+    assert (
+        len(
+            {
+                orjson.loads(report.body)["distributionID"]
+                for report in reports
+                if report is not None
+            }
+        )
+        == 100
+    )
 
 
 def test_a_report_sent_to_another_vhost_references_the_original_message_id() -> None:
     """What the hub made of a message has an id of the hub's own."""
     between = rules_between(Side("v3"), Side("v3"), (), (SAMU,))
-    given, refused = delivery(body()), Refuse(Code.DEAD_LETTER_QUEUED, "rejected", "a_1:hub-2", SAMU, SAMU.id, Facts())
+    given, refused = (
+        delivery(body()),
+        Refuse(Code.DEAD_LETTER_QUEUED, "rejected", "a_1:hub-2", SAMU, SAMU.id, Facts()),
+    )
     given.home = "there"
     made = report_for(given, refused, between, NOW)
     assert made is not None and made.vhost == "there"
@@ -171,9 +220,15 @@ def parked(given: Delivery, reason: str = "poison") -> tuple[Output, ...]:
 def test_parking_publishes_the_unchanged_message_and_a_report_to_its_sender() -> None:
     payload = body()
     copy, report = parked(
-        delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN), "retry_queue_full"
+        delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN),
+        "retry_queue_full",
     )
-    assert (copy.kind, copy.exchange, copy.queue, copy.body) == (OutputKind.PARK, names.PARKED, names.PARKED, payload)
+    assert (copy.kind, copy.exchange, copy.queue, copy.body) == (
+        OutputKind.PARK,
+        names.PARKED,
+        names.PARKED,
+        payload,
+    )
     read = decoded(copy.first, copy.last)
     assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN
     assert (read.delivery_mode, read.user_id, read.expiration) == (2, None, "3600000")
@@ -190,7 +245,9 @@ def test_parking_publishes_the_unchanged_message_and_a_report_to_its_sender() ->
         "x-hub-publish": 1,
     }
     assert (report.kind, report.queue) == (OutputKind.NOTICE, SAMU.inbox("info"))
-    error = orjson.loads(report.body)["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]["error"]
+    error = orjson.loads(report.body)["content"][0]["jsonContent"]["embeddedJsonContent"][
+        "message"
+    ]["error"]
     assert error["errorCode"]["statusCode"] == 500
     assert error["referencedDistributionID"] == "fr.health.hub.samu050_1"
     for words in ("retry_queue_full", "parked", "may still be delivered"):
@@ -225,7 +282,9 @@ def test_the_parking_report_for_an_unknown_client_goes_to_the_inbox_derived_from
         ),  # more than a century: RabbitMQ 3.10.8 closes the channel with 406
     ),
 )
-def test_a_parked_message_is_kept_until_it_expires_and_at_most_a_day(expires_in: float, expected_ms: int) -> None:
+def test_a_parked_message_is_kept_until_it_expires_and_at_most_a_day(
+    expires_in: float, expected_ms: int
+) -> None:
     copy, _ = parked(delivery(body(dateTimeExpires=when(expires_in))), "retry_queue_full")
     assert decoded(copy.first, copy.last).expiration == str(expected_ms)
     assert names.KEPT_MAX_MS == DAY_SECONDS * 1000
@@ -236,7 +295,9 @@ def test_the_ttl_of_a_parked_message_counts_from_when_the_hub_first_saw_it(reaso
     """Parked again after a replay, it would begin anew each time."""
     for hours, expected_ms in ((1, 23 * 3_600_000), (30, 1)):
         seen = {"x-hub-first-seen": int(NOW - hours * 3600) * 1000}
-        copy, _ = parked(from_hub(body(dateTimeExpires=when(2 * DAY_SECONDS)), headers=seen), reason)
+        copy, _ = parked(
+            from_hub(body(dateTimeExpires=when(2 * DAY_SECONDS)), headers=seen), reason
+        )
         assert decoded(copy.first, copy.last).expiration == str(expected_ms)
 
 
@@ -247,7 +308,9 @@ def test_an_unparsable_message_is_parked_without_a_per_message_ttl(payload: byte
 
 
 @pytest.mark.parametrize("reason", (names.REASON_POISON, names.REASON_BUG))
-def test_a_message_parked_as_poison_or_after_an_internal_error_gets_no_ttl_from_its_body(reason: str) -> None:
+def test_a_message_parked_as_poison_or_after_an_internal_error_gets_no_ttl_from_its_body(
+    reason: str,
+) -> None:
     copy, _ = parked(delivery(body()), reason)
     assert decoded(copy.first, copy.last).expiration is None
 
@@ -265,12 +328,18 @@ def test_a_message_whose_properties_cannot_be_read_is_parked_without_them() -> N
 
 def test_each_retry_republishes_the_message_with_the_next_delay_until_attempts_run_out() -> None:
     payload = body()
-    given: Delivery | None = delivery(payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN)
+    given: Delivery | None = delivery(
+        payload, headers=FORGED, user_id="u", expiration="5", **CLIENTS_OWN
+    )
     for attempt, delay in enumerate(names.RETRY_QUEUES):
         assert given is not None
         output = outputs.retry(given, "publish_nacked", NOW + attempt)
         assert output is not None
-        assert (output.kind, output.exchange, output.queue) == (OutputKind.RETRY, delay.name, names.UNKNOWN_QUEUE)
+        assert (output.kind, output.exchange, output.queue) == (
+            OutputKind.RETRY,
+            delay.name,
+            names.UNKNOWN_QUEUE,
+        )
         assert output.body is payload
         read = decoded(output.first, output.last)
         assert {name: getattr(read, name) for name in CLIENTS_OWN} == CLIENTS_OWN
@@ -294,7 +363,8 @@ def test_each_retry_republishes_the_message_with_the_next_delay_until_attempts_r
 
 
 def test_a_retry_remembers_the_cc_header_and_delivery_mode_of_the_original_publish() -> None:
-    """The hub's copies carry no CC and are all persistent: what the checks ask for must travel beside them."""
+    """The hub's copies carry no CC and are all persistent: what the checks ask for must travel
+    beside them."""
     given = delivery(body(), headers={"CC": ["fr.x"], "x-hub-published": "forged"}, delivery_mode=1)
     for attempt in range(2):
         retried = outputs.retry(given, "unknown_key", NOW)
@@ -329,19 +399,32 @@ def test_a_message_parked_by_the_delivery_limit_keeps_only_history_written_by_th
         "x-hub-origin": "replay",
         "x-hub-first-seen": 5,
     }
-    place: dict[str, Any] = {"role": Role.DEAD_SHARD, "queue": names.DEAD_SHARD, "exchange": names.DEAD_SHARD}
+    place: dict[str, Any] = {
+        "role": Role.DEAD_SHARD,
+        "queue": names.DEAD_SHARD,
+        "exchange": names.DEAD_SHARD,
+    }
     copy, _ = parked(delivery(body(), "dispatch.02", headers=kept, **place))
     found = headers(copy)
     assert found["x-hub-history"] == f"1 publish_nacked;{NOW_MS} poison;"
-    assert (found["x-hub-origin"], found["x-hub-first-seen"], found["x-hub-client"]) == ("replay", 5, SAMU.id)
+    assert (found["x-hub-origin"], found["x-hub-first-seen"], found["x-hub-client"]) == (
+        "replay",
+        5,
+        SAMU.id,
+    )
     copy, _ = parked(delivery(body(), KEY, headers=FORGED, **place))
     found = headers(copy)
     assert found["x-hub-history"] == f"{NOW_MS} poison;"
-    assert (found["x-hub-origin"], found["x-hub-first-seen"], found["x-hub-client"]) == ("client", NOW_MS, SAMU.id)
+    assert (found["x-hub-origin"], found["x-hub-first-seen"], found["x-hub-client"]) == (
+        "client",
+        NOW_MS,
+        SAMU.id,
+    )
 
 
 def test_a_retried_dead_letter_keeps_its_dead_letter_reason_and_queue() -> None:
-    """On its way back x-death is gone: only the hub's own header can still name the reason and the queue."""
+    """On its way back x-death is gone: only the hub's own header can still name the reason and the
+    queue."""
     deaths = [{"reason": "rejected", "queue": "fr.x.in.message", "count": 1}]
     given = delivery(
         body(),
@@ -388,12 +471,16 @@ def test_the_history_header_is_limited_in_length_and_keeps_the_newest_entries() 
 
 
 def test_parked_and_retried_copies_with_maximal_client_headers_fit_in_one_frame() -> None:
-    """A content header is one frame: 128 KiB where nothing else is negotiated, 8 KiB at least beside the client's."""
+    """A content header is one frame: 128 KiB where nothing else is negotiated, 8 KiB at least
+    beside the client's."""
     long = {name: "x" * 250 for name in ("message_id", "app_id", "reply_to", "correlation_id")}
     raw = raw_properties(headers={f"own{number:02d}": "o" * 501 for number in range(32)}, **long)
     key = b"\xff".decode("utf-8", "surrogateescape") * 255
     given = delivery(orjson.dumps({"distributionID": "\U0001f691" * 300}), key, raw=raw)
-    assert given.properties is not None and len(given.properties.all_client_headers()) == MAX_HEADER_BYTES
+    assert (
+        given.properties is not None
+        and len(given.properties.all_client_headers()) == MAX_HEADER_BYTES
+    )
     for output in (*parked(given, "retry_queue_full"), outputs.retry(given, "publish_nacked", NOW)):
         assert output is not None
         assert len(output.first) + 8 + len(output.last) < 16 * 1024 + 8 * 1024
@@ -406,15 +493,35 @@ def test_boolean_integer_and_text_headers_are_encoded_as_amqp_table_entries() ->
 
 
 @hypothesis.given(st.lists(st.integers(0, 600), max_size=12))
-def test_headers_of_forwarded_and_converted_messages_fit_in_the_smallest_frame_max(lengths: list[int]) -> None:
+def test_headers_of_forwarded_and_converted_messages_fit_in_the_smallest_frame_max(
+    lengths: list[int],
+) -> None:
     """With the longest names and ids, and what the broker adds to a redelivery."""
     longest = Client("fr.health." + "x" * 233)
     table = {f"header-{number}": "y" * length for number, length in enumerate(lengths)}
     in_use = rules(EasyPack(), vhost="v" * 255, forwarded_headers=tuple(table))
-    given = delivery(body(), headers=table, message_id="m" * 255, correlation_id="c" * 255, redelivered=True)
-    forward = Forward("q", 10**12, b"{}", "application/json", Format.JSON, (), longest, longest.id, Facts())
-    relay = Relay("w", "q", 10**12, (b"{}",), Format.JSON, "v3 > v1", ("é" * 99,) * 99, longest, longest.id, Facts())
-    for output in (outputs.forward(given, forward, in_use, NOW), *outputs.relay(given, relay, in_use, NOW)):
+    given = delivery(
+        body(), headers=table, message_id="m" * 255, correlation_id="c" * 255, redelivered=True
+    )
+    forward = Forward(
+        "q", 10**12, b"{}", "application/json", Format.JSON, (), longest, longest.id, Facts()
+    )
+    relay = Relay(
+        "w",
+        "q",
+        10**12,
+        (b"{}",),
+        Format.JSON,
+        "v3 > v1",
+        ("é" * 99,) * 99,
+        longest,
+        longest.id,
+        Facts(),
+    )
+    for output in (
+        outputs.forward(given, forward, in_use, NOW),
+        *outputs.relay(given, relay, in_use, NOW),
+    ):
         frame_bytes = 8 + 12 + len(output.properties(1))
         assert frame_bytes + 2 * len(entry("x-delivery-count", 1)) <= RECIPIENT_FRAME_BYTES
         assert (

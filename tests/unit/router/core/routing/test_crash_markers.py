@@ -27,7 +27,9 @@ def survive(memory: memoryview, body: bytes) -> int:
 
 
 @pytest.mark.parametrize("body", (b"", b"poison"))
-def test_a_message_is_remembered_as_poison_after_two_worker_crashes(memory: memoryview, body: bytes) -> None:
+def test_a_message_is_remembered_as_poison_after_two_worker_crashes(
+    memory: memoryview, body: bytes
+) -> None:
     assert [crash(memory, body) for _ in range(4)] == [0, 1, 2, 2]
     assert [survive(memory, body) for _ in range(2)] == [2, 2]
 
@@ -46,7 +48,9 @@ def test_nested_processing_of_messages_leaves_no_crash_mark(memory: memoryview) 
     assert not any(memory)
 
 
-def test_crashes_on_the_same_body_are_counted_separately_per_queue_and_vhost(memory: memoryview) -> None:
+def test_crashes_on_the_same_body_are_counted_separately_per_queue_and_vhost(
+    memory: memoryview,
+) -> None:
     seeds = SEED, seed_of("15-15_v2.1", "dispatch.01"), seed_of("15-15_v2.0", "dispatch.00")
     assert [crash(memory, b"{}", seed) for seed in seeds] == [0, 0, 0]
 
@@ -55,7 +59,11 @@ def test_a_message_that_shares_a_hash_slot_with_poison_neither_gets_nor_clears_i
     memory: memoryview,
 ) -> None:
     slot = crc32(b"poison", SEED) % SLOTS
-    other = next(body for body in (b"%06d" % number for number in count()) if crc32(body, SEED) % SLOTS == slot)
+    other = next(
+        body
+        for body in (b"%06d" % number for number in count())
+        if crc32(body, SEED) % SLOTS == slot
+    )
     crash(memory, b"poison")
     assert [survive(memory, other) for _ in range(3)] == [0, 0, 0]
     assert crash(memory, b"poison") == 1

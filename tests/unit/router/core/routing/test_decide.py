@@ -1,4 +1,5 @@
-"""The decision on a client's message: what passes, who may write for whom, and whose word counts."""
+"""The decision on a client's message: what passes, who may write for whom, and whose word
+counts."""
 
 from typing import Any
 
@@ -55,11 +56,18 @@ def test_queued_messages_from_and_to_a_blocked_client_are_still_forwarded(blocke
 
 
 @pytest.mark.parametrize(
-    "recipient, inbox", ((SAMU2, "fr.health.samu76.in"), (FLAT, "fr.health.flat"), (FIRE, "fr.fire.hub"))
+    "recipient, inbox",
+    ((SAMU2, "fr.health.samu76.in"), (FLAT, "fr.health.flat"), (FIRE, "fr.fire.hub")),
 )
 @pytest.mark.parametrize(
     "kind, inbox_kind",
-    (("Report", "message"), ("Update", "message"), ("Cancel", "message"), ("Ack", "ack"), ("Error", "info")),
+    (
+        ("Report", "message"),
+        ("Update", "message"),
+        ("Cancel", "message"),
+        ("Ack", "ack"),
+        ("Error", "info"),
+    ),
 )
 def test_each_message_kind_is_routed_to_the_matching_inbox(
     recipient: Client, inbox: str, kind: str, inbox_kind: str
@@ -74,8 +82,12 @@ def test_a_client_with_flat_naming_sends_every_message_kind_with_one_routing_key
         assert forwarded(payload, FLAT.id).queue == f"{SDIS.id}.in.{inbox_kind}"
 
 
-@pytest.mark.parametrize("seconds, most_ms", ((2, 2_000), (1, 1_000), (3600, 3_600_000), (DAY_SECONDS - 1, 86_399_000)))
-def test_an_expiry_date_within_a_day_becomes_the_amqp_expiration(seconds: float, most_ms: int) -> None:
+@pytest.mark.parametrize(
+    "seconds, most_ms", ((2, 2_000), (1, 1_000), (3600, 3_600_000), (DAY_SECONDS - 1, 86_399_000))
+)
+def test_an_expiry_date_within_a_day_becomes_the_amqp_expiration(
+    seconds: float, most_ms: int
+) -> None:
     expiration_ms = forwarded(body(dateTimeExpires=when(seconds))).expiration_ms
     assert expiration_ms is not None and most_ms - 2 <= expiration_ms <= most_ms
 
@@ -85,7 +97,9 @@ def test_an_expiry_under_a_millisecond_away_is_rounded_up_to_one_millisecond() -
     assert forwarded(payload).expiration_ms == 1
 
 
-@pytest.mark.parametrize("seconds", (DAY_SECONDS, DAY_SECONDS + 1, 3 * DAY_SECONDS, 400 * DAY_SECONDS))
+@pytest.mark.parametrize(
+    "seconds", (DAY_SECONDS, DAY_SECONDS + 1, 3 * DAY_SECONDS, 400 * DAY_SECONDS)
+)
 def test_an_expiry_date_beyond_the_inbox_ttl_sets_no_amqp_expiration(seconds: float) -> None:
     assert forwarded(body(dateTimeExpires=when(seconds))).expiration_ms is None
 
@@ -104,8 +118,12 @@ def test_the_expiry_check_respects_the_time_zone_offset() -> None:
     assert forwarded(body(dateTimeExpires="2025-06-15T17:06:41+02:00")).expiration_ms == 1_000
 
 
-@pytest.mark.parametrize("content_type", ("application/json", "application/json; charset=utf-8", "Application/JSON"))
-def test_the_json_content_type_is_accepted_with_parameters_and_in_any_letter_case(content_type: str) -> None:
+@pytest.mark.parametrize(
+    "content_type", ("application/json", "application/json; charset=utf-8", "Application/JSON")
+)
+def test_the_json_content_type_is_accepted_with_parameters_and_in_any_letter_case(
+    content_type: str,
+) -> None:
     assert forwarded(body(), content_type=content_type)
 
 
@@ -119,7 +137,16 @@ def test_a_partner_hub_may_use_any_distribution_id() -> None:
 
 
 def test_a_client_that_is_not_a_partner_hub_cannot_send_as_another_sender() -> None:
-    for sender in ("fr.fire.nexsis.sdis-51", "fr.fire.x", FIRE.id, f"{SDIS.id}.x", "fr.police.x", "fr.fire", "fr", ""):
+    for sender in (
+        "fr.fire.nexsis.sdis-51",
+        "fr.fire.x",
+        FIRE.id,
+        f"{SDIS.id}.x",
+        "fr.police.x",
+        "fr.fire",
+        "fr",
+        "",
+    ):
         decision = refused(body(sender, SAMU), SDIS.publish_keys[0])
         assert (decision.code, decision.client) == (Code.SENDER_INCONSISTENCY, SDIS)
 
@@ -163,7 +190,7 @@ def test_a_partner_hub_cannot_send_as_another_registered_client_even_within_its_
         assert not is_taken or (found.code, SDIS.id in found.cause) == (200, True)
 
 
-# ---- clients that the directory does not know, or not any more -------------------------------------
+# ---- clients that the directory does not know, or not any more -----------------------------------
 
 
 @pytest.mark.parametrize(
@@ -178,7 +205,9 @@ def test_a_partner_hub_cannot_send_as_another_registered_client_even_within_its_
     ),
     ids=("in-out", "flat", "no kind", "an inbox", "empty", "too long for an inbox"),
 )
-def test_the_message_of_a_client_that_the_directory_does_not_know_yet_waits(key: str, client_id: str) -> None:
+def test_the_message_of_a_client_that_the_directory_does_not_know_yet_waits(
+    key: str, client_id: str
+) -> None:
     for payload in (body(), b"not json"):
         assert decide(delivery(payload, key), RULES, NOW) == Wait(client_id)
         if key:
@@ -187,7 +216,11 @@ def test_the_message_of_a_client_that_the_directory_does_not_know_yet_waits(key:
 
 def test_a_message_from_a_client_of_another_vhost_waits_as_from_an_unknown_client() -> None:
     elsewhere = Client("fr.health.elsewhere", vhosts=("other",))
-    decision = decide(delivery(body(elsewhere), elsewhere.publish_keys[0]), rules(clients=(*CLIENTS, elsewhere)), NOW)
+    decision = decide(
+        delivery(body(elsewhere), elsewhere.publish_keys[0]),
+        rules(clients=(*CLIENTS, elsewhere)),
+        NOW,
+    )
     assert decision == Wait(elsewhere.id)
 
 
@@ -214,7 +247,10 @@ def test_queued_messages_of_a_removed_client_are_still_delivered_or_reported(gon
 def test_a_new_message_to_a_removed_client_is_refused_with_501(sender: Client) -> None:
     """Its queues are still there, and nobody reads them."""
     decision = decide(delivery(body(sender, SAMU2), sender.publish_keys[0]), without(SAMU2), NOW)
-    assert isinstance(decision, Refuse) and (decision.code, decision.client) == (Code.UNROUTABLE_MESSAGE, sender)
+    assert isinstance(decision, Refuse) and (decision.code, decision.client) == (
+        Code.UNROUTABLE_MESSAGE,
+        sender,
+    )
     assert decision.cause == cause("removed", recipient=SAMU2.id)
 
 
@@ -224,17 +260,21 @@ def test_a_client_that_was_removed_and_added_again_receives_messages() -> None:
     assert isinstance(decision, Forward) and decision.queue == SAMU2.inboxes[0]
 
 
-# ---- error reports ---------------------------------------------------------------------------------
+# ---- error reports -------------------------------------------------------------------------------
 
 INFO_KEY = SAMU.publish_keys[2]
 
 
 @pytest.mark.parametrize("client, key", ((SAMU, INFO_KEY), (FLAT, FLAT.id)))
 def test_a_message_of_kind_error_may_contain_only_an_error_report(client: Client, key: str) -> None:
-    assert forwarded(body(client, distributionKind="Error", content=[error()]), key).queue == SDIS.inbox("info")
+    assert forwarded(
+        body(client, distributionKind="Error", content=[error()]), key
+    ).queue == SDIS.inbox("info")
     for content in ([reference()], [error(), reference()], [reference(), error()]):
         decision = refused(body(client, distributionKind="Error", content=content), key)
-        assert (decision.code, decision.client) == (Code.INVALID_MESSAGE, client), "a case is no report: it is told"
+        assert (decision.code, decision.client) == (Code.INVALID_MESSAGE, client), (
+            "a case is no report: it is told"
+        )
         assert decision.cause == cause("error_kind", use_case="RC-REF")
 
 
@@ -245,10 +285,19 @@ def reports() -> dict[str, tuple[bytes, str]]:
     prefixed = in_xml.replace(b"<distributionKind", b"<edxl-de:distributionKind")
     return {
         "expired": (good, "application/json"),
-        "indented": (orjson.dumps(orjson.loads(good), option=orjson.OPT_INDENT_2), "application/json"),
-        "invalid": (body(distributionKind="Error", content=[error(errorCode="x")]), "application/json"),
+        "indented": (
+            orjson.dumps(orjson.loads(good), option=orjson.OPT_INDENT_2),
+            "application/json",
+        ),
+        "invalid": (
+            body(distributionKind="Error", content=[error(errorCode="x")]),
+            "application/json",
+        ),
         "cut": (good[:-3], "application/json"),
-        "of another's name": (body(SAMU2, distributionKind="Error", content=[error()]), "application/json"),
+        "of another's name": (
+            body(SAMU2, distributionKind="Error", content=[error()]),
+            "application/json",
+        ),
         "of another type": (good, "text/plain"),
         "XML": (in_xml, "application/xml"),
         "XML with a prefix": (prefixed, "application/xml"),
@@ -304,7 +353,10 @@ def test_a_schema_valid_message_with_an_unreadable_envelope_is_refused_with_102(
     for payload in (b'{"distributionID":"the-id"}', b"7", body(extra="field")):
         decision = decide(delivery(payload), rules(OpenPack()), NOW)
         assert isinstance(decision, Refuse)
-        assert (decision.code, decision.cause) == (Code.UNRECOGNIZED_MESSAGE_FORMAT, cause("unreadable"))
+        assert (decision.code, decision.cause) == (
+            Code.UNRECOGNIZED_MESSAGE_FORMAT,
+            cause("unreadable"),
+        )
         assert decision.client is SAMU
 
 
@@ -314,11 +366,18 @@ def test_a_bug_in_validation_raises_instead_of_giving_a_routing_decision() -> No
 
 
 def test_invalid_content_in_a_valid_envelope_is_refused_with_300_and_its_distribution_id() -> None:
-    decision = decide(delivery(body()), rules(PickyPack()), NOW)  # of which `check_message` would find nothing
-    assert isinstance(decision, Refuse) and decision.code == 300 and decision.facts.distribution_id == REFERENCE
+    # Of which `check_message` would find nothing.
+    decision = decide(delivery(body()), rules(PickyPack()), NOW)
+    assert (
+        isinstance(decision, Refuse)
+        and decision.code == 300
+        and decision.facts.distribution_id == REFERENCE
+    )
 
 
-def test_the_slow_envelope_parser_gives_the_same_decisions_as_the_fast_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_slow_envelope_parser_gives_the_same_decisions_as_the_fast_one(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     from router.core.message import envelope as module
 
     usual = forwarded(body())
@@ -352,11 +411,16 @@ def test_hub_headers_forged_by_a_client_do_not_change_the_routing_decision() -> 
 
 
 @pytest.mark.parametrize("origin", (names.ORIGIN_CLIENT, names.ORIGIN_REPLAY))
-def test_the_24_hour_lifetime_of_a_message_counts_from_when_the_hub_first_saw_it(origin: str) -> None:
+def test_the_24_hour_lifetime_of_a_message_counts_from_when_the_hub_first_saw_it(
+    origin: str,
+) -> None:
     """A retry or a replay begins no new day."""
 
     def seen(hours: float) -> Decision:
-        headers = {names.HEADER_FIRST_SEEN: int(NOW - hours * 3600) * 1000, names.HEADER_ORIGIN: origin}
+        headers = {
+            names.HEADER_FIRST_SEEN: int(NOW - hours * 3600) * 1000,
+            names.HEADER_ORIGIN: origin,
+        }
         return decide(from_hub(body(dateTimeExpires=when(3 * 86_400)), headers=headers), RULES, NOW)
 
     late = seen(23)
@@ -368,9 +432,16 @@ def test_the_24_hour_lifetime_of_a_message_counts_from_when_the_hub_first_saw_it
 
 def test_the_sender_of_a_retried_message_is_taken_from_the_hub_header() -> None:
     decision = decide(from_hub(body()), RULES, NOW)
-    assert isinstance(decision, Forward) and (decision.client_id, decision.client) == (SAMU.id, SAMU)
+    assert isinstance(decision, Forward) and (decision.client_id, decision.client) == (
+        SAMU.id,
+        SAMU,
+    )
     expired = decide(from_hub(body(dateTimeExpires=when(-1))), RULES, NOW)
-    assert isinstance(expired, Refuse) and (expired.code, expired.client, expired.client_id) == (400, SAMU, SAMU.id)
+    assert isinstance(expired, Refuse) and (expired.code, expired.client, expired.client_id) == (
+        400,
+        SAMU,
+        SAMU.id,
+    )
 
 
 def test_the_expiry_of_a_retried_message_is_checked_again() -> None:

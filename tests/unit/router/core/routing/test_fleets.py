@@ -45,7 +45,11 @@ def test_a_client_that_floods_the_vehicle_store_evicts_only_its_own_oldest_cases
         tracemalloc.stop()
     for fleets in (writer, reader):
         fleets.take(records[1])  # as when the stream is read again
-        assert [fleets.get("flood", f"{number:032}", 0.0) for number in (0, 2500, 2999)] == [None, SECOND, SECOND]
+        assert [fleets.get("flood", f"{number:032}", 0.0) for number in (0, 2500, 2999)] == [
+            None,
+            SECOND,
+            SECOND,
+        ]
         assert fleets.get("quiet", "k", 0.0) == FIRST
 
 

@@ -17,7 +17,16 @@ from router.core.routing.delivery import Role
 from router.core.routing.parking import park
 from tests.support.conversions import SAMPLES
 from tests.unit.router.conversions.making import whole
-from tests.unit.router.core.making import NOW, SAMU, body, decoded, delivery, error, report_for, rules
+from tests.unit.router.core.making import (
+    NOW,
+    SAMU,
+    body,
+    decoded,
+    delivery,
+    error,
+    report_for,
+    rules,
+)
 
 NEXSIS = Client(
     "fr.health.fire",
@@ -32,7 +41,9 @@ CLIENTS = (SAMU, NEXSIS)
 
 
 def decided(payload: bytes, client: Client = SAMU, kind: int = 0, **changes: Any) -> Decision:
-    return decide(delivery(payload, client.publish_keys[kind]), rules(clients=CLIENTS, **changes), NOW)
+    return decide(
+        delivery(payload, client.publish_keys[kind]), rules(clients=CLIENTS, **changes), NOW
+    )
 
 
 def test_a_client_with_a_health_id_may_send_for_others_only_if_configured_as_non_health() -> None:
@@ -41,21 +52,34 @@ def test_a_client_with_a_health_id_may_send_for_others_only_if_configured_as_non
 
 
 @pytest.mark.parametrize("recipient", (SDIS, NEXSIS.id))
-def test_a_case_loses_its_custom_map_for_a_fire_service_client_that_has_a_health_id(recipient: str) -> None:
-    case = SAMPLES["RC-EDA"]["createCase"] | {"additionalInformation": {"customMap": [{"key": "k", "value": "Dupont"}]}}
+def test_a_case_loses_its_custom_map_for_a_fire_service_client_that_has_a_health_id(
+    recipient: str,
+) -> None:
+    case = SAMPLES["RC-EDA"]["createCase"] | {
+        "additionalInformation": {"customMap": [{"key": "k", "value": "Dupont"}]}
+    }
     decision = decided(whole({"createCase": case}, SAMU.id, recipient, f"{SAMU.id}_1"))
     assert isinstance(decision, Forward) and decision.queue == "fr.health.fire.message"
     assert b"Dupont" not in decision.body
 
 
 @pytest.mark.parametrize("recipient", (SDIS, NEXSIS.id))
-def test_an_error_report_loses_its_texts_for_a_fire_service_client_that_has_a_health_id(recipient: str) -> None:
-    decision = decided(body(SAMU, recipient, distributionKind="Error", content=[error(errorCause="Dupont")]), kind=2)
+def test_an_error_report_loses_its_texts_for_a_fire_service_client_that_has_a_health_id(
+    recipient: str,
+) -> None:
+    decision = decided(
+        body(SAMU, recipient, distributionKind="Error", content=[error(errorCause="Dupont")]),
+        kind=2,
+    )
     assert isinstance(decision, Forward) and b"Dupont" not in decision.body
 
 
-@pytest.mark.parametrize(("sender", "recipient"), ((SDIS, NEXSIS.id), (NEXSIS.id, SDIS), (NEXSIS.id, NEXSIS.id)))
-def test_a_fire_service_client_with_a_health_id_cannot_send_to_other_fire_services(sender: str, recipient: str) -> None:
+@pytest.mark.parametrize(
+    ("sender", "recipient"), ((SDIS, NEXSIS.id), (NEXSIS.id, SDIS), (NEXSIS.id, NEXSIS.id))
+)
+def test_a_fire_service_client_with_a_health_id_cannot_send_to_other_fire_services(
+    sender: str, recipient: str
+) -> None:
     decision = decided(body(sender, recipient), NEXSIS)
     assert isinstance(decision, Refuse) and "is of this hub's force" in decision.cause
 
@@ -80,7 +104,11 @@ def test_copies_of_a_message_sent_with_a_custom_routing_key_carry_the_client_id(
     given.decision = decision = decide(given, in_use, NOW)
     assert isinstance(decision, Forward)
     parked = outputs.build_parked_copy(given, park(given, in_use, "poison"), in_use, NOW)
-    for copy in (outputs.forward(given, decision, in_use, NOW), outputs.retry(given, "why", NOW), parked):
+    for copy in (
+        outputs.forward(given, decision, in_use, NOW),
+        outputs.retry(given, "why", NOW),
+        parked,
+    ):
         assert copy is not None
         headers = decoded(copy.first, copy.last).headers
         assert headers is not None and headers[names.HEADER_CLIENT] == NEXSIS.id
@@ -89,13 +117,20 @@ def test_copies_of_a_message_sent_with_a_custom_routing_key_carry_the_client_id(
 
 
 def test_a_dead_letter_is_reported_to_its_original_sender_when_the_routing_key_is_custom() -> None:
-    headers = {names.HEADER_CLIENT: NEXSIS.id, "x-death": [{"reason": "expired", "queue": SAMU.inboxes[0]}]}
-    dead = delivery(body(SDIS, SAMU), "q", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, headers=headers)
+    headers = {
+        names.HEADER_CLIENT: NEXSIS.id,
+        "x-death": [{"reason": "expired", "queue": SAMU.inboxes[0]}],
+    }
+    dead = delivery(
+        body(SDIS, SAMU), "q", role=Role.DEAD_INBOX, exchange=names.DEAD_INBOX, headers=headers
+    )
     refused = decide(dead, in_use := rules(clients=CLIENTS), NOW)
     assert isinstance(refused, Refuse)
     report = report_for(dead, refused, in_use, NOW)
     assert report is not None and report.queue == "fr.health.fire.info"
-    assert orjson.loads(report.body)["descriptor"]["explicitAddress"]["explicitAddressValue"] == SDIS
+    assert (
+        orjson.loads(report.body)["descriptor"]["explicitAddress"]["explicitAddressValue"] == SDIS
+    )
 
 
 def test_a_former_custom_routing_key_still_maps_to_its_client() -> None:

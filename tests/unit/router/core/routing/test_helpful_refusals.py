@@ -20,7 +20,8 @@ def refusal(payload: bytes) -> Refuse:
 
 
 def test_a_message_that_expired_by_a_wrong_offset_is_told_the_time_of_the_hub() -> None:
-    cause = refusal(body(dateTimeExpires="2025-06-15T11:36:40+00:00")).cause  # Guadeloupe's clock, half an hour ahead
+    # Guadeloupe's clock, half an hour ahead.
+    cause = refusal(body(dateTimeExpires="2025-06-15T11:36:40+00:00")).cause
     assert "2025-06-15 15:06:40 UTC" in cause and "offset" in cause and "décalage horaire" in cause
 
 
@@ -44,7 +45,9 @@ def test_half_of_an_emoji_is_refused_as_half_of_a_character(is_xml: bool, half: 
 
 
 def test_another_syntax_error_beside_a_whole_emoji_is_not_called_half_of_a_character() -> None:
-    refused = refusal(body(content=[reference(errorDistributionID="HALF")]).replace(b'HALF"', rb'\ud83d\ude91"x'))
+    refused = refusal(
+        body(content=[reference(errorDistributionID="HALF")]).replace(b'HALF"', rb'\ud83d\ude91"x')
+    )
     assert refused.code is Code.UNRECOGNIZED_MESSAGE_FORMAT and "half" not in refused.cause
 
 
@@ -63,5 +66,7 @@ def test_a_commune_of_corsica_is_refused_with_the_advice_to_leave_its_code_out(c
 
 
 def test_an_envelope_that_xml_cannot_carry_is_refused_with_the_name_of_the_field() -> None:
-    payload = body(SAMU, XML).replace(b'"explicitAddressScheme":"hubex"', b'"explicitAddressScheme":""')
+    payload = body(SAMU, XML).replace(
+        b'"explicitAddressScheme":"hubex"', b'"explicitAddressScheme":""'
+    )
     assert "explicitAddressScheme" in refusal(payload).cause

@@ -13,7 +13,16 @@ from router.core.routing.decide import decide
 from router.core.routing.decisions import Decision, Forward, Refuse, Rules
 from router.core.routing.parking import park
 from router.names import INFO
-from tests.unit.router.core.making import NOW, EasyPack, body, delivery, error, pack, report_for, rules
+from tests.unit.router.core.making import (
+    NOW,
+    EasyPack,
+    body,
+    delivery,
+    error,
+    pack,
+    report_for,
+    rules,
+)
 
 SAMU, SDIS = Client("fr.health.hub.samu050"), Client("fr.fire.sdis-50", format=Format.JSON)
 TO_FIRE = Client("fr.fire.hub", format=Format.JSON, speaks_for=("fr.fire",))
@@ -30,7 +39,9 @@ HEALTH = hub("fr.health.hub", SAMU, TO_FIRE, TO_POLICE)
 FIRE = hub("fr.fire.hub", SDIS, TO_HEALTH)
 
 
-def decided(by: Rules, client: Client, sender: Client | str, recipient: Client | str, **changes: Any) -> Decision:
+def decided(
+    by: Rules, client: Client, sender: Client | str, recipient: Client | str, **changes: Any
+) -> Decision:
     kind = 2 if changes.get("distributionKind") == "Error" else 0
     return decide(delivery(body(sender, recipient, **changes), client.publish_keys[kind]), by, NOW)
 
@@ -50,8 +61,10 @@ def test_a_message_and_its_reply_are_routed_across_two_linked_hubs() -> None:
 @pytest.mark.parametrize(
     ("client", "sender", "recipient", "code"),
     [
-        (TO_POLICE, "fr.police.pn75", "fr.fire.sdis-50", Code.UNROUTABLE_MESSAGE),  # through us to a third
-        (TO_FIRE, "fr.fire.sdis-50", "fr.fire.sdis-14", Code.UNROUTABLE_MESSAGE),  # and back to where it came from
+        # Through us to a third.
+        (TO_POLICE, "fr.police.pn75", "fr.fire.sdis-50", Code.UNROUTABLE_MESSAGE),
+        # And back to where it came from.
+        (TO_FIRE, "fr.fire.sdis-50", "fr.fire.sdis-14", Code.UNROUTABLE_MESSAGE),
         (TO_FIRE, SAMU.id, SAMU.id, Code.SENDER_INCONSISTENCY),  # in the name of our own force
         (TO_FIRE, "fr.police.pn75", SAMU.id, Code.SENDER_INCONSISTENCY),
     ],
@@ -69,8 +82,11 @@ def test_an_unknown_health_recipient_is_refused_instead_of_being_routed_to_a_par
 
 
 @pytest.mark.parametrize("sender", ("fr.fire.sdis-50", SAMU.id))
-def test_an_error_report_is_addressed_to_the_original_sender_behind_a_partner_hub(sender: str) -> None:
-    """Also of a message that cannot be read, or is parked. Whoever takes another's name is not answered there."""
+def test_an_error_report_is_addressed_to_the_original_sender_behind_a_partner_hub(
+    sender: str,
+) -> None:
+    """Also of a message that cannot be read, or is parked. Whoever takes another's name is not
+    answered there."""
     addressed = sender if sender.startswith("fr.fire.") else TO_FIRE.id
     readable = body(sender, "fr.police.x")
     for payload in (readable, readable[:-1], readable.replace(b'"senderID":', b'"senderID" : ')):
@@ -108,7 +124,12 @@ def test_an_error_report_from_a_partner_hub_is_forwarded_and_never_causes_anothe
 
 def test_a_sharing_rule_matches_both_a_partner_hub_and_the_parties_behind_it() -> None:
     for party in ("fr.fire.sdis-50", "fr.fire.*", TO_FIRE.id, "group:partners"):
-        clients = (SAMU, Client(TO_FIRE.id, format=Format.JSON, speaks_for=("fr.fire",), groups=("partners",)))
+        clients = (
+            SAMU,
+            Client(TO_FIRE.id, format=Format.JSON, speaks_for=("fr.fire",), groups=("partners",)),
+        )
         policy = Policy(None, (SharingRule("closed", False, recipients=(party,)),))
-        found = decided(hub("fr.health.hub", *clients, sharing=Sharing(policy, clients)), SAMU, SAMU, SDIS)
+        found = decided(
+            hub("fr.health.hub", *clients, sharing=Sharing(policy, clients)), SAMU, SAMU, SDIS
+        )
         assert isinstance(found, Refuse) and found.rule == "closed", party

@@ -1,4 +1,5 @@
-"""The decision on what comes from the hub's own queues, on poison; and one decision for any bytes from anywhere."""
+"""The decision on what comes from the hub's own queues, on poison; and one decision for any bytes
+from anywhere."""
 
 from typing import Any
 
@@ -65,18 +66,37 @@ def given_from(role: Role, payload: bytes, key: str, exchange: str, **values: An
 # ---- an inbox's dead letters ---------------------------------------------------------------------
 
 
-def dead(payload: bytes, reason: str = "expired", queue: str = SDIS.inboxes[0], **values: Any) -> Delivery:
-    death = {"reason": reason, "queue": queue, "count": 1, "exchange": names.INBOX_EXCHANGE, "routing-keys": [queue]}
-    headers = {"x-hub-client": SAMU.id, "x-hub-publish": 9, "x-death": [death], **values.pop("headers", {})}
+def dead(
+    payload: bytes, reason: str = "expired", queue: str = SDIS.inboxes[0], **values: Any
+) -> Delivery:
+    death = {
+        "reason": reason,
+        "queue": queue,
+        "count": 1,
+        "exchange": names.INBOX_EXCHANGE,
+        "routing-keys": [queue],
+    }
+    headers = {
+        "x-hub-client": SAMU.id,
+        "x-hub-publish": 9,
+        "x-death": [death],
+        **values.pop("headers", {}),
+    }
     return given_from(Role.DEAD_INBOX, payload, queue, names.DEAD_INBOX, headers=headers, **values)
 
 
 @pytest.mark.parametrize("reason", ("expired", "rejected", "delivery_limit", "maxlen"))
 @pytest.mark.parametrize("queue", (SDIS.inboxes[0], FLAT.inboxes[2]))
-def test_a_dead_letter_is_reported_to_its_sender_with_500_the_reason_and_the_queue(reason: str, queue: str) -> None:
+def test_a_dead_letter_is_reported_to_its_sender_with_500_the_reason_and_the_queue(
+    reason: str, queue: str
+) -> None:
     decision = decide(dead(body(), reason, queue), RULES, NOW)
     assert isinstance(decision, Refuse)
-    assert (decision.code, decision.client, decision.client_id) == (Code.DEAD_LETTER_QUEUED, SAMU, SAMU.id)
+    assert (decision.code, decision.client, decision.client_id) == (
+        Code.DEAD_LETTER_QUEUED,
+        SAMU,
+        SAMU.id,
+    )
     assert decision.reference == REFERENCE
     for half in decision.cause.split(" / "):
         assert reason in half and queue in half
@@ -89,10 +109,17 @@ def test_an_expired_dead_letter_is_reported_with_500_and_not_400() -> None:
 
 def test_a_dead_letter_report_uses_the_newest_x_death_entry() -> None:
     """Newest first: an inbox of an earlier life may stand behind it."""
-    deaths = [{"reason": "rejected", "queue": "new.in.message"}, {"reason": "expired", "queue": "old.in.message"}]
+    deaths = [
+        {"reason": "rejected", "queue": "new.in.message"},
+        {"reason": "expired", "queue": "old.in.message"},
+    ]
     decision = decide(dead(body(), headers={"x-death": deaths}), RULES, NOW)
     assert isinstance(decision, Refuse)
-    assert "rejected" in decision.cause and "new.in.message" in decision.cause and "expired" not in decision.cause
+    assert (
+        "rejected" in decision.cause
+        and "new.in.message" in decision.cause
+        and "expired" not in decision.cause
+    )
 
 
 @pytest.mark.parametrize(
@@ -111,13 +138,27 @@ def test_a_dead_letter_with_unreadable_properties_is_refused_without_a_report() 
 
 
 def test_a_dead_lettered_error_report_is_discarded() -> None:
-    report = report_body(SAMU.id, Code.INVALID_MESSAGE, "c", "r", report_id(names.DEFAULT_HUB_ID, b"x", KEY, NOW), NOW)
-    for headers in ({"x-hub-client": None}, {}):  # the hub's own names no client; a client's own Error does
+    report = report_body(
+        SAMU.id,
+        Code.INVALID_MESSAGE,
+        "c",
+        "r",
+        report_id(names.DEFAULT_HUB_ID, b"x", KEY, NOW),
+        NOW,
+    )
+    # The hub's own names no client; a client's own Error does.
+    for headers in ({"x-hub-client": None}, {}):
         decision = decide(dead(report, queue=SAMU.inboxes[2], headers=headers), RULES, NOW)
         assert isinstance(decision, Discard) and decision.reason == "dead_report"
-    for payload in (pack().xml.write_message(report), body(distributionKind="Error", content=[error(extra=1)])):
+    for payload in (
+        pack().xml.write_message(report),
+        body(distributionKind="Error", content=[error(extra=1)]),
+    ):
         decision = decide(dead(payload), RULES, NOW)
-        assert isinstance(decision, Discard) and (decision.reason, decision.client_id) == ("dead_report", SAMU.id)
+        assert isinstance(decision, Discard) and (decision.reason, decision.client_id) == (
+            "dead_report",
+            SAMU.id,
+        )
 
 
 def test_a_dead_letter_of_a_client_not_yet_in_the_directory_waits() -> None:
@@ -155,7 +196,15 @@ def test_an_unparsable_dead_letter_is_reported_with_the_id_found_in_its_bytes() 
         ("hub.parked", None),
         ("", None),
     ),
-    ids=("flat", "in-out", "too long for an inbox", "no text", "a control character", "the hub's own", "empty"),
+    ids=(
+        "flat",
+        "in-out",
+        "too long for an inbox",
+        "no text",
+        "a control character",
+        "the hub's own",
+        "empty",
+    ),
 )
 def test_a_message_with_an_unknown_routing_key_is_parked_and_reported_to_the_derived_inbox(
     key: str, client: Client | None, exchange: str
@@ -164,7 +213,9 @@ def test_a_message_with_an_unknown_routing_key_is_parked_and_reported_to_the_der
         given = given_from(Role.UNKNOWN, payload, key, exchange, headers=FORGED)
         decision = decide(given, RULES, NOW)
         client_id = names.sender_of(key)[0]
-        assert decision == Park(names.REASON_UNKNOWN_KEY, reference, client, client_id, decision.facts)
+        assert decision == Park(
+            names.REASON_UNKNOWN_KEY, reference, client, client_id, decision.facts
+        )
         notice = report_for(given, decision, RULES, NOW)
         assert (notice and notice.queue) == (client and client.inbox("info"))
 
@@ -182,9 +233,15 @@ def test_a_message_dead_lettered_by_the_delivery_limit_is_parked_as_poison_witho
     payload: bytes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     forbid_decoding(monkeypatch)
-    decision = decide(given_from(Role.DEAD_SHARD, payload, KEY, names.DEAD_SHARD, headers=FORGED), RULES, NOW)
+    decision = decide(
+        given_from(Role.DEAD_SHARD, payload, KEY, names.DEAD_SHARD, headers=FORGED), RULES, NOW
+    )
     assert isinstance(decision, Park)
-    assert (decision.reason, decision.client, decision.client_id) == (names.REASON_POISON, SAMU, SAMU.id)
+    assert (decision.reason, decision.client, decision.client_id) == (
+        names.REASON_POISON,
+        SAMU,
+        SAMU.id,
+    )
 
 
 def at_its_end(payload: bytes = b"anything", **headers: Any) -> Delivery:
@@ -199,19 +256,31 @@ def test_a_parked_message_that_expires_is_discarded_and_reported_to_its_sender()
     assert (decision.reason, decision.client_id) == ("parked_expired", SAMU.id)
     assert decision.facts.distribution_id == REFERENCE
     assert decision.report is not None
-    assert (decision.report.code, decision.report.client, decision.report.reference) == (500, SAMU, REFERENCE)
+    assert (decision.report.code, decision.report.client, decision.report.reference) == (
+        500,
+        SAMU,
+        REFERENCE,
+    )
     assert "before it expired" in decision.report.cause
 
 
 def test_a_parked_message_dropped_by_a_delivery_limit_is_reported_with_that_reason() -> None:
-    decision = decide(at_its_end(**{"x-death": [{"reason": "delivery_limit", "queue": names.PARKED}]}), RULES, NOW)
+    decision = decide(
+        at_its_end(**{"x-death": [{"reason": "delivery_limit", "queue": names.PARKED}]}), RULES, NOW
+    )
     assert isinstance(decision, Discard) and decision.report is not None
     assert "delivery_limit in the queue hub.parked" in decision.report.cause
 
 
-def test_an_expired_parked_message_without_a_reference_header_is_reported_with_its_body_id() -> None:
+def test_an_expired_parked_message_without_a_reference_header_is_reported_with_its_body_id() -> (
+    None
+):
     decision = decide(at_its_end(body(), **{"x-hub-reference": None}), RULES, NOW)
-    assert isinstance(decision, Discard) and decision.report is not None and decision.report.reference == REFERENCE
+    assert (
+        isinstance(decision, Discard)
+        and decision.report is not None
+        and decision.report.reference == REFERENCE
+    )
 
 
 @pytest.mark.parametrize(
@@ -223,12 +292,16 @@ def test_an_expired_parked_message_without_a_reference_header_is_reported_with_i
     ),
     ids=("no inbox can be called so", "nobody", "an error report"),
 )
-def test_an_expired_parked_message_that_needs_no_report_is_discarded_silently(given: Delivery) -> None:
+def test_an_expired_parked_message_that_needs_no_report_is_discarded_silently(
+    given: Delivery,
+) -> None:
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Discard) and decision.report is None
 
 
-OVERDUE_REQUEST = msgspec.json.encode(Overdue(REFERENCE, SAMU.id, SDIS.id, Reason.NOT_ACKNOWLEDGING))
+OVERDUE_REQUEST = msgspec.json.encode(
+    Overdue(REFERENCE, SAMU.id, SDIS.id, Reason.NOT_ACKNOWLEDGING)
+)
 
 
 @pytest.mark.parametrize(
@@ -236,7 +309,13 @@ OVERDUE_REQUEST = msgspec.json.encode(Overdue(REFERENCE, SAMU.id, SDIS.id, Reaso
     (
         (body(), {}, "before it expired", True, Role.DEAD_PARKED),
         (body(), {"x-hub-unreported": "poison"}, "is parked (poison)", False, Role.OVERDUE),
-        (body(), {"x-hub-unreported": "x", "x-hub-death": "rejected a.in.message"}, "rejected in", True, Role.OVERDUE),
+        (
+            body(),
+            {"x-hub-unreported": "x", "x-hub-death": "rejected a.in.message"},
+            "rejected in",
+            True,
+            Role.OVERDUE,
+        ),
         (OVERDUE_REQUEST, {"x-hub-unreported": "overdue"}, "acknowledge", False, Role.OVERDUE),
     ),
     ids=("expired while parked", "parked", "a parked dead letter", "overdue"),
@@ -248,7 +327,12 @@ def test_a_report_that_version_1_0_was_retrying_is_sent_after_the_upgrade(
     given = at_its_end(payload, **{"x-hub-reference": None, "x-death": [death], **headers})
     decision = decide(given, RULES, NOW)
     assert isinstance(decision, Discard) and (report := decision.report) is not None
-    assert (report.client, report.reference, report.is_final, given.role) == (SAMU, REFERENCE, is_final, role)
+    assert (report.client, report.reference, report.is_final, given.role) == (
+        SAMU,
+        REFERENCE,
+        is_final,
+        role,
+    )
     assert words in report.cause
 
 
@@ -265,7 +349,12 @@ def test_an_expired_parked_message_is_never_parked_again() -> None:
     """Nothing is kept longer than a day, however often the worker crashed meanwhile."""
     headers = {"x-hub-client": SAMU.id, "x-delivery-count": 50}
     given = given_from(
-        Role.DEAD_PARKED, b"anything", names.PARKED, names.DEAD_PARKED, redelivered=True, headers=headers
+        Role.DEAD_PARKED,
+        b"anything",
+        names.PARKED,
+        names.DEAD_PARKED,
+        redelivered=True,
+        headers=headers,
     )
     assert isinstance(decide(given, RULES, NOW), Discard)
 
@@ -274,10 +363,13 @@ def test_an_expired_parked_message_is_never_parked_again() -> None:
 def test_a_message_that_expired_in_a_dispatch_queue_is_refused_with_400(
     queue: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Clients may give a message an AMQP expiration; it is no poison. After a retry, a hub header says why."""
+    """Clients may give a message an AMQP expiration; it is no poison. After a retry, a hub header
+    says why."""
     forbid_decoding(monkeypatch)
     death = {"reason": "expired", "queue": "dispatch.02"}
-    given = given_from(Role.DEAD_SHARD, body(), KEY, names.DEAD_SHARD, headers={"x-death": [death], **FORGED})
+    given = given_from(
+        Role.DEAD_SHARD, body(), KEY, names.DEAD_SHARD, headers={"x-death": [death], **FORGED}
+    )
     if queue == names.DEAD_SHARD:
         retried = outputs.retry(given, "publish_nacked", NOW)
         assert retried is not None
@@ -317,22 +409,32 @@ def test_a_message_is_parked_as_poison_without_parsing_from_delivery_count_eight
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     for count in range(8):
-        decision = decide(delivery(body(), redelivered=True, headers={"x-delivery-count": count}), RULES, NOW)
+        decision = decide(
+            delivery(body(), redelivered=True, headers={"x-delivery-count": count}), RULES, NOW
+        )
         assert isinstance(decision, Forward), count
     forbid_decoding(monkeypatch)
     for count in (8, 9, 19, 2**40):
-        for payload, reference in ((body(), REFERENCE), (b"\xff" * 99, names.NO_REFERENCE), (b"", names.NO_REFERENCE)):
+        for payload, reference in (
+            (body(), REFERENCE),
+            (b"\xff" * 99, names.NO_REFERENCE),
+            (b"", names.NO_REFERENCE),
+        ):
             given = delivery(payload, redelivered=True, headers={"x-delivery-count": count})
             decision = decide(given, RULES, NOW)
             assert decision == Park(names.REASON_POISON, reference, SAMU, SAMU.id, decision.facts)
             copy = outputs.build_parked_copy(given, decision, RULES, NOW)
             notice = report_for(given, decision, RULES, NOW)
-            assert copy.body is payload and notice is not None and notice.queue == SAMU.inbox("info")
+            assert (
+                copy.body is payload and notice is not None and notice.queue == SAMU.inbox("info")
+            )
 
 
 @pytest.mark.parametrize("count", (None, "8", True, [8], -1, 8.0))
 def test_an_invalid_delivery_count_header_does_not_make_a_message_poison(count: Any) -> None:
-    decision = decide(delivery(body(), redelivered=True, headers={"x-delivery-count": count}), RULES, NOW)
+    decision = decide(
+        delivery(body(), redelivered=True, headers={"x-delivery-count": count}), RULES, NOW
+    )
     assert isinstance(decision, Forward)
 
 
@@ -346,15 +448,27 @@ def test_a_forged_delivery_count_on_a_first_delivery_is_ignored() -> None:
 @pytest.mark.parametrize("role", (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD))
 def test_a_poison_message_is_parked_whichever_hub_queue_it_comes_from(role: Role) -> None:
     headers = {"x-hub-client": SAMU.id, "x-delivery-count": 8}
-    given = given_from(role, body(), QUEUES[role], names.SHARD_EXCHANGE, redelivered=True, headers=headers)
+    given = given_from(
+        role, body(), QUEUES[role], names.SHARD_EXCHANGE, redelivered=True, headers=headers
+    )
     decision = decide(given, RULES, NOW)
-    assert isinstance(decision, Park) and (decision.reason, decision.client) == (names.REASON_POISON, SAMU)
+    assert isinstance(decision, Park) and (decision.reason, decision.client) == (
+        names.REASON_POISON,
+        SAMU,
+    )
 
 
-def test_a_dead_letter_that_is_poison_is_reported_without_decoding(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_dead_letter_that_is_poison_is_reported_without_decoding(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     forbid_decoding(monkeypatch)
-    decision = decide(dead(body(), "rejected", redelivered=True, headers={"x-delivery-count": 8}), RULES, NOW)
-    assert isinstance(decision, Refuse) and (decision.client, decision.reference) == (SAMU, REFERENCE)
+    decision = decide(
+        dead(body(), "rejected", redelivered=True, headers={"x-delivery-count": 8}), RULES, NOW
+    )
+    assert isinstance(decision, Refuse) and (decision.client, decision.reference) == (
+        SAMU,
+        REFERENCE,
+    )
     assert "rejected" in decision.cause
 
 
@@ -415,9 +529,18 @@ def test_a_negative_retry_attempt_header_is_read_as_zero() -> None:
 
 # ---- any bytes from anywhere ---------------------------------------------------------------------
 
-keys = st.sampled_from((KEY, SDIS.publish_keys[1], FLAT.id, "who.knows", "", "dispatch.02", "hub.dead.inbox", "\udcff"))
+keys = st.sampled_from(
+    (KEY, SDIS.publish_keys[1], FLAT.id, "who.knows", "", "dispatch.02", "hub.dead.inbox", "\udcff")
+)
 exchanges = st.sampled_from(
-    (names.ENTRANCE, names.SHARD_EXCHANGE, names.UNKNOWN_EXCHANGE, "", *names.DEAD_QUEUES, names.INBOX_EXCHANGE)
+    (
+        names.ENTRANCE,
+        names.SHARD_EXCHANGE,
+        names.UNKNOWN_EXCHANGE,
+        "",
+        *names.DEAD_QUEUES,
+        names.INBOX_EXCHANGE,
+    )
 )
 header_values = st.one_of(
     st.none(),
@@ -428,20 +551,44 @@ header_values = st.one_of(
     keys.filter(lambda key: key != "\udcff"),
 )
 header_names = st.sampled_from(
-    ("x-hub-client", "x-hub-published", "x-hub-key", "x-hub-attempt", "x-hub-first-seen", "x-hub-origin",
-     "x-hub-history", "x-hub-reason", "x-hub-reference", "x-delivery-count", "x-death", "CC", "own")
-)  # fmt: skip
+    (
+        "x-hub-client",
+        "x-hub-published",
+        "x-hub-key",
+        "x-hub-attempt",
+        "x-hub-first-seen",
+        "x-hub-origin",
+        "x-hub-history",
+        "x-hub-reason",
+        "x-hub-reference",
+        "x-delivery-count",
+        "x-death",
+        "CC",
+        "own",
+    )
+)
 raws = st.one_of(
     st.binary(max_size=40),
-    st.dictionaries(header_names, header_values, max_size=4).map(lambda headers: raw_properties(headers=headers)),
-    st.sampled_from((raw_properties(), raw_properties(content_type=None), raw_properties(delivery_mode=1), b"\0\0")),
+    st.dictionaries(header_names, header_values, max_size=4).map(
+        lambda headers: raw_properties(headers=headers)
+    ),
+    st.sampled_from(
+        (
+            raw_properties(),
+            raw_properties(content_type=None),
+            raw_properties(delivery_mode=1),
+            b"\0\0",
+        )
+    ),
 )
 scalars = st.none() | st.text(max_size=5) | st.integers() | st.booleans()
 values = st.recursive(scalars, lambda inner: st.lists(inner, max_size=2))
 changes = st.dictionaries(st.sampled_from(sorted(orjson.loads(body()))), values, max_size=2)
 payloads = st.one_of(
     st.binary(max_size=60),
-    changes.map(lambda change: body(**{name: value for name, value in change.items() if _writable(value)})),
+    changes.map(
+        lambda change: body(**{name: value for name, value in change.items() if _writable(value)})
+    ),
     st.tuples(st.integers(0, 900), st.integers(0, 255)).map(
         lambda spoil: body()[: spoil[0]] + bytes((spoil[1],)) + body()[spoil[0] + 1 :]
     ),
@@ -462,7 +609,15 @@ moments = st.floats(1.7e9, 1.8e9)
 def test_any_delivery_bytes_give_one_routing_decision_and_publishable_outputs(
     role: Role, exchange: str, key: str, raw: bytes, payload: bytes, redelivered: bool, now: float
 ) -> None:
-    given = delivery(payload, key, role=role, queue=QUEUES[role], exchange=exchange, raw=raw, redelivered=redelivered)
+    given = delivery(
+        payload,
+        key,
+        role=role,
+        queue=QUEUES[role],
+        exchange=exchange,
+        raw=raw,
+        redelivered=redelivered,
+    )
     decision = decide(given, RULES, now)
     made: list[outputs.Output | None] = [outputs.retry(given, "reason", now)]
     made.append(outputs.build_parked_copy(given, park(given, RULES, "reason"), RULES, now))
@@ -478,8 +633,12 @@ def test_any_delivery_bytes_give_one_routing_decision_and_publishable_outputs(
     for output in (*made, report_for(given, decision, RULES, now)):
         if output is not None:
             read = ContentHeader()
-            read.unmarshal(b"\x00\x3c\x00\x00" + bytes(8) + output.first + b"\x00" * 7 + b"\x01" + output.last)
-            assert isinstance(read.properties, Basic.Properties) and read.properties.delivery_mode == 2
+            read.unmarshal(
+                b"\x00\x3c\x00\x00" + bytes(8) + output.first + b"\x00" * 7 + b"\x01" + output.last
+            )
+            assert (
+                isinstance(read.properties, Basic.Properties) and read.properties.delivery_mode == 2
+            )
             assert len(output.queue.encode("utf-8", "surrogateescape")) <= 255
 
 

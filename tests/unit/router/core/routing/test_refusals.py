@@ -40,7 +40,9 @@ class Case:
 
     def __init__(self, code: int, says: str, key: str | None = None, **changes: Any) -> None:
         self.code, self.says, self.key = code, says, key
-        self.properties = {name: changes.pop(name) for name in ("content_type", "delivery_mode") if name in changes}
+        self.properties = {
+            name: changes.pop(name) for name in ("content_type", "delivery_mode") if name in changes
+        }
         self.changes = changes
 
 
@@ -65,7 +67,12 @@ IN_ORDER = {
         key=SAMU.publish_keys[1],
         distributionKind="Report",
     ),
-    "error kind": Case(300, cause("error_kind", use_case="RC-REF"), key=SAMU.publish_keys[2], distributionKind="Error"),
+    "error kind": Case(
+        300,
+        cause("error_kind", use_case="RC-REF"),
+        key=SAMU.publish_keys[2],
+        distributionKind="Error",
+    ),
     "expiry": Case(400, cause("expired", now="2025-06-15 15:06:40 UTC"), dateTimeExpires=when(-1)),
 }
 
@@ -90,9 +97,14 @@ def test_each_message_check_refuses_with_its_error_code_and_reason(name: str) ->
     assert decision.reference == case.changes.get("distributionID", REFERENCE)
 
 
-@pytest.mark.parametrize("first, second", [(a, b) for at, a in enumerate(IN_ORDER) for b in list(IN_ORDER)[at + 1 :]])
-def test_a_message_that_fails_two_checks_is_refused_by_the_earlier_one(first: str, second: str) -> None:
-    """Where both change one field, the first has it; a message without health actor has a wrong sender too."""
+@pytest.mark.parametrize(
+    "first, second", [(a, b) for at, a in enumerate(IN_ORDER) for b in list(IN_ORDER)[at + 1 :]]
+)
+def test_a_message_that_fails_two_checks_is_refused_by_the_earlier_one(
+    first: str, second: str
+) -> None:
+    """Where both change one field, the first has it; a message without health actor has a wrong
+    sender too."""
     decision = judged(IN_ORDER[first], IN_ORDER[second])
     assert decision.code == IN_ORDER[first].code and IN_ORDER[first].says in decision.cause
 
@@ -109,21 +121,37 @@ def test_an_expired_message_is_refused_with_400(seconds: float) -> None:
 
 
 @pytest.mark.parametrize(
-    "content_type", (None, "application/octet-stream", "text/xml", "application/jsonx", "json", ";application/json")
+    "content_type",
+    (
+        None,
+        "application/octet-stream",
+        "text/xml",
+        "application/jsonx",
+        "json",
+        ";application/json",
+    ),
 )
-def test_a_missing_or_unsupported_content_type_is_refused_with_101(content_type: str | None) -> None:
+def test_a_missing_or_unsupported_content_type_is_refused_with_101(
+    content_type: str | None,
+) -> None:
     decision = refused(body(), content_type=content_type)
     assert (decision.code, decision.reference) == (Code.NOT_ALLOWED_CONTENT_TYPE, REFERENCE)
 
 
-@pytest.mark.parametrize("content_type", (None, "text/xml", "text/plain", "application/octet-stream"))
+@pytest.mark.parametrize(
+    "content_type", (None, "text/xml", "text/plain", "application/octet-stream")
+)
 def test_a_body_from_a_non_health_client_is_read_as_xml_unless_its_content_type_is_json(
     content_type: str | None,
 ) -> None:
     sent = body(SDIS, SAMU)
-    decision = forwarded(pack().xml.write_message(sent), SDIS.publish_keys[0], content_type=content_type)
+    decision = forwarded(
+        pack().xml.write_message(sent), SDIS.publish_keys[0], content_type=content_type
+    )
     assert (decision.body, decision.converted_to) == (sent, Format.JSON)
-    assert refused(sent, SDIS.publish_keys[0], content_type=content_type).code == Code.INVALID_MESSAGE
+    assert (
+        refused(sent, SDIS.publish_keys[0], content_type=content_type).code == Code.INVALID_MESSAGE
+    )
     assert refused(body(), content_type=content_type).code == Code.NOT_ALLOWED_CONTENT_TYPE
 
 
@@ -131,7 +159,11 @@ def test_a_body_from_a_non_health_client_is_read_as_xml_unless_its_content_type_
     "payload, content_type, code",
     (
         (body(), "application/xml", 300),
-        (b"<edxlDistribution><distributionID>fr.health.hub.samu050_1</distributionID>", "application/json", 102),
+        (
+            b"<edxlDistribution><distributionID>fr.health.hub.samu050_1</distributionID>",
+            "application/json",
+            102,
+        ),
     ),
 )
 def test_a_body_that_does_not_match_its_content_type_is_refused_with_its_id(
@@ -153,15 +185,24 @@ def test_a_body_that_does_not_match_its_content_type_is_refused_with_its_id(
         (body()[: len(body()) // 2], REFERENCE),
         (body() + b"}", REFERENCE),
         (body().replace(b'"Actual"', b"Actual"), REFERENCE),
-        (body(content=None)[:-1] + b',"content":' + b"[" * 20_000 + b"]" * 20_000 + b"}", REFERENCE),
+        (
+            body(content=None)[:-1] + b',"content":' + b"[" * 20_000 + b"]" * 20_000 + b"}",
+            REFERENCE,
+        ),
         (b'{"content":1e999,' + body()[1:], REFERENCE),
         (b'{"content":"\xff",' + body()[1:], REFERENCE),
         (b'{"\\u0063ontent":1e999,' + body()[1:], REFERENCE),
     ),
 )
-def test_invalid_json_is_refused_with_102_and_any_id_found_in_it(payload: bytes, found: str) -> None:
+def test_invalid_json_is_refused_with_102_and_any_id_found_in_it(
+    payload: bytes, found: str
+) -> None:
     decision = refused(payload)
-    assert (decision.code, decision.reference, decision.client) == (Code.UNRECOGNIZED_MESSAGE_FORMAT, found, SAMU)
+    assert (decision.code, decision.reference, decision.client) == (
+        Code.UNRECOGNIZED_MESSAGE_FORMAT,
+        found,
+        SAMU,
+    )
 
 
 @pytest.mark.parametrize(
@@ -174,9 +215,15 @@ def test_invalid_json_is_refused_with_102_and_any_id_found_in_it(payload: bytes,
         (b"[" * 100_000, names.NO_REFERENCE),  # too many values: it is not parsed at all
     ),
 )
-def test_json_that_is_not_a_message_is_refused_with_300_and_any_id_found_in_it(payload: bytes, found: str) -> None:
+def test_json_that_is_not_a_message_is_refused_with_300_and_any_id_found_in_it(
+    payload: bytes, found: str
+) -> None:
     decision = refused(payload)
-    assert (decision.code, decision.reference, decision.client) == (Code.INVALID_MESSAGE, found, SAMU)
+    assert (decision.code, decision.reference, decision.client) == (
+        Code.INVALID_MESSAGE,
+        found,
+        SAMU,
+    )
 
 
 REQUIRED = sorted(envelope())
@@ -187,13 +234,23 @@ def test_a_refusal_names_the_missing_envelope_field(field: str) -> None:
     decision = refused(body(**{field: None}))
     assert decision.code == Code.INVALID_MESSAGE and field in decision.cause
     # "Failing that, found in the raw bytes": there it is the id that the RC-REF inside refers to.
-    assert decision.reference == ("fr.fire.nexsis.sdis-50_1" if field == "distributionID" else REFERENCE)
+    assert decision.reference == (
+        "fr.fire.nexsis.sdis-50_1" if field == "distributionID" else REFERENCE
+    )
 
 
 def test_a_refusal_names_all_missing_fields_in_french_and_english() -> None:
-    decision = refused(body(distributionStatus=None, distributionKind=None, dateTimeSent=None, descriptor={}))
+    decision = refused(
+        body(distributionStatus=None, distributionKind=None, dateTimeSent=None, descriptor={})
+    )
     for half in decision.cause.split(" / "):
-        for field in ("distributionStatus", "distributionKind", "dateTimeSent", "explicitAddress", "language"):
+        for field in (
+            "distributionStatus",
+            "distributionKind",
+            "dateTimeSent",
+            "explicitAddress",
+            "language",
+        ):
             assert field in half
     assert "obligatoire" in decision.cause and "required" in decision.cause
 
@@ -239,19 +296,32 @@ def test_content_without_exactly_one_use_case_is_refused_with_300() -> None:
 
 def test_a_forged_sender_id_is_refused_with_200_to_the_routing_key_owner() -> None:
     decision = refused(body(SAMU2, SDIS))
-    assert (decision.code, decision.client, decision.client_id) == (Code.SENDER_INCONSISTENCY, SAMU, SAMU.id)
+    assert (decision.code, decision.client, decision.client_id) == (
+        Code.SENDER_INCONSISTENCY,
+        SAMU,
+        SAMU.id,
+    )
     assert decision.reference == f"{SAMU2.id}_1"
 
 
 @pytest.mark.parametrize("first", (False, True))
 @pytest.mark.parametrize("escaped", (False, True))
 def test_a_duplicate_json_key_is_refused_with_300_and_named(escaped: bool, first: bool) -> None:
-    """A recipient that takes the other one would see another sender, or a use case that it may not have."""
+    """A recipient that takes the other one would see another sender, or a use case that it may not
+    have."""
     address: Place = ("descriptor", "explicitAddress", "explicitAddressValue")
     message: Place = ("content", 0, "jsonContent", "embeddedJsonContent", "message")
-    for place, again in ((("senderID",), SAMU2.id), (address, SAMU2.id), (message, {}), (("content",), [])):
+    for place, again in (
+        (("senderID",), SAMU2.id),
+        (address, SAMU2.id),
+        (message, {}),
+        (("content",), []),
+    ):
         decision = refused(doubled(envelope(), place, again, escaped=escaped, first=first))
-        assert decision.code == 300 and f"{place[-1]}: field that stands more than once" in decision.cause
+        assert (
+            decision.code == 300
+            and f"{place[-1]}: field that stands more than once" in decision.cause
+        )
 
 
 def test_an_envelope_with_reordered_keys_or_escapes_is_forwarded_unchanged() -> None:
@@ -265,8 +335,12 @@ def test_a_transient_message_from_a_health_client_is_refused() -> None:
         assert refused(body(), delivery_mode=mode).code == Code.DELIVERY_MODE_INCONSISTENCY
 
 
-@pytest.mark.parametrize("identifier", ("other_1", SAMU.id, f"{SAMU.id}-1", f"x{SAMU.id}_1", f"{SAMU.id}0_1", ""))
-def test_a_health_message_whose_id_does_not_start_with_the_sender_id_is_refused(identifier: str) -> None:
+@pytest.mark.parametrize(
+    "identifier", ("other_1", SAMU.id, f"{SAMU.id}-1", f"x{SAMU.id}_1", f"{SAMU.id}0_1", "")
+)
+def test_a_health_message_whose_id_does_not_start_with_the_sender_id_is_refused(
+    identifier: str,
+) -> None:
     decision = refused(body(distributionID=identifier))
     assert decision.code == Code.INVALID_MESSAGE and f"{SAMU.id}_" in decision.cause
 
@@ -280,7 +354,17 @@ def test_a_message_returned_as_unroutable_is_refused_with_501() -> None:
 
 
 @pytest.mark.parametrize(
-    "recipient", ("fr.health.nowhere", "", "*", "#", "hub.parked", "fr.x\x00", "fr.\u2028é", "fr.health." + "é" * 300)
+    "recipient",
+    (
+        "fr.health.nowhere",
+        "",
+        "*",
+        "#",
+        "hub.parked",
+        "fr.x\x00",
+        "fr.\u2028é",
+        "fr.health." + "é" * 300,
+    ),
 )
 def test_a_message_to_an_unknown_recipient_is_refused_with_501(recipient: str) -> None:
     decision = refused(body(SAMU, recipient))
@@ -289,16 +373,23 @@ def test_a_message_to_an_unknown_recipient_is_refused_with_501(recipient: str) -
 
 
 @pytest.mark.parametrize("recipient", ("fr.fire.y", "fr.healthy.y", "fr.health", "xfr.health.y"))
-def test_a_message_with_neither_a_health_sender_nor_a_health_recipient_is_refused_with_501(recipient: str) -> None:
+def test_a_message_with_neither_a_health_sender_nor_a_health_recipient_is_refused_with_501(
+    recipient: str,
+) -> None:
     decision = refused(body(POLICE, recipient), POLICE.publish_keys[0])
-    assert (decision.code, decision.cause) == (Code.UNROUTABLE_MESSAGE, cause("no_own_actor", force="fr.health."))
+    assert (decision.code, decision.cause) == (
+        Code.UNROUTABLE_MESSAGE,
+        cause("no_own_actor", force="fr.health."),
+    )
     assert decision.client is POLICE
 
 
 @pytest.mark.parametrize(
     "kind, key_kind", (("Report", "ack"), ("Ack", "message"), ("Error", "ack"), ("Cancel", "info"))
 )
-def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_with_300(kind: str, key_kind: str) -> None:
+def test_a_routing_key_that_does_not_match_the_message_kind_is_refused_with_300(
+    kind: str, key_kind: str
+) -> None:
     decision = refused(body(distributionKind=kind), f"{SAMU.id}.out.{key_kind}")
     assert decision.code == Code.INVALID_MESSAGE
     assert kind in decision.cause and f".{key_kind}" in decision.cause
@@ -311,24 +402,39 @@ def test_a_message_with_a_cc_header_is_refused_with_200_before_any_other_check()
             assert (decision.code, decision.cause) == (Code.SENDER_INCONSISTENCY, cause("copies"))
 
 
-@pytest.mark.parametrize("priority, is_refused", ((None, False), (4, False), (5, True), (255, True)))
+@pytest.mark.parametrize(
+    "priority, is_refused", ((None, False), (4, False), (5, True), (255, True))
+)
 def test_a_high_priority_message_is_refused_only_from_a_strict_order_client(
     priority: int | None, is_refused: bool
 ) -> None:
     strict = rules(EasyPack(), (replace(SAMU, ordering=Ordering.STRICT), SDIS))
     decision = decide(delivery(body(), priority=priority), strict, NOW)
     assert isinstance(decision, Refuse if is_refused else Forward)
-    assert not is_refused or (decision.code, "priority" in decision.cause) == (Code.INVALID_MESSAGE, True)
+    assert not is_refused or (decision.code, "priority" in decision.cause) == (
+        Code.INVALID_MESSAGE,
+        True,
+    )
     assert forwarded(body(), priority=priority)
 
 
-@pytest.mark.parametrize("recipient", (SDIS.id, "fr.police.cic50"), ids=("a client", "behind a partner hub"))
+@pytest.mark.parametrize(
+    "recipient", (SDIS.id, "fr.police.cic50"), ids=("a client", "behind a partner hub")
+)
 def test_a_body_above_the_size_limit_of_its_recipient_is_refused_with_501(recipient: str) -> None:
     payload = body(SAMU, recipient)
-    reader = SDIS if recipient == SDIS.id else Client("fr.police.hub", format=Format.JSON, speaks_for=("fr.police",))
+    reader = (
+        SDIS
+        if recipient == SDIS.id
+        else Client("fr.police.hub", format=Format.JSON, speaks_for=("fr.police",))
+    )
 
     def decided_by(limit_bytes: int) -> Decision:
-        return decide(delivery(payload), rules(EasyPack(), (SAMU, replace(reader, max_message_bytes=limit_bytes))), NOW)
+        return decide(
+            delivery(payload),
+            rules(EasyPack(), (SAMU, replace(reader, max_message_bytes=limit_bytes))),
+            NOW,
+        )
 
     assert isinstance(decided_by(len(payload)), Forward)
     decision = decided_by(len(payload) - 1)
@@ -346,7 +452,11 @@ def test_a_body_above_the_size_limit_of_the_hub_is_refused_with_300() -> None:
 
 def test_a_message_with_unreadable_properties_is_refused_with_300() -> None:
     decision = refused(body(), raw=b"\xff\xff")
-    assert (decision.code, decision.cause, decision.reference) == (300, cause("properties"), REFERENCE)
+    assert (decision.code, decision.cause, decision.reference) == (
+        300,
+        cause("properties"),
+        REFERENCE,
+    )
 
 
 def test_overlong_ids_are_truncated_to_256_characters_in_logs_and_reports() -> None:
@@ -368,7 +478,10 @@ def test_a_free_text_id_is_redacted_in_logs_but_kept_in_the_report_to_its_sender
     recipient = "fr.health.M. Dupont"
     address = {"explicitAddressScheme": "hubex", "explicitAddressValue": recipient}
     stranger = refused(body(descriptor={"language": "fr-FR", "explicitAddress": address}))
-    assert stranger.facts.recipient == redact(recipient) and stranger.facts.distribution_id == REFERENCE
+    assert (
+        stranger.facts.recipient == redact(recipient)
+        and stranger.facts.distribution_id == REFERENCE
+    )
     answer = body(distributionKind="Ack").replace(f"{SDIS.id}_1".encode(), b"Mme Durand")
     assert decided(answer).facts.references == redact("Mme Durand")
 

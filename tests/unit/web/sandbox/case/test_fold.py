@@ -33,11 +33,16 @@ def at(seconds: float) -> str:
 
 
 def fold(*contents: Content) -> Case:
-    return fold_case([envelope_of(f"m{number}", each) for number, each in enumerate(contents)], NOW, PACKS)
+    return fold_case(
+        [envelope_of(f"m{number}", each) for number, each in enumerate(contents)], NOW, PACKS
+    )
 
 
 def found(case: Case) -> list[tuple[str, str, str]]:
-    return [(each.message_id, each.rule, each.path.removeprefix(IN_MESSAGE)) for each in case.contradictions]
+    return [
+        (each.message_id, each.rule, each.path.removeprefix(IN_MESSAGE))
+        for each in case.contradictions
+    ]
 
 
 def opening(**fields: Any) -> Content:
@@ -57,7 +62,9 @@ def status(name: str, seconds: float) -> Content:
 
 
 def history(*states: Content) -> Content:
-    return {"resourcesInfo": {"caseId": "D1", "resource": [{"resourceId": "v1", "state": list(states)}]}}
+    return {
+        "resourcesInfo": {"caseId": "D1", "resource": [{"resourceId": "v1", "state": list(states)}]}
+    }
 
 
 def answer(word: str) -> Content:
@@ -68,8 +75,15 @@ def test_the_messages_of_a_health_case_fold_into_its_present_state() -> None:
     names = ("case", "request", "answer", "team", "engaged", "arrived", "findings", "update")
     case = fold(*(stories.content(f"chest-{name}", EDITOR, f"{EDITOR}.D1") for name in names))
     (victim,), (vehicle,), (request,) = case.victims, case.vehicles, case.requests
-    assert case.reason is not None and (case.reason.label, case.priority) == ("Douleur thoracique", "P0")
-    assert victim.diagnosis is not None and victim.diagnosis.code == "I21.1" and victim.orientation == "REA-USI"
+    assert case.reason is not None and (case.reason.label, case.priority) == (
+        "Douleur thoracique",
+        "P0",
+    )
+    assert (
+        victim.diagnosis is not None
+        and victim.diagnosis.code == "I21.1"
+        and victim.orientation == "REA-USI"
+    )
     assert "Infarctus inférieur" in victim.notes[-1].text and case.place.city
     assert (vehicle.status, request.answers[-1].answer) == ("ARRIVEE", "ACCEPTEE")
     assert (case.is_opened, case.is_closed, case.contradictions) == (True, False, [])
@@ -88,7 +102,10 @@ def test_the_reason_is_the_health_motive_or_else_the_event_and_never_the_kind_of
 def test_the_field_names_of_the_first_pack_are_read() -> None:
     vehicle = {"resourceId": "v1", "vehiculeType": "VLM", "coord": {"lat": 49.2, "lon": -0.4}}
     case = fold(
-        opening(patient=[{"idPat": "p1"}], medicalNote=[{"idPat": "p1", "idObs": "n1", "freetext": "Conscient"}]),
+        opening(
+            patient=[{"idPat": "p1"}],
+            medicalNote=[{"idPat": "p1", "idObs": "n1", "freetext": "Conscient"}],
+        ),
         {"resourcesInfo": {"mobilizedResource": [vehicle]}},
         {"resourcesStatus": {"resourceId": "v1"} | state("DEPART", 0)},
     )
@@ -107,14 +124,21 @@ def test_a_case_is_closed_by_its_status_and_cancelled_by_its_envelope() -> None:
 
 
 def test_an_update_that_overtakes_its_opening_keeps_its_priority_and_finds_its_patient() -> None:
-    early = update(qualification={"details": {"priority": "P0"}}, medicalNote=[{"patientId": "p1", "freetext": "x"}])
-    case = fold(early, opening(qualification={"details": {"priority": "P2"}}, patient=[{"patientId": "p1"}]))
+    early = update(
+        qualification={"details": {"priority": "P0"}},
+        medicalNote=[{"patientId": "p1", "freetext": "x"}],
+    )
+    case = fold(
+        early, opening(qualification={"details": {"priority": "P2"}}, patient=[{"patientId": "p1"}])
+    )
     assert (case.priority, len(case.victims[0].notes), found(case)) == ("P0", 1, [])
 
 
 def test_an_opening_that_was_overtaken_does_not_undo_what_its_update_says_of_a_victim() -> None:
     early = update(patient=[{"patientId": "p1", "detail": {"careLevel": "R1"}}])
-    (victim,) = fold(early, opening(patient=[{"patientId": "p1", "detail": {"careLevel": "R4", "age": "P7Y"}}])).victims
+    (victim,) = fold(
+        early, opening(patient=[{"patientId": "p1", "detail": {"careLevel": "R4", "age": "P7Y"}}])
+    ).victims
     assert (victim.care_level, victim.age) == ("R1", "P7Y")
 
 
@@ -123,21 +147,31 @@ def test_a_position_that_comes_late_does_not_replace_a_newer_one() -> None:
         report = {"resourceId": "v1", "datetime": at(seconds), "coord": [{"lat": lat, "lon": 2}]}
         return {"geoPositionsUpdate": {"position": [report]}}
 
-    assert fold(position(-60, 46), position(0, 48), position(-30, 47)).vehicles[0].position == Position(48, 2)
+    assert fold(position(-60, 46), position(0, 48), position(-30, 47)).vehicles[
+        0
+    ].position == Position(48, 2)
 
 
 @pytest.mark.parametrize(("patient_id", "contradicts"), [("p1", False), ("p2", True)])
 def test_a_vehicle_for_an_absent_patient_contradicts(patient_id: str, contradicts: bool) -> None:
     vehicles = {"resourcesInfo": {"resource": [{"resourceId": "v1", "patientId": patient_id}]}}
     case = fold(opening(patient=[{"patientId": "p1"}]), vehicles)
-    assert found(case) == [("m1", "unknown_patient", "resourcesInfo.resource[0].patientId")] * contradicts
+    assert (
+        found(case)
+        == [("m1", "unknown_patient", "resourcesInfo.resource[0].patientId")] * contradicts
+    )
 
 
 def test_a_history_that_is_newest_first_may_have_its_statuses_in_an_unusual_order() -> None:
-    assert found(fold(history(state("FINPEC", -60), state("RETOUR", -600), state("DEPART", -900)))) == []
+    assert (
+        found(fold(history(state("FINPEC", -60), state("RETOUR", -600), state("DEPART", -900))))
+        == []
+    )
 
 
-def test_a_sorted_history_contradicts_if_its_new_status_is_older_than_the_one_that_it_follows() -> None:
+def test_a_sorted_history_contradicts_if_its_new_status_is_older_than_the_one_that_it_follows() -> (
+    None
+):
     left = state("DEPART", -60)
     assert found(fold(status("DEPART", -60), history(state("DECISION", -7200), left))) == []
     assert found(fold(status("DEPART", -60), history(state("ARRIVEE", -7200), left))) == [
@@ -146,14 +180,23 @@ def test_a_sorted_history_contradicts_if_its_new_status_is_older_than_the_one_th
 
 
 @pytest.mark.parametrize(("hours", "contradicts"), [(-24, False), (12, False), (48, True)])
-def test_a_date_of_birth_contradicts_if_that_day_has_begun_nowhere(hours: int, contradicts: bool) -> None:
-    patient = {"patientId": "p1", "identity": {"strictFeatures": {"birthDate": at(3600 * hours)[:10]}}}
+def test_a_date_of_birth_contradicts_if_that_day_has_begun_nowhere(
+    hours: int, contradicts: bool
+) -> None:
+    patient = {
+        "patientId": "p1",
+        "identity": {"strictFeatures": {"birthDate": at(3600 * hours)[:10]}},
+    }
     path = "createCaseHealth.patient[0].identity.strictFeatures.birthDate"
     assert found(fold(opening(patient=[patient]))) == [("m0", "future_time", path)] * contradicts
 
 
-@pytest.mark.parametrize(("lat", "lon"), [(42.7, 9.45), (16.24, -61.53), (4.93, -52.33), (-20.88, 55.45)])
-def test_a_position_in_corsica_or_overseas_contradicts_only_if_it_is_swapped(lat: float, lon: float) -> None:
+@pytest.mark.parametrize(
+    ("lat", "lon"), [(42.7, 9.45), (16.24, -61.53), (4.93, -52.33), (-20.88, 55.45)]
+)
+def test_a_position_in_corsica_or_overseas_contradicts_only_if_it_is_swapped(
+    lat: float, lon: float
+) -> None:
     right, swapped = (
         opening(location={"geometry": {"point": {"coord": coord}}})
         for coord in ({"lat": lat, "lon": lon}, {"lat": lon, "lon": lat})
@@ -164,10 +207,14 @@ def test_a_position_in_corsica_or_overseas_contradicts_only_if_it_is_swapped(lat
 
 
 @pytest.mark.parametrize("field", ["medicalNote", "decision"])
-def test_a_note_about_an_absent_patient_contradicts_only_if_the_opening_is_known(field: str) -> None:
+def test_a_note_about_an_absent_patient_contradicts_only_if_the_opening_is_known(
+    field: str,
+) -> None:
     one, about_two = {"patient": [{"patientId": "p1"}]}, {field: [{"patientId": "p2"}]}
     path = f"{field}[0].patientId"
-    assert found(fold(opening(**one, **about_two))) == [("m0", "unknown_patient", f"createCaseHealth.{path}")]
+    assert found(fold(opening(**one, **about_two))) == [
+        ("m0", "unknown_patient", f"createCaseHealth.{path}")
+    ]
     assert found(fold(opening(**one), update(**about_two))) == [
         ("m1", "unknown_patient", f"createCaseHealthUpdate.{path}")
     ]
@@ -189,7 +236,9 @@ def test_a_history_of_statuses_may_be_repeated_or_newest_first_but_not_backwards
     ]
 
 
-def test_an_answer_contradicts_only_if_it_reverses_the_same_clients_answer_to_an_unchanged_request() -> None:
+def test_an_answer_contradicts_only_if_it_reverses_the_same_clients_answer_to_an_unchanged_request() -> (
+    None
+):
     assert found(fold(answer("ACCEPTEE"), answer("REFUSEE"))) == [
         ("m1", "reversed_answer", "resourcesResponse.response.answer")
     ]
@@ -207,27 +256,47 @@ def test_a_second_copy_of_a_message_changes_nothing() -> None:
 
 @pytest.mark.parametrize(
     ("label", "contradicts"),
-    [("douleur  THORACIQUE", True), (ARREST["label"], False), ("ACR", False), ("Détresse vitale", False)],
+    [
+        ("douleur  THORACIQUE", True),
+        (ARREST["label"], False),
+        ("ACR", False),
+        ("Détresse vitale", False),
+    ],
 )
-def test_a_label_contradicts_only_if_it_belongs_to_an_unrelated_code(label: str, contradicts: bool) -> None:
+def test_a_label_contradicts_only_if_it_belongs_to_an_unrelated_code(
+    label: str, contradicts: bool
+) -> None:
     case = fold(opening(qualification={"healthMotive": ARREST | {"label": label}}))
     path = "createCaseHealth.qualification.healthMotive.label"
     assert found(case) == [("m0", "label_of_another_code", path)] * contradicts
 
 
 def test_a_past_event_dated_in_the_future_contradicts_but_an_appointment_does_not() -> None:
-    assert found(fold(opening(creation=at(3600)))) == [("m0", "future_time", "createCaseHealth.creation")]
+    assert found(fold(opening(creation=at(3600)))) == [
+        ("m0", "future_time", "createCaseHealth.creation")
+    ]
     assert found(fold(opening(creation=at(60)), {"appointment": {"start": at(3600)}})) == []
 
 
 @pytest.mark.parametrize(
     ("lat", "lon", "contradicts"),
-    [(91, 2, True), (48, 181, True), (0, 0, True), (2.35, 48.85, True), (48.85, 0, False), (-12.8, 45.2, False)],
+    [
+        (91, 2, True),
+        (48, 181, True),
+        (0, 0, True),
+        (2.35, 48.85, True),
+        (48.85, 0, False),
+        (-12.8, 45.2, False),
+    ],
 )
-def test_a_position_off_the_globe_unset_or_swapped_contradicts(lat: float, lon: float, contradicts: bool) -> None:
+def test_a_position_off_the_globe_unset_or_swapped_contradicts(
+    lat: float, lon: float, contradicts: bool
+) -> None:
     case = fold(opening(location={"geometry": {"point": {"coord": {"lat": lat, "lon": lon}}}}))
     assert (
-        found(case) == [("m0", "impossible_position", "createCaseHealth.location.geometry.point.coord")] * contradicts
+        found(case)
+        == [("m0", "impossible_position", "createCaseHealth.location.geometry.point.coord")]
+        * contradicts
     )
 
 
@@ -237,25 +306,47 @@ def test_a_position_off_the_globe_unset_or_swapped_contradicts(lat: float, lon: 
         ({"messageId": "other"}, ["messageId"]),
         ({"sender": {"URI": "hubex:fr.health.other"}}, ["sender.URI"]),
         ({"recipient": [{"URI": "hubex:fr.health.other"}]}, ["recipient"]),
-        ({"sentAt": at(-3600), "kind": "Cancel", "status": "Exercise"}, ["sentAt", "kind", "status"]),
+        (
+            {"sentAt": at(-3600), "kind": "Cancel", "status": "Exercise"},
+            ["sentAt", "kind", "status"],
+        ),
         ({"sentAt": at(-2), "status": "System", "sender": {"URI": f"sge:{EDITOR}"}}, []),
     ],
 )
-def test_a_header_that_disagrees_with_its_envelope_contradicts(changes: Content, paths: list[str]) -> None:
+def test_a_header_that_disagrees_with_its_envelope_contradicts(
+    changes: Content, paths: list[str]
+) -> None:
     message = envelope_of("m", opening())
     header_of(message).update(changes)
-    assert found(fold_case([message], NOW, PACKS)) == [("m", "envelope_mismatch", path) for path in paths]
+    assert found(fold_case([message], NOW, PACKS)) == [
+        ("m", "envelope_mismatch", path) for path in paths
+    ]
 
 
 @settings(max_examples=200, deadline=None)
 @given(st.sampled_from(sorted(stories.cards())), st.data())
-def test_the_fold_never_raises_whatever_a_value_is_replaced_by(name: str, data: st.DataObject) -> None:
+def test_the_fold_never_raises_whatever_a_value_is_replaced_by(
+    name: str, data: st.DataObject
+) -> None:
     message = envelope_of("m", stories.content(name, EDITOR))
     odd = st.sampled_from(
-        [None, "", "0000-00-00T00:00:00Z", 10**400, -1.5, True, [], [[]], {}, {"code": 1, "lat": "x"}]
+        [
+            None,
+            "",
+            "0000-00-00T00:00:00Z",
+            10**400,
+            -1.5,
+            True,
+            [],
+            [[]],
+            {},
+            {"code": 1, "lat": "x"},
+        ]
     )
     places = st.sampled_from([place for place, _ in leaves(message)])
-    fold_case([changed(message, data.draw(st.dictionaries(places, odd))), data.draw(odd)], NOW, PACKS)
+    fold_case(
+        [changed(message, data.draw(st.dictionaries(places, odd))), data.draw(odd)], NOW, PACKS
+    )
 
 
 def warned_files(folder: Path) -> set[tuple[str, str]]:
@@ -285,4 +376,7 @@ def test_the_warning_about_an_xml_file_has_an_xpath_and_quotes_no_value() -> Non
     content["createCaseHealth"]["medicalNote"][0]["patientId"] += "9"
     document = judge(PACK, PACK.xml.write_case(orjson.dumps(content)))
     (warning,) = contradictions_in(document, PACK, NOW, "en")
-    assert warning["path"] == "/createCaseHealth/medicalNote[1]/patientId" and EDITOR not in warning["message"]
+    assert (
+        warning["path"] == "/createCaseHealth/medicalNote[1]/patientId"
+        and EDITOR not in warning["message"]
+    )

@@ -13,8 +13,12 @@ AT, LATER = "2026-01-12T15:00:00+01:00", "2027-03-01T09:30:00+00:00"
 def differences(
     due: Any, received: Any, *ignored: str, ids: dict[str, str] | None = None
 ) -> list[tuple[str, Any, Any]]:
-    values = Comparison({} if ids is None else ids, {}, ignored).compare({"x": due}, {"x": received})
-    return [(value.path, value.due, value.received) for value in values if value.kind is Kind.DIFFERENT]
+    values = Comparison({} if ids is None else ids, {}, ignored).compare(
+        {"x": due}, {"x": received}
+    )
+    return [
+        (value.path, value.due, value.received) for value in values if value.kind is Kind.DIFFERENT
+    ]
 
 
 def person(number: int) -> dict[str, Any]:
@@ -61,9 +65,15 @@ def test_message_comparison_finds_differences_in_very_large_lists() -> None:
 
 
 def test_message_comparison_skips_everything_below_an_ignored_path() -> None:
-    due, received = {"p": [person(1), person(2)], "q": person(3)}, {"p": [person(1), person(2) | {"age": 9}]}
+    due, received = (
+        {"p": [person(1), person(2)], "q": person(3)},
+        {"p": [person(1), person(2) | {"age": 9}]},
+    )
     assert differences(due, received, "$.x.p[*].age", "$.x.q") == []
-    assert [path for path, *_ in differences(due, received, "$.x.p[0].age", "$.x.q.name")] == ["$.x.p[1].age", "$.x.q"]
+    assert [path for path, *_ in differences(due, received, "$.x.p[0].age", "$.x.q.name")] == [
+        "$.x.p[1].age",
+        "$.x.q",
+    ]
 
 
 def test_message_comparison_accepts_ids_chosen_by_the_client_if_used_consistently() -> None:
@@ -71,30 +81,49 @@ def test_message_comparison_accepts_ids_chosen_by_the_client_if_used_consistentl
     book = {"owner": "o", "patient": [{"patientId": "p1"}, {"patientId": "p2"}]}
     own = {"owner": "me", "patient": [{"patientId": "A"}, {"patientId": "B"}]}
     assert differences(book, own, "$.x.patient[0].patientId", ids=ids) == []
-    assert differences({"patientId": "p1", "owner": "o"}, {"patientId": "A", "owner": "me"}, ids=ids) == []
-    assert differences({"patientId": "p1", "owner": "o"}, {"patientId": "B", "owner": "you"}, ids=ids) == [
+    assert (
+        differences({"patientId": "p1", "owner": "o"}, {"patientId": "A", "owner": "me"}, ids=ids)
+        == []
+    )
+    assert differences(
+        {"patientId": "p1", "owner": "o"}, {"patientId": "B", "owner": "you"}, ids=ids
+    ) == [
         ("$.x.patientId", "A", "B"),
         ("$.x.owner", "me", "you"),
     ]
-    assert differences({"patientId": "p3"}, {"patientId": "A"}, ids=ids) == [("$.x.patientId", None, "A")]
+    assert differences({"patientId": "p3"}, {"patientId": "A"}, ids=ids) == [
+        ("$.x.patientId", None, "A")
+    ]
 
 
 def test_message_comparison_rejects_an_overlong_id_and_does_not_remember_it() -> None:
     ids: dict[str, str] = {}
-    assert len(differences({"resourceId": "a"}, {"resourceId": "b" * 400}, ids=ids)) == 1 and not ids
+    assert (
+        len(differences({"resourceId": "a"}, {"resourceId": "b" * 400}, ids=ids)) == 1 and not ids
+    )
 
 
-@pytest.mark.parametrize("ignored", ["$.x.medicalNote[0].patientId", "$..patientId", "$.x.medicalNote"])
-def test_message_comparison_detects_a_note_on_the_wrong_patient_even_when_ids_are_ignored(ignored: str) -> None:
+@pytest.mark.parametrize(
+    "ignored", ["$.x.medicalNote[0].patientId", "$..patientId", "$.x.medicalNote"]
+)
+def test_message_comparison_detects_a_note_on_the_wrong_patient_even_when_ids_are_ignored(
+    ignored: str,
+) -> None:
     ids: dict[str, str] = {}
-    assert differences({"patientId": ["1", "2"]}, {"patientId": ["A", "B"]}, "$.x.patientId", ids=ids) == []
+    assert (
+        differences({"patientId": ["1", "2"]}, {"patientId": ["A", "B"]}, "$.x.patientId", ids=ids)
+        == []
+    )
     due, wrong = ({"medicalNote": [{"patientId": each, "freetext": "Allergie"}]} for each in "1B")
     assert differences(due, wrong, ignored, ids=ids) == [("$.x.medicalNote[0].patientId", "A", "B")]
 
 
 def test_message_comparison_matches_identical_reordered_patients_by_their_notes() -> None:
     def case(patients: str, noted: str) -> dict[str, Any]:
-        notes = [{"patientId": each, "freetext": text} for each, text in zip(noted, ("toux", "fièvre"), strict=True)]
+        notes = [
+            {"patientId": each, "freetext": text}
+            for each, text in zip(noted, ("toux", "fièvre"), strict=True)
+        ]
         return {"patient": [{"patientId": each} for each in patients], "medicalNote": notes}
 
     assert differences(case("12", "12"), case("BA", "AB")) == []
@@ -102,11 +131,18 @@ def test_message_comparison_matches_identical_reordered_patients_by_their_notes(
 
 
 @pytest.mark.parametrize("own", ["AB", "AA"])
-def test_message_comparison_accepts_distinct_ids_for_notes_that_share_one_in_the_expected_file(own: str) -> None:
-    assert differences([{"medicalNoteId": "n"}] * 2, [{"medicalNoteId": each} for each in own]) == []
+def test_message_comparison_accepts_distinct_ids_for_notes_that_share_one_in_the_expected_file(
+    own: str,
+) -> None:
+    assert (
+        differences([{"medicalNoteId": "n"}] * 2, [{"medicalNoteId": each} for each in own]) == []
+    )
 
 
 def test_message_comparison_lets_an_ignored_id_be_absent_only_until_it_is_first_sent() -> None:
     ids: dict[str, str] = {}
-    found = [differences({"requestId": "r"}, sent, "$.x.requestId", ids=ids) for sent in ({}, {"requestId": "R"}, {})]
+    found = [
+        differences({"requestId": "r"}, sent, "$.x.requestId", ids=ids)
+        for sent in ({}, {"requestId": "R"}, {})
+    ]
     assert found == [[], [], [("$.x.requestId", "R", None)]]

@@ -1,7 +1,8 @@
 """Right software passes each book, however it writes, and one seeded mistake is found at its step.
 
-The software here reads the book and the robot's messages, never what the hub says that it awaits. The published book
-is not ours to ship: HUBEX_PUBLISHED_BOOK names its `test_cases.json`, with the examples anywhere below its folder.
+The software here reads the book and the robot's messages, never what the hub says that it awaits.
+The published book is not ours to ship: HUBEX_PUBLISHED_BOOK names its `test_cases.json`, with the
+examples anywhere below its folder.
 """
 
 import os
@@ -55,9 +56,16 @@ PUBLISHED: Final = os.environ.get("HUBEX_PUBLISHED_BOOK", "")
 BOOKS: Final = (
     "ours",
     "ours, with its ids ignored",
-    pytest.param("published", marks=pytest.mark.skipif(not PUBLISHED, reason="no HUBEX_PUBLISHED_BOOK")),
+    pytest.param(
+        "published", marks=pytest.mark.skipif(not PUBLISHED, reason="no HUBEX_PUBLISHED_BOOK")
+    ),
 )
-WORDS: Final = {"patient": "patient", "note": "medicalNote", "resource": "resource", "requestId": "request"}
+WORDS: Final = {
+    "patient": "patient",
+    "note": "medicalNote",
+    "resource": "resource",
+    "requestId": "request",
+}
 HABITS: Final = ("trims", "retypes", "reorders", "xml")
 STEP_SECONDS: Final = 90
 """How long the tester takes for each step."""
@@ -70,13 +78,18 @@ Mistake = Callable[[Step, Content, set[str]], Iterator[Content]]
 @cache
 def cases_of(name: str) -> list[Case]:
     file = Path(PUBLISHED) if name == "published" else OWN_BOOK
-    book, findings = read_book(name, file.read_bytes(), find_files(file.read_bytes(), file.parent), [PACK])
+    book, findings = read_book(
+        name, file.read_bytes(), find_files(file.read_bytes(), file.parent), [PACK]
+    )
     assert book is not None, findings
 
     def ignoring(step: Step) -> Step:
         return replace(step, ignored=(*(step.ignored or ()), *map(path_of, ids_in(step.content))))
 
-    return [replace(each, steps=tuple(map(ignoring, each.steps))) if "ignored" in name else each for each in book.cases]
+    return [
+        replace(each, steps=tuple(map(ignoring, each.steps))) if "ignored" in name else each
+        for each in book.cases
+    ]
 
 
 def ids_in(content: Any) -> dict[FieldPath, str]:
@@ -85,7 +98,8 @@ def ids_in(content: Any) -> dict[FieldPath, str]:
 
 @cache
 def right_messages(book: str, number: int) -> list[tuple[Content, set[str]]]:
-    """Return each step's message as it should be, with the ids before it. Check that the robot keeps all ids."""
+    """Return each step's message as it should be, with the ids before it. Check that the robot
+    keeps all ids."""
     run, own, found = new_run(cases_of(book)[number]), dict[str, str](), []
     times: dict[str, str] = {}
     for at, step in enumerate(run.case.steps):
@@ -102,9 +116,12 @@ def right_messages(book: str, number: int) -> list[tuple[Content, set[str]]]:
 
 
 def written(step: Step, at: int, own: dict[str, str]) -> Content:
-    news: dict[FieldPath, str] = {rules.REFERENCES[step.root]: f"robot_{at - 1}"} if step.is_answer else {}
+    news: dict[FieldPath, str] = (
+        {rules.REFERENCES[step.root]: f"robot_{at - 1}"} if step.is_answer else {}
+    )
     for place, value in leaves(step.content):
-        if (family := family_of(place)) in WORDS:  # each holds the case's number, and begins as the one before
+        # Each holds the case's number, and begins as the one before.
+        if (family := family_of(place)) in WORDS:
             news[place] = own.setdefault(value, f"{EDITOR}.{WORDS[family]}.D1.1{'1' * len(own)}")
         elif family == "case":
             news[place] = own.setdefault("case", f"{EDITOR}.D1")
@@ -112,7 +129,9 @@ def written(step: Step, at: int, own: dict[str, str]) -> Content:
             news[place] = EDITOR
         elif family:
             news[place] = value if family == "local" else own.get(value, value)
-    content: Content = changed(step.content, news | dict.fromkeys(select(step.overridden, step.content), ROBOT))
+    content: Content = changed(
+        step.content, news | dict.fromkeys(select(step.overridden, step.content), ROBOT)
+    )
     return content
 
 
@@ -125,12 +144,17 @@ def as_text(seconds: float) -> str:
 
 
 def times_in(content: Content) -> dict[FieldPath, float]:
-    moments = {place: moment_of(place, value) for place, value in leaves(content) if place[-1] not in MAY_LIE_AHEAD}
+    moments = {
+        place: moment_of(place, value)
+        for place, value in leaves(content)
+        if place[-1] not in MAY_LIE_AHEAD
+    }
     return {place: moment.timestamp() for place, moment in moments.items() if moment}
 
 
 def dated(content: Content, at: int, known: dict[str, str]) -> Content:
-    """Date with the real time whatever the software learns in this step. What it knew keeps its time."""
+    """Date with the real time whatever the software learns in this step. What it knew keeps its
+    time."""
     values, times = dict(leaves(content)), times_in(content)
     newest_first = sorted(times, key=times.__getitem__, reverse=True)
     news = {
@@ -147,21 +171,33 @@ def with_habits(content: Content, habits: set[str], is_strict: bool) -> Content:
         texts = {place: text.strip() for place, text in texts.items()}
     if "retypes" in habits and not is_strict:
         swapped = str.maketrans("'’\xa0", "’' ")
-        texts = {place: unicodedata.normalize("NFD", text.translate(swapped)) for place, text in texts.items()}
+        texts = {
+            place: unicodedata.normalize("NFD", text.translate(swapped))
+            for place, text in texts.items()
+        }
     content = changed(content, texts)
     for body in content.values() if "reorders" in habits else ():
-        body |= {name: each[::-1] for name, each in body.items() if isinstance(each, list) and ids_in(each)}
+        body |= {
+            name: each[::-1]
+            for name, each in body.items()
+            if isinstance(each, list) and ids_in(each)
+        }
     if "xml" in habits:
         content = orjson.loads(PACK.xml.read_case(PACK.xml.write_case(orjson.dumps(content))).json)
     return content
 
 
-def played(book: str, number: int, habits: set[str], wrong: dict[int, Content], last: int | None = None) -> Run:
-    """Play a case up to the step `last`, or to its end. `wrong` replaces the use cases of some steps."""
+def played(
+    book: str, number: int, habits: set[str], wrong: dict[int, Content], last: int | None = None
+) -> Run:
+    """Play a case up to the step `last`, or to its end. `wrong` replaces the use cases of some
+    steps."""
     run = new_run(cases_of(book)[number])
     for at, step in enumerate(run.case.steps[: None if last is None else last + 1]):
         if send(run, at, clock(at)) is None:
-            content = with_habits(wrong.get(at) or right_messages(book, number)[at][0], habits, run.case.is_strict)
+            content = with_habits(
+                wrong.get(at) or right_messages(book, number)[at][0], habits, run.case.is_strict
+            )
             take(run, f"editor_{at}", content, clock(at), step.distribution_kind, step.status)
         elif not step.is_answer:
             acknowledge(run, f"robot_{at}")
@@ -170,7 +206,9 @@ def played(book: str, number: int, habits: set[str], wrong: dict[int, Content], 
 
 def failed_steps(run: Run) -> list[int]:
     begun = ((at, attempt) for at, attempt in enumerate(run.attempts) if attempt.began_at)
-    return [at for at, attempt in begun if rules.verdict_of_step(attempt, False) is not Verdict.RIGHT]
+    return [
+        at for at, attempt in begun if rules.verdict_of_step(attempt, False) is not Verdict.RIGHT
+    ]
 
 
 def without(content: Content, place: FieldPath) -> Content:
@@ -187,10 +225,13 @@ def swap_two_ids(step: Step, content: Content, known: set[str]) -> Iterator[Cont
         is_bound = ids[one] in known or [*ids.values()].count(ids[one]) > 1
         if is_bound and ids[one] != ids[other] and family_of(one) == family_of(other):
             swapped = changed(content, {one: ids[other], other: ids[one]})
-            if reduce(getitem, one[:-1], swapped) != reduce(getitem, other[:-1], content):  # else it is another order
+            # Else it is another order.
+            if reduce(getitem, one[:-1], swapped) != reduce(getitem, other[:-1], content):
                 yield swapped
     for place, value in ids.items():
-        others = (each for each in sorted(known - {value}) if f".{WORDS[family_of(place)]}." in each)
+        others = (
+            each for each in sorted(known - {value}) if f".{WORDS[family_of(place)]}." in each
+        )
         yield from (changed(content, {place: other}) for other in others)
 
 
@@ -199,7 +240,13 @@ def change_a_value(step: Step, content: Content, known: set[str]) -> Iterator[Co
     for place, value in leaves(content):
         is_free = is_within(place, ignored) or moment_of(place, value) or family_of(place)
         if not is_free or place[-1] == "owner" or (value in known and family_of(place) in WORDS):
-            other = f"{value}1" if isinstance(value, str) else not value if isinstance(value, bool) else value + 1
+            other = (
+                f"{value}1"
+                if isinstance(value, str)
+                else not value
+                if isinstance(value, bool)
+                else value + 1
+            )
             yield changed(content, {place: other})
 
 
@@ -211,14 +258,24 @@ def answer_no_request(step: Step, content: Content, known: set[str]) -> Iterator
 
 def drop_an_element(step: Step, content: Content, known: set[str]) -> Iterator[Content]:
     ignored = select(step.ignored, content)
-    needed = [place for place, _ in leaves(content) if not is_within(place, ignored) or family_of(place) in WORDS]
-    elements = (place[: at + 1] for place in needed for at, part in enumerate(place) if isinstance(part, int))
+    needed = [
+        place
+        for place, _ in leaves(content)
+        if not is_within(place, ignored) or family_of(place) in WORDS
+    ]
+    elements = (
+        place[: at + 1]
+        for place in needed
+        for at, part in enumerate(place)
+        if isinstance(part, int)
+    )
     yield from (without(content, place) for place in dict.fromkeys(elements))
 
 
 @cache
 def all_of(book: str, mistake: Mistake) -> list[tuple[int, int, Content]]:
-    """Return each such mistake that the models let through, with the indexes of its case and its step."""
+    """Return each such mistake that the models let through, with the indexes of its case and its
+    step."""
     return [
         (number, at, wrong)
         for number, case in enumerate(cases_of(book))
@@ -230,7 +287,8 @@ def all_of(book: str, mistake: Mistake) -> list[tuple[int, int, Content]]:
 
 
 def wrong_times(book: str) -> Iterator[tuple[int, int, Content]]:
-    """Date each time tomorrow. Date each step's newest time two hours before the run, if it is the story's newest."""
+    """Date each time tomorrow. Date each step's newest time two hours before the run, if it is the
+    story's newest."""
     for number, at, right in sent_steps(book):
         steps = cases_of(book)[number].steps
         times = times_in(steps[at].content)
@@ -240,15 +298,23 @@ def wrong_times(book: str) -> Iterator[tuple[int, int, Content]]:
         earlier = [seconds for step in steps[:at] for seconds in times_in(step.content).values()]
         if times and earlier and max(times.values()) > max(earlier):
             too_early = clock(0) - 7200 - (max(earlier) - min(earlier))
-            yield number, at, changed(right, {max(times, key=times.__getitem__): as_text(too_early)})
+            yield (
+                number,
+                at,
+                changed(right, {max(times, key=times.__getitem__): as_text(too_early)}),
+            )
 
 
 def extra_fields(book: str) -> Iterator[tuple[int, int, Content]]:
-    """Add a field that the step lacks: it closes the case, cancels the request, or changes the priority or owner."""
+    """Add a field that the step lacks: it closes the case, cancels the request, or changes the
+    priority or owner."""
     for number, at, right in sent_steps(book):
         steps = cases_of(book)[number].steps
         said = {place[1:]: value for step in steps[:at] for place, value in leaves(step.content)}
-        extras: dict[FieldPath, str] = {("qualification", "details", "status"): "CLOTURE", ("status",): "ANNULEE"}
+        extras: dict[FieldPath, str] = {
+            ("qualification", "details", "status"): "CLOTURE",
+            ("status",): "ANNULEE",
+        }
         if (priority := ("qualification", "details", "priority")) in said:
             extras[priority] = "P3" if said[priority] != "P3" else "P0"
         if ("owner",) in said:
@@ -256,10 +322,13 @@ def extra_fields(book: str) -> Iterator[tuple[int, int, Content]]:
         for path, value in extras.items():
             place, wrong = (steps[at].root, *path), deepcopy(right)
             is_free = any(
-                place[:length] in select(steps[at].ignored, {place[0]: nested(path, value)}) for length in range(5)
+                place[:length] in select(steps[at].ignored, {place[0]: nested(path, value)})
+                for length in range(5)
             )
             if place not in dict(leaves(right)) and said.get(path) != value and not is_free:
-                reduce(lambda parent, name: parent.setdefault(name, {}), place[:-1], wrong)[place[-1]] = value
+                reduce(lambda parent, name: parent.setdefault(name, {}), place[:-1], wrong)[
+                    place[-1]
+                ] = value
                 yield number, at, wrong
 
 
@@ -268,7 +337,8 @@ def nested(path: FieldPath, value: Any) -> Any:
 
 
 def sent_steps(book: str) -> list[tuple[int, int, Content]]:
-    """Return each right message of the editor that is part of a case, with the indexes of its case and its step."""
+    """Return each right message of the editor that is part of a case, with the indexes of its case
+    and its step."""
     return [
         (number, at, right_messages(book, number)[at][0])
         for number, case in enumerate(cases_of(book))
@@ -286,7 +356,9 @@ def test_correct_client_software_passes_every_acceptance_step_in_any_writing_sty
         assert failed_steps(played(book, number, set(habits), {})) == [], case.label
 
 
-@pytest.mark.parametrize("mistake", [swap_two_ids, change_a_value, answer_no_request, drop_an_element])
+@pytest.mark.parametrize(
+    "mistake", [swap_two_ids, change_a_value, answer_no_request, drop_an_element]
+)
 @pytest.mark.parametrize("book", BOOKS)
 def test_an_injected_mistake_fails_exactly_its_acceptance_step(
     book: str, mistake: Mistake, scale: Callable[[int, int], int]
@@ -302,7 +374,9 @@ def test_an_injected_mistake_fails_exactly_its_acceptance_step(
 
 @pytest.mark.parametrize("dates", ["the book's", "the example's"])
 @pytest.mark.parametrize("book", BOOKS)
-def test_client_software_that_copies_its_dates_passes_every_acceptance_step(book: str, dates: str) -> None:
+def test_client_software_that_copies_its_dates_passes_every_acceptance_step(
+    book: str, dates: str
+) -> None:
     for number, case in enumerate(cases_of(book)):
         run = new_run(case)
         for at, step in enumerate(case.steps):
@@ -319,9 +393,16 @@ def test_client_software_that_copies_its_dates_passes_every_acceptance_step(book
 @pytest.mark.parametrize("mistakes", [wrong_times, extra_fields])
 @pytest.mark.parametrize("book", BOOKS)
 def test_an_injected_mistake_against_the_story_fails_exactly_its_acceptance_step(
-    book: str, mistakes: Callable[[str], Iterator[tuple[int, int, Content]]], scale: Callable[[int, int], int]
+    book: str,
+    mistakes: Callable[[str], Iterator[tuple[int, int, Content]]],
+    scale: Callable[[int, int], int],
 ) -> None:
-    valid = [each for each in mistakes(book) for root, body in each[2].items() if not PACK.check_case(root, body, "$")]
+    valid = [
+        each
+        for each in mistakes(book)
+        for root, body in each[2].items()
+        if not PACK.check_case(root, body, "$")
+    ]
 
     @settings(max_examples=scale(60, 5000), deadline=None)
     @given(st.sampled_from(valid), st.sets(st.sampled_from(HABITS)))
@@ -333,7 +414,9 @@ def test_an_injected_mistake_against_the_story_fails_exactly_its_acceptance_step
 
 
 @pytest.mark.parametrize("book", BOOKS)
-def test_an_injected_surplus_message_fails_its_acceptance_run(book: str, scale: Callable[[int, int], int]) -> None:
+def test_an_injected_surplus_message_fails_its_acceptance_run(
+    book: str, scale: Callable[[int, int], int]
+) -> None:
     @settings(max_examples=scale(60, 2000), deadline=None)
     @given(st.sampled_from(sent_steps(book)), st.data())
     def is_found(seeded: tuple[int, int, Content], data: st.DataObject) -> None:
@@ -366,7 +449,9 @@ WRONG_HEADERS: Final = {
 def test_an_injected_wrong_envelope_fails_exactly_its_acceptance_step(
     book: str, scale: Callable[[int, int], int]
 ) -> None:
-    steps = [(number, at) for number, case in enumerate(cases_of(book)) for at in range(len(case.steps))]
+    steps = [
+        (number, at) for number, case in enumerate(cases_of(book)) for at in range(len(case.steps))
+    ]
 
     @settings(max_examples=scale(60, 2000), deadline=None)
     @given(st.sampled_from(steps), st.sampled_from(sorted(WRONG_HEADERS)))

@@ -17,7 +17,9 @@ CHECK = "Le dossier ne figure qu’une fois."
 
 
 def acknowledged(*, is_attended: bool = False) -> Run:
-    run = new_run(case_of(("receive", "chest-case"), copies=2, checks=(CHECK,)), is_attended=is_attended)
+    run = new_run(
+        case_of(("receive", "chest-case"), copies=2, checks=(CHECK,)), is_attended=is_attended
+    )
     send(run, 0)
     acknowledge(run, "robot_0")
     for value in run.attempts[0].values if is_attended else ():
@@ -32,7 +34,9 @@ def test_a_run_that_nobody_looked_at_gets_its_own_verdict_and_lists_the_checks_n
         "conforme",
         "sans contrôle visuel",
     ]
-    assert CHECK in report.as_html(report_of(unseen), "fr") and CHECK not in report.as_html(report_of(seen), "fr")
+    assert CHECK in report.as_html(report_of(unseen), "fr") and CHECK not in report.as_html(
+        report_of(seen), "fr"
+    )
 
 
 def test_the_html_report_has_the_date_the_hub_and_its_id_and_only_the_values_that_differ() -> None:
@@ -42,8 +46,16 @@ def test_the_html_report_has_the_date_the_hub_and_its_id_and_only_the_values_tha
     summary = report_of(run)
     html = report.as_html(summary, "fr")
     first_page = html.partition("Signature")[0]
-    assert all(each in first_page for each in ("2027-01-15", "fr.health.hub", f"hub.example/rapport/{summary['id']}"))
-    assert wrong.path in html and "tronqué" in html and right.path not in html and right.due[:30] not in html
+    assert all(
+        each in first_page
+        for each in ("2027-01-15", "fr.health.hub", f"hub.example/rapport/{summary['id']}")
+    )
+    assert (
+        wrong.path in html
+        and "tronqué" in html
+        and right.path not in html
+        and right.due[:30] not in html
+    )
 
 
 def test_a_report_keeps_its_id_until_one_of_its_runs_is_judged_otherwise() -> None:
@@ -54,12 +66,18 @@ def test_a_report_keeps_its_id_until_one_of_its_runs_is_judged_otherwise() -> No
     assert report_of(run)["id"] != before
 
 
-def test_the_hub_confirms_a_report_as_it_was_issued_and_names_a_verdict_that_has_changed(tmp_path: Path) -> None:
+def test_the_hub_confirms_a_report_as_it_was_issued_and_names_a_verdict_that_has_changed(
+    tmp_path: Path,
+) -> None:
     run = acknowledged()
     with closing(Store(tmp_path / "ihm.sqlite")) as kept:
         kept.save(run)
         issued = kept.issue(confirmation_of([run], 1, "fr.health.hub", NOW))
-        assert kept.issue(replace(issued, issued_at=NOW + 99)) == kept.confirmation(issued.id) == issued
+        assert (
+            kept.issue(replace(issued, issued_at=NOW + 99))
+            == kept.confirmation(issued.id)
+            == issued
+        )
         assert "changé" not in report.as_confirmation(issued, kept.verdicts_now(issued), "fr")
         acknowledge(run, "robot_0", step="ERREUR")
         kept.save(run)
@@ -70,11 +88,17 @@ def test_the_hub_confirms_a_report_as_it_was_issued_and_names_a_verdict_that_has
         assert kept.confirmation(issued.id) is None
 
 
-def test_only_the_newest_reports_of_each_client_are_kept(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_the_newest_reports_of_each_client_are_kept(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(store, "CLIENT_MAX_REPORTS", 2)
     issued = confirmation_of([acknowledged()], 1, "fr.health.hub", NOW)
     with closing(Store(tmp_path / "ihm.sqlite")) as kept:
         kept.issue(replace(issued, id="other", client="fr.health.other"))
         for number in range(3):
             kept.issue(replace(issued, id=str(number), issued_at=NOW + number))
-        assert [name for name in ("other", "0", "1", "2") if kept.confirmation(name)] == ["other", "1", "2"]
+        assert [name for name in ("other", "0", "1", "2") if kept.confirmation(name)] == [
+            "other",
+            "1",
+            "2",
+        ]

@@ -9,7 +9,19 @@ from junitparser import JUnitXml
 from msgspec.structs import replace
 
 from router.names import KIND_OF_DISTRIBUTION
-from tests.support.recette import EDITOR, MODELS, NOW, PACK, ROBOT, acknowledge, case_of, new_run, report_of, send, take
+from tests.support.recette import (
+    EDITOR,
+    MODELS,
+    NOW,
+    PACK,
+    ROBOT,
+    acknowledge,
+    case_of,
+    new_run,
+    report_of,
+    send,
+    take,
+)
 from web.sandbox.recette import report, view
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.book import Case, own_book
@@ -24,7 +36,11 @@ assert BOOK is not None
 
 def wrong_paths(run: Run) -> dict[int, list[str]]:
     return {
-        at: [value.path for value in attempt.values if rules.verdict_of_value(value, False) is Verdict.WRONG]
+        at: [
+            value.path
+            for value in attempt.values
+            if rules.verdict_of_value(value, False) is Verdict.WRONG
+        ]
         for at, attempt in enumerate(run.attempts)
         if rules.verdict_of_step(attempt, False) is not Verdict.RIGHT
     }
@@ -39,7 +55,10 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
             content = seen["awaited"]["example"]
             if at == wrong_at:
                 content, path = mutate(seen, PACK, MODELS, seed) or (content, "")
-            assert take(run, f"editor_{at}", content, kind=step.distribution_kind, status=step.status) == at
+            assert (
+                take(run, f"editor_{at}", content, kind=step.distribution_kind, status=step.status)
+                == at
+            )
         elif not step.is_answer:
             acknowledge(run, f"robot_{at}" + "x" * (at == wrong_at))
             path = "$.reference.distributionID" if at == wrong_at else path
@@ -49,7 +68,9 @@ def play(case: Case, wrong_at: int = -1, seed: int = 0) -> tuple[Run, str]:
 
 
 @pytest.mark.parametrize("case", BOOK.cases, ids=lambda case: case.label)
-def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_step(case: Case) -> None:
+def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_step(
+    case: Case,
+) -> None:
     assert rules.verdict_of(play(case)[0]) is Verdict.UNSEEN
     for at, step in enumerate(case.steps):
         for seed in range(2 if step.type == "send" else not step.is_answer):
@@ -58,16 +79,25 @@ def test_a_shipped_acceptance_case_passes_and_one_wrong_value_fails_only_its_ste
 
 
 def test_the_test_robot_generates_fresh_ids_and_dates_and_reuses_the_ids_of_the_client() -> None:
-    case = case_of(("send", "chest-request"), ("receive", "chest-answer"), ("receive", "chest-engaged"))
+    case = case_of(
+        ("send", "chest-request"), ("receive", "chest-answer"), ("receive", "chest-engaged")
+    )
     run, request = new_run(case), deepcopy(case.steps[0].content)
     request["resourcesRequest"]["caseId"] = "fr.health.samu940.D7"
     request["resourcesRequest"]["request"]["requestId"] = "fr.health.samu940.request.9"
     send(run, 0)
     take(run, "e", request)
     answer, vehicles = send(run, 1), send(run, 2)
-    assert answer and vehicles and {case_id_of(answer), case_id_of(vehicles)} == {"fr.health.samu940.D7"}
+    assert (
+        answer
+        and vehicles
+        and {case_id_of(answer), case_id_of(vehicles)} == {"fr.health.samu940.D7"}
+    )
     assert answer["resourcesResponse"]["requestId"] == "fr.health.samu940.request.9"
-    made, book = (each["resourcesInfo"]["resource"][0]["resourceId"] for each in (vehicles, case.steps[2].content))
+    made, book = (
+        each["resourcesInfo"]["resource"][0]["resourceId"]
+        for each in (vehicles, case.steps[2].content)
+    )
     assert made != book and NOW - 600 < latest_moment(vehicles) <= NOW + 120
 
 
@@ -91,7 +121,9 @@ def test_overridden_acceptance_values_are_replaced_by_the_id_of_the_test_robot(s
         ({"about": "robot_0", "kind": "Report"}, "$.distributionKind"),
     ],
 )
-def test_a_missing_or_wrong_acknowledgement_fails_its_acceptance_step(answer: dict[str, Any] | None, path: str) -> None:
+def test_a_missing_or_wrong_acknowledgement_fails_its_acceptance_step(
+    answer: dict[str, Any] | None, path: str
+) -> None:
     run = new_run(case_of(("receive", "chest-case")))
     send(run, 0)
     if answer is not None:
@@ -109,7 +141,11 @@ def test_an_acceptance_step_still_times_out_after_the_tester_moves_on() -> None:
     run = new_run(case_of(("receive", "chest-request"), ("send", "chest-answer")), is_attended=True)
     send(run, 0)
     send(run, 1)
-    assert [rules.expire(run, NOW + seconds, 0) for seconds in (59, 61, 3600)] == [False, True, False]
+    assert [rules.expire(run, NOW + seconds, 0) for seconds in (59, 61, 3600)] == [
+        False,
+        True,
+        False,
+    ]
     assert run.attempts[0].values[0].why[1] == "No acknowledgement within 60 s."
     assert rules.verdict_of(run) is Verdict.WRONG and not run.attempts[1].ended_at
 
@@ -121,7 +157,8 @@ def test_an_acceptance_step_still_times_out_after_the_tester_moves_on() -> None:
         ("Malaise", 0, {"kind": "Cancel"}, ["Cancel"]),
         ("Malaise", 3, {}, ["Ack"]),
         ("Dossier sans adresse", 1, {}, ["Error"]),
-        ("Détresse", 5, {"kind": "", "type": "send"}, ["Report", "Update", "Cancel"]),  # as a public book has it
+        # As a public book has it.
+        ("Détresse", 5, {"kind": "", "type": "send"}, ["Report", "Update", "Cancel"]),
     ],
 )
 def test_a_message_of_the_wrong_distribution_kind_fails_its_acceptance_step(
@@ -135,7 +172,8 @@ def test_a_message_of_the_wrong_distribution_kind_fails_its_acceptance_step(
 
 
 @pytest.mark.parametrize(
-    ("due", "sent", "wrong"), [("Exercise", "Actual", {0: ["$.distributionStatus"]}), ("Actual", "Exercise", {})]
+    ("due", "sent", "wrong"),
+    [("Exercise", "Actual", {0: ["$.distributionStatus"]}), ("Actual", "Exercise", {})],
 )
 def test_an_acceptance_step_checks_the_distribution_status_only_for_exercises(
     due: str, sent: str, wrong: dict[int, list[str]]
@@ -151,7 +189,9 @@ def test_the_emsi_acceptance_step_expects_the_case_number_of_the_client_as_event
     take(run, "e", {"createCase": case.steps[0].content["createCase"] | {"senderCaseId": "A7"}})
     send(run, 1)
     step = view.describe(run, MODELS, "fr")["steps"][1]
-    assert {value["path"]: value["due"] for value in step["awaited"]["values"]}["$.emsi.EVENT.ID"] == "A7"
+    assert {value["path"]: value["due"] for value in step["awaited"]["values"]}[
+        "$.emsi.EVENT.ID"
+    ] == "A7"
     assert "EVENT.ID" in step["description"] and "senderCaseId" in step["description"]
 
 
@@ -160,15 +200,24 @@ def test_a_duplicate_or_unrelated_message_does_not_complete_an_acceptance_step()
     run, status = new_run(case), case.steps[0].content
     elsewhere = {"resourcesStatus": status["resourcesStatus"] | {"caseId": "fr.health.other.1"}}
     send(run, 0)
-    for name, content in (("a", case_of(("send", "chest-case")).steps[0].content), ("b", status), ("b", status)):
+    for name, content in (
+        ("a", case_of(("send", "chest-case")).steps[0].content),
+        ("b", status),
+        ("b", status),
+    ):
         take(run, name, content)
     take(run, "c", elsewhere)
     assert [(each.message_ids, len(each.remarks)) for each in run.attempts] == [(["b"], 2), ([], 1)]
 
 
-def test_an_acceptance_run_takes_an_early_client_message_only_if_no_robot_step_comes_first() -> None:
+def test_an_acceptance_run_takes_an_early_client_message_only_if_no_robot_step_comes_first() -> (
+    None
+):
     case = case_of(
-        ("receive", "chest-request"), ("send", "chest-answer"), ("receive", "chest-ecg"), ("send", "chest-team")
+        ("receive", "chest-request"),
+        ("send", "chest-answer"),
+        ("receive", "chest-ecg"),
+        ("send", "chest-team"),
     )
     run = new_run(case, is_attended=True)
     send(run, 0)
@@ -200,11 +249,15 @@ def test_html_json_and_junit_acceptance_reports_give_the_same_result(
         value.mark = Mark.RIGHT
     summary = report_of(run)
     html, junit = report.as_html(summary, "fr"), JUnitXml.fromstring(report.as_junit(summary))
-    assert summary["verdict"] is verdict and summary["values_unseen"] == (mark is Mark.NONE) + len(others) * (
-        not is_attended
-    )
+    assert summary["verdict"] is verdict and summary["values_unseen"] == (mark is Mark.NONE) + len(
+        others
+    ) * (not is_attended)
     assert f'">{verdict}</b></p>' in html and "<b>accent" not in html and EDITOR in html
-    assert (junit.tests, junit.failures, junit.errors) == (1, failures, errors) and junit.name.endswith(f": {verdict}")
+    assert (junit.tests, junit.failures, junit.errors) == (
+        1,
+        failures,
+        errors,
+    ) and junit.name.endswith(f": {verdict}")
     assert report.title_of(summary).endswith(" SAMU 94 Essai")
 
 
@@ -262,17 +315,27 @@ def test_vehicle_statuses_of_the_test_robot_are_dated_after_those_of_the_client(
 
 
 @pytest.mark.parametrize("ignored", [(), ("$.createCaseHealth.owner",)])
-def test_acceptance_runs_require_the_sender_of_a_new_case_to_be_its_owner(ignored: tuple[str, ...]) -> None:
+def test_acceptance_runs_require_the_sender_of_a_new_case_to_be_its_owner(
+    ignored: tuple[str, ...],
+) -> None:
     for owner, wrong in ((EDITOR, {}), ("fr.health.samu999", {0: ["$.createCaseHealth.owner"]})):
         run = new_run(case := case_of(("send", "chest-case"), ignored=ignored))
-        take(run, "e", {"createCaseHealth": case.steps[0].content["createCaseHealth"] | {"owner": owner}})
+        take(
+            run,
+            "e",
+            {"createCaseHealth": case.steps[0].content["createCaseHealth"] | {"owner": owner}},
+        )
         assert wrong_paths(run) == wrong
     robots = send(new_run(case_of(("receive", "chest-case"), ignored=ignored)), 0)
     assert robots and robots["createCaseHealth"]["owner"] == ROBOT
 
 
-@pytest.mark.parametrize(("owner", "is_right"), [(ROBOT, True), ("fr.health.samu760", True), ("fr.health.x.y", False)])
-def test_handing_a_case_to_an_unrelated_owner_fails_the_acceptance_step(owner: str, is_right: bool) -> None:
+@pytest.mark.parametrize(
+    ("owner", "is_right"), [(ROBOT, True), ("fr.health.samu760", True), ("fr.health.x.y", False)]
+)
+def test_handing_a_case_to_an_unrelated_owner_fails_the_acceptance_step(
+    owner: str, is_right: bool
+) -> None:
     run = new_run(case := case_of(("send", "chest-update")))
     (update := case.steps[0].content["createCaseHealthUpdate"])["owner"] = "fr.health.samu760"
     take(run, "e", {"createCaseHealthUpdate": update | {"owner": owner}})
@@ -286,11 +349,19 @@ def test_reports_of_a_strict_acceptance_case_highlight_the_differing_character()
     take(run, "e", content)
     summary = report_of(run)
     html, junit = report.as_html(summary, "fr"), report.as_junit(summary).decode()
-    assert "<mark>␣</mark>" in html and "[␣]" in junit and all("Comparaison stricte" in each for each in (html, junit))
+    assert (
+        "<mark>␣</mark>" in html
+        and "[␣]" in junit
+        and all("Comparaison stricte" in each for each in (html, junit))
+    )
 
 
-@pytest.mark.parametrize("surplus", [{"owner": "x" * 900_000}, {"patient": [{"a": 1}] * 3000}, {"a": [0] * 30_000}])
-def test_a_huge_message_fails_its_acceptance_step_without_bloating_the_stored_run(surplus: dict[str, Any]) -> None:
+@pytest.mark.parametrize(
+    "surplus", [{"owner": "x" * 900_000}, {"patient": [{"a": 1}] * 3000}, {"a": [0] * 30_000}]
+)
+def test_a_huge_message_fails_its_acceptance_step_without_bloating_the_stored_run(
+    surplus: dict[str, Any],
+) -> None:
     run = new_run(case_of(("send", "chest-case")))
     take(run, "e", {"createCaseHealth": rules.write(run, 0)[0]["createCaseHealth"] | surplus})
     assert rules.verdict_of(run) is Verdict.WRONG and len(msgspec.json.encode(run)) < 30_000

@@ -33,7 +33,9 @@ class Played:
     """A runner with one run, whose first message waits for its acknowledgement."""
 
     def __init__(self, store: Store) -> None:
-        self._around: Any = SimpleNamespace(packs={"v": PACK}, last_change=0, is_sent_by_page=lambda *_: False)
+        self._around: Any = SimpleNamespace(
+            packs={"v": PACK}, last_change=0, is_sent_by_page=lambda *_: False
+        )
         self._store = store
         run = replace(new_run(case_of(("receive", "chest-case"))), started_at=time.time())
         Runner(store, self._around, self._around, self._around).start(run)
@@ -43,11 +45,17 @@ class Played:
         return self._store.latest(EDITOR, 1)[0]
 
     def answer(self, step: str, publisher: str = EDITOR) -> Claim:
-        read = Summary("application/json", distribution_id=f"{publisher}_{step}", distribution_kind="Ack")
-        content = {"reference": {"distributionID": self.run.attempts[0].message_ids[0], "step": step}}
+        read = Summary(
+            "application/json", distribution_id=f"{publisher}_{step}", distribution_kind="Ack"
+        )
+        content = {
+            "reference": {"distributionID": self.run.attempts[0].message_ids[0], "step": step}
+        }
         envelope = envelope_of(read.distribution_id, content, time.time())
         received = Received("q", "ack", b"", read, False, False, 1, publisher=publisher)
-        claim: Claim = self._around.script(Party(Client(ROBOT), "v", "v3", False), received, read, envelope)
+        claim: Claim = self._around.script(
+            Party(Client(ROBOT), "v", "v3", False), received, read, envelope
+        )
         return claim
 
     def send_status(self, distribution_id: str, case_id: str) -> Claim:
@@ -55,7 +63,9 @@ class Played:
         envelope = envelope_of(distribution_id, content, time.time())
         read = summary(orjson.dumps(envelope))
         received = Received("q", "message", b"", read, False, False, 1, publisher=EDITOR)
-        claim: Claim = self._around.script(Party(Client(ROBOT), "v", "v3", False), received, read, envelope)
+        claim: Claim = self._around.script(
+            Party(Client(ROBOT), "v", "v3", False), received, read, envelope
+        )
         return claim
 
 
@@ -65,7 +75,9 @@ def played(tmp_path: Path) -> Iterator[Played]:
         yield Played(store)
 
 
-def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_acceptance_run(played: Played) -> None:
+def test_a_late_negative_acknowledgement_from_the_client_fails_a_finished_acceptance_run(
+    played: Played,
+) -> None:
     played.answer("RECU")
     assert played.answer("ERREUR", "fr.health.other") is Claim.NONE
     assert played.run.is_closed and rules.verdict_of(played.run) is Verdict.UNSEEN
@@ -103,10 +115,14 @@ def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(running, "TICK_SECONDS", 0.001)
-    monkeypatch.setattr(running, "fetch_health", lambda _: SimpleNamespace(health=Health.UP, parts=()))
+    monkeypatch.setattr(
+        running, "fetch_health", lambda _: SimpleNamespace(health=Health.UP, parts=())
+    )
     monkeypatch.setattr("tests.support.recette.NOW", time.time())
     case = case_of(("receive", "chest-request"), ("send", "chest-answer"))
-    left, at_rest = (replace(new_run(case, is_attended=True), id=name, changed_at=time.time()) for name in "ab")
+    left, at_rest = (
+        replace(new_run(case, is_attended=True), id=name, changed_at=time.time()) for name in "ab"
+    )
     left.timeout_seconds = 0.01
     for run, at in ((left, 0), (left, 1), (at_rest, 1)):
         send(run, at)
@@ -116,13 +132,19 @@ def test_a_restarted_acceptance_runner_expires_overdue_steps_and_loads_idle_runs
         store.save(at_rest)
         watched = Mock(wraps=store)
         asyncio.run(until_a_change(Runner(watched, around, around, around)))
-        assert [rules.verdict_of(run) for run in store.open_runs(EDITOR)] == [Verdict.WRONG, Verdict.INCOMPLETE]
+        assert [rules.verdict_of(run) for run in store.open_runs(EDITOR)] == [
+            Verdict.WRONG,
+            Verdict.INCOMPLETE,
+        ]
     assert (
-        not watched.open_since.called and [call.args for call in watched.run.call_args_list].count((EDITOR, "b")) == 1
+        not watched.open_since.called
+        and [call.args for call in watched.run.call_args_list].count((EDITOR, "b")) == 1
     )
 
 
-def test_the_oldest_acceptance_runs_of_a_client_are_closed_above_the_count_or_size_limit(tmp_path: Path) -> None:
+def test_the_oldest_acceptance_runs_of_a_client_are_closed_above_the_count_or_size_limit(
+    tmp_path: Path,
+) -> None:
     run = new_run(case_of(("send", "chest-arrived")))
     with closing(Store(tmp_path / "ihm.sqlite")) as store:
         store.save(replace(run, client="other"))

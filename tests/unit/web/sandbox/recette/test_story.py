@@ -1,4 +1,5 @@
-"""A run is judged as a story: times keep their order, and surplus messages and contradicting fields count."""
+"""A run is judged as a story: times keep their order, and surplus messages and contradicting fields
+count."""
 
 from datetime import UTC, datetime
 from typing import Any
@@ -6,7 +7,17 @@ from typing import Any
 import pytest
 
 from clientlib.messages import USE_CASES, date_time
-from tests.support.recette import EDITOR, NOW, acknowledge, envelope_of, new_run, report_of, send, take, take_whole
+from tests.support.recette import (
+    EDITOR,
+    NOW,
+    acknowledge,
+    envelope_of,
+    new_run,
+    report_of,
+    send,
+    take,
+    take_whole,
+)
 from web.sandbox.recette import report
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.book import Case, Step
@@ -23,17 +34,31 @@ def at(seconds: float) -> str:
 
 
 def opening(who: str, **more: Any) -> Content:
-    fields = {"caseId": f"{who}.D1", "creation": at(0), "qualification": {}, "location": {}, "owner": who}
+    fields = {
+        "caseId": f"{who}.D1",
+        "creation": at(0),
+        "qualification": {},
+        "location": {},
+        "owner": who,
+    }
     return {"createCaseHealth": fields | more}
 
 
 def update(who: str, **more: Any) -> Content:
-    return {"createCaseHealthUpdate": {"caseId": f"{who}.D1", "freetext": "Massage en cours"} | more}
+    return {
+        "createCaseHealthUpdate": {"caseId": f"{who}.D1", "freetext": "Massage en cours"} | more
+    }
 
 
 def status(who: str, name: str, seconds: float) -> Content:
     state = {"datetime": at(seconds), "status": name}
-    return {"resourcesStatus": {"caseId": f"{who}.D1", "resourceId": f"{who}.resource.1", "state": state}}
+    return {
+        "resourcesStatus": {
+            "caseId": f"{who}.D1",
+            "resourceId": f"{who}.resource.1",
+            "state": state,
+        }
+    }
 
 
 def response(request: Content, answer: str, seconds: float = 0) -> Content:
@@ -42,7 +67,12 @@ def response(request: Content, answer: str, seconds: float = 0) -> Content:
     return {"resourcesResponse": ids | {"response": {"datetime": at(seconds), "answer": answer}}}
 
 
-REQUEST = {"resourcesRequest": {"caseId": f"{BOOK}.D1", "request": {"requestId": "r", "datetime": at(YESTERDAY)}}}
+REQUEST = {
+    "resourcesRequest": {
+        "caseId": f"{BOOK}.D1",
+        "request": {"requestId": "r", "datetime": at(YESTERDAY)},
+    }
+}
 
 
 def run_of(*steps: tuple[Any, Content], is_attended: bool = False) -> Run:
@@ -65,7 +95,9 @@ def wrong_paths(run: Run) -> list[tuple[int, str]]:
 def answered(seconds: float = 0, *, is_attended: bool = False) -> tuple[Run, Content]:
     """Return a run in which the editor has accepted the robot's request, and that request."""
     accepted = response(REQUEST, "ACCEPTEE", YESTERDAY + 60)
-    run = run_of(("receive", REQUEST), ("send", accepted), ("receive", opening(BOOK, creation=at(YESTERDAY))))
+    run = run_of(
+        ("receive", REQUEST), ("send", accepted), ("receive", opening(BOOK, creation=at(YESTERDAY)))
+    )
     run.is_attended = is_attended
     request = send(run, 0)
     assert request is not None
@@ -100,31 +132,50 @@ def test_a_message_that_comes_before_the_opening_of_its_case_counts_as_surplus()
     take(run, "elsewhere", status("fr.health.other", "DEPART", 0))
     take(run, "early", status(EDITOR, "DEPART", 0))
     take(run, "opening", opening(EDITOR))
-    assert [value.received for value in run.attempts[0].values if value.kind is Kind.SURPLUS] == ["early"]
+    assert [value.received for value in run.attempts[0].values if value.kind is Kind.SURPLUS] == [
+        "early"
+    ]
 
 
-@pytest.mark.parametrize(("seconds", "is_right"), [(-7200, False), (-200, True), (0, True), (3600, False)])
-def test_an_answer_dated_before_its_request_or_in_the_future_fails_its_step(seconds: int, is_right: bool) -> None:
+@pytest.mark.parametrize(
+    ("seconds", "is_right"), [(-7200, False), (-200, True), (0, True), (3600, False)]
+)
+def test_an_answer_dated_before_its_request_or_in_the_future_fails_its_step(
+    seconds: int, is_right: bool
+) -> None:
     run, _ = answered(seconds)
     assert wrong_paths(run) == ([] if is_right else [(1, "$.resourcesResponse.response.datetime")])
 
 
-@pytest.mark.parametrize(("seconds", "is_right"), [(-7200, False), (-1, False), (0, True), (2, True)])
-def test_a_status_dated_before_the_previous_one_fails_its_step(seconds: int, is_right: bool) -> None:
-    run = run_of(("send", status(BOOK, "DEPART", YESTERDAY)), ("send", status(BOOK, "ARRIVEE", YESTERDAY + 600)))
+@pytest.mark.parametrize(
+    ("seconds", "is_right"), [(-7200, False), (-1, False), (0, True), (2, True)]
+)
+def test_a_status_dated_before_the_previous_one_fails_its_step(
+    seconds: int, is_right: bool
+) -> None:
+    run = run_of(
+        ("send", status(BOOK, "DEPART", YESTERDAY)),
+        ("send", status(BOOK, "ARRIVEE", YESTERDAY + 600)),
+    )
     take(run, "left", status(EDITOR, "DEPART", 0))
     take(run, "arrived", status(EDITOR, "ARRIVEE", seconds))
     assert wrong_paths(run) == ([] if is_right else [(1, "$.resourcesStatus.state.datetime")])
 
 
 @pytest.mark.parametrize(("seconds", "is_right"), [(-7200, False), (-60, True)])
-def test_a_note_dated_hours_before_the_case_in_the_same_message_fails_its_step(seconds: int, is_right: bool) -> None:
+def test_a_note_dated_hours_before_the_case_in_the_same_message_fails_its_step(
+    seconds: int, is_right: bool
+) -> None:
     def with_note(who: str, opened: float, noted: float) -> Content:
-        return opening(who, creation=at(opened), medicalNote=[{"creation": at(noted), "freetext": "Conscient"}])
+        return opening(
+            who, creation=at(opened), medicalNote=[{"creation": at(noted), "freetext": "Conscient"}]
+        )
 
     run = run_of(("send", with_note(BOOK, YESTERDAY, YESTERDAY + 120)))
     take(run, "opening", with_note(EDITOR, 0, seconds))
-    assert wrong_paths(run) == ([] if is_right else [(0, "$.createCaseHealth.medicalNote[0].creation")])
+    assert wrong_paths(run) == (
+        [] if is_right else [(0, "$.createCaseHealth.medicalNote[0].creation")]
+    )
 
 
 @pytest.mark.parametrize(
@@ -134,16 +185,28 @@ def test_a_note_dated_hours_before_the_case_in_the_same_message_fails_its_step(s
             {"qualification": {"details": {"priority": "P3", "status": "CLOTURE"}}},
             ["qualification.details.priority", "qualification.details.status"],
         ),
-        ({"qualification": {"details": {"priority": "P0", "status": "ACTIF", "careLevel": "R1"}}}, []),
+        (
+            {
+                "qualification": {
+                    "details": {"priority": "P0", "status": "ACTIF", "careLevel": "R1"}
+                }
+            },
+            [],
+        ),
         ({"patient": [{"patientId": "p1", "detail": {"age": "P7Y"}}]}, ["patient[0].detail.age"]),
         ({"patient": [{"patientId": "p1", "detail": {"age": "P70Y", "weight": 80}}]}, []),
         ({"patient": [{"patientId": "p2"}]}, ["patient"]),
-        ({"medicalNote": [{"patientId": "p2", "freetext": "Allergie"}]}, ["medicalNote[0].patientId"]),
+        (
+            {"medicalNote": [{"patientId": "p2", "freetext": "Allergie"}]},
+            ["medicalNote[0].patientId"],
+        ),
         ({"owner": "fr.health.samu999"}, ["owner"]),
         ({"owner": EDITOR, "senderCaseId": "D1"}, []),
     ],
 )
-def test_an_extra_field_fails_its_step_only_if_it_contradicts_the_story(extra: Content, wrong: list[str]) -> None:
+def test_an_extra_field_fails_its_step_only_if_it_contradicts_the_story(
+    extra: Content, wrong: list[str]
+) -> None:
     facts = {
         "qualification": {"details": {"priority": "P0"}},
         "patient": [{"patientId": "p1", "detail": {"age": "P70Y"}}],
@@ -156,7 +219,12 @@ def test_an_extra_field_fails_its_step_only_if_it_contradicts_the_story(extra: C
 
 def test_an_extra_status_that_takes_a_vehicle_back_fails_its_step() -> None:
     def vehicles(who: str, **more: Any) -> Content:
-        return {"resourcesInfo": {"caseId": f"{who}.D1", "resource": [{"resourceId": f"{who}.resource.1"} | more]}}
+        return {
+            "resourcesInfo": {
+                "caseId": f"{who}.D1",
+                "resource": [{"resourceId": f"{who}.resource.1"} | more],
+            }
+        }
 
     run = run_of(("send", status(BOOK, "ARRIVEE", YESTERDAY)), ("send", vehicles(BOOK)))
     take(run, "arrived", status(EDITOR, "ARRIVEE", 0))
@@ -172,38 +240,56 @@ def test_a_case_that_becomes_an_exercise_halfway_fails_that_step() -> None:
 
 
 @pytest.mark.parametrize(("lat", "is_right"), [(49.1829, True), (43.3, False)])
-def test_an_extra_position_fails_its_step_only_if_it_moves_the_case(lat: float, is_right: bool) -> None:
+def test_an_extra_position_fails_its_step_only_if_it_moves_the_case(
+    lat: float, is_right: bool
+) -> None:
     def placed(who: str, lat: float) -> Content:
         return opening(who, location={"geometry": {"point": {"coord": {"lat": lat, "lon": -0.37}}}})
 
     run = run_of(("send", placed(BOOK, 49.18)), ("send", opening(BOOK)))
     take(run, "opening", placed(EDITOR, 49.18))
     take(run, "again", placed(EDITOR, lat))
-    assert wrong_paths(run) == ([] if is_right else [(1, "$.createCaseHealth.location.geometry.point.coord")])
+    assert wrong_paths(run) == (
+        [] if is_right else [(1, "$.createCaseHealth.location.geometry.point.coord")]
+    )
 
 
-@pytest.mark.parametrize(("text", "is_right"), [("Allergie  connue " * 30, True), ("Vu", True), ("RAS", False)])
-def test_an_extra_note_fails_its_step_only_if_it_rewrites_an_earlier_note(text: str, is_right: bool) -> None:
+@pytest.mark.parametrize(
+    ("text", "is_right"), [("Allergie  connue " * 30, True), ("Vu", True), ("RAS", False)]
+)
+def test_an_extra_note_fails_its_step_only_if_it_rewrites_an_earlier_note(
+    text: str, is_right: bool
+) -> None:
     notes = [{"medicalNoteId": "n1", "freetext": each} for each in ("Allergie connue " * 30, "Vu")]
     run = run_of(("send", opening(BOOK, medicalNote=notes)), ("send", update(BOOK)))
     take(run, "opening", opening(EDITOR, medicalNote=notes))
     take(run, "update", update(EDITOR, medicalNote=[{"medicalNoteId": "n1", "freetext": text}]))
-    assert wrong_paths(run) == ([] if is_right else [(1, "$.createCaseHealthUpdate.medicalNote[0].freetext")])
+    assert wrong_paths(run) == (
+        [] if is_right else [(1, "$.createCaseHealthUpdate.medicalNote[0].freetext")]
+    )
 
 
 @pytest.mark.parametrize(("request_id", "is_right"), [("r1", False), ("r2", True)])
-def test_an_extra_deadline_fails_its_step_only_if_it_changes_the_same_request(request_id: str, is_right: bool) -> None:
+def test_an_extra_deadline_fails_its_step_only_if_it_changes_the_same_request(
+    request_id: str, is_right: bool
+) -> None:
     def request(who: str, request_id: str, **more: Any) -> Content:
-        return {"resourcesRequest": {"caseId": f"{who}.D1", "request": {"requestId": request_id} | more}}
+        return {
+            "resourcesRequest": {"caseId": f"{who}.D1", "request": {"requestId": request_id} | more}
+        }
 
-    run = run_of(("send", request(BOOK, "r1", deadline="DEL0")), ("send", request(BOOK, request_id)))
+    run = run_of(
+        ("send", request(BOOK, "r1", deadline="DEL0")), ("send", request(BOOK, request_id))
+    )
     take(run, "first", request(EDITOR, "r1", deadline="DEL0"))
     take(run, "second", request(EDITOR, request_id, deadline="RDV"))
     assert wrong_paths(run) == ([] if is_right else [(1, "$.resourcesRequest.request.deadline")])
 
 
 @pytest.mark.parametrize(("seconds", "is_right"), [(-200, True), (-3600, False)])
-def test_an_envelope_dated_before_the_run_began_fails_its_step(seconds: int, is_right: bool) -> None:
+def test_an_envelope_dated_before_the_run_began_fails_its_step(
+    seconds: int, is_right: bool
+) -> None:
     run = run_of(("send", opening(BOOK)))
     take_whole(run, envelope_of("opening", opening(EDITOR), NOW + seconds))
     assert wrong_paths(run) == ([] if is_right else [(0, "$.dateTimeSent")])

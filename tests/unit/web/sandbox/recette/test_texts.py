@@ -21,7 +21,9 @@ def test_invisible_text_differences_count_only_in_strict_comparison(one: str, ot
     assert as_seen(one) == as_seen(other) and as_seen(one, True) != as_seen(other, True)
 
 
-@pytest.mark.parametrize(("one", "other"), [("é", "e"), ("a", "A"), ("10²", "102"), ("1 0", "10"), ("a\nb", "a b")])
+@pytest.mark.parametrize(
+    ("one", "other"), [("é", "e"), ("a", "A"), ("10²", "102"), ("1 0", "10"), ("a\nb", "a b")]
+)
 def test_visible_text_differences_count_even_in_lenient_comparison(one: str, other: str) -> None:
     assert as_seen(one) != as_seen(other)
 
@@ -37,5 +39,9 @@ def test_visible_text_differences_count_even_in_lenient_comparison(one: str, oth
     ],
     ids=len,
 )
-def test_a_text_diff_marks_the_characters_that_differ(due: str, received: str, marked: list[list[str]]) -> None:
-    assert [[text for text, differs in side if differs] for side in difference(due, received)] == marked
+def test_a_text_diff_marks_the_characters_that_differ(
+    due: str, received: str, marked: list[list[str]]
+) -> None:
+    assert [
+        [text for text, differs in side if differs] for side in difference(due, received)
+    ] == marked

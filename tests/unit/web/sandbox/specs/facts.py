@@ -20,7 +20,9 @@ def facts(name: str) -> dict[str, Facts]:
     codes: dict[str, list[str]] = {}
     for row in rows(name, "codes.csv"):
         codes.setdefault(row["list"], []).append(row["code"])
-    closed = {(row["model"], row["class"]): row["unknown_fields"] for row in rows(name, "classes.csv")}
+    closed = {
+        (row["model"], row["class"]): row["unknown_fields"] for row in rows(name, "classes.csv")
+    }
     fields: dict[tuple[str, str], list[dict[str, str]]] = {}
     for row in rows(name, "fields.csv"):
         fields.setdefault((row["model"], row["class"]), []).append(row)

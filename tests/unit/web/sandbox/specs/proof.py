@@ -1,4 +1,5 @@
-"""Bodies made from a change: they differ in one field from a body that a pack takes, each in another way."""
+"""Bodies made from a change: they differ in one field from a body that a pack takes, each in
+another way."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -21,7 +22,10 @@ def smallest(node: Node, way: tuple[str, ...] = ()) -> Any:
     match node:
         case Object():
             names = [name for name in node.fields if name in node.required or name in way[:1]]
-            return {name: smallest(node.fields[name], way[1:] if name in way[:1] else ()) for name in names}
+            return {
+                name: smallest(node.fields[name], way[1:] if name in way[:1] else ())
+                for name in names
+            }
         case Array():
             return [smallest(node.items, way)] * max(1, node.min_items)
         case Number():
@@ -33,7 +37,8 @@ def smallest(node: Node, way: tuple[str, ...] = ()) -> Any:
 
 
 def bodies(pack: Pack, root: str, field: str) -> Iterator[Any]:
-    """Of the model with this root element: the field there, absent, of many values, repeated, with an unknown field."""
+    """Of the model with this root element: the field there, absent, of many values, repeated, with
+    an unknown field."""
     way = tuple(field.split(".")) if field else ()
     case = _classes(pack)[root]
     yield smallest(case, way)
@@ -60,11 +65,15 @@ def _classes(pack: Pack) -> dict[str, Object]:
 
 
 def faults(pack: Pack, root: str, body: Any) -> set[tuple[str, str]]:
-    """Place in the body, without indices, and rule of all that the pack finds wrong. The header is judged in a whole
-    message."""
+    """Place in the body, without indices, and rule of all that the pack finds wrong. The header is
+    judged in a whole message.
+    """
     if root == pack.manifest.header.root:
         whole = envelope_of({**body, "reference": {"distributionID": "fr.health.a_1"}})
-        found, above = pack.check_message(dumped(whole)), "$.content.jsonContent.embeddedJsonContent.message"
+        found, above = (
+            pack.check_message(dumped(whole)),
+            "$.content.jsonContent.embeddedJsonContent.message",
+        )
     else:
         found, above = pack.check_case(root, body, "$"), "$"
     places = ((re.sub(r"\[\d+\]", "", fault.path), fault.rule) for fault in found)

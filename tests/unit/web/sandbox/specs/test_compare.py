@@ -1,4 +1,5 @@
-"""What differs between packs, and whom it breaks: each judgement against messages that the packs themselves judge."""
+"""What differs between packs, and whom it breaks: each judgement against messages that the packs
+themselves judge."""
 
 from functools import cache
 
@@ -44,7 +45,9 @@ def changes(old: str, new: str) -> list[Change]:
 
 
 def root_of(name: str, model: str) -> str | None:
-    return next((root for root, entry in models(name).entries.items() if entry.model == model), None)
+    return next(
+        (root for root, entry in models(name).entries.items() if entry.model == model), None
+    )
 
 
 def refusals(taking: str, refusing: str, root: str, field: str) -> set[str]:
@@ -60,7 +63,9 @@ def refusals(taking: str, refusing: str, root: str, field: str) -> set[str]:
 
 
 @pytest.mark.parametrize(("old", "new"), PAIRS[:2])
-def test_each_breaking_change_in_a_schema_diff_is_proven_by_a_refused_message(old: str, new: str) -> None:
+def test_each_breaking_change_in_a_schema_diff_is_proven_by_a_refused_message(
+    old: str, new: str
+) -> None:
     of_field: dict[tuple[str, str], list[Change]] = {}
     for change in changes(old, new):
         if change.what in RULES:
@@ -69,12 +74,18 @@ def test_each_breaking_change_in_a_schema_diff_is_proven_by_a_refused_message(ol
         rules = set().union(*(RULES[change.what] for change in all_of_it))
         for taking, refusing, side in (old, new, "breaks_senders"), (new, old, "breaks_recipients"):
             shown = bool(refusals(taking, refusing, root, field) & rules)
-            assert shown is any(getattr(change, side) for change in all_of_it), (all_of_it, taking, refusing)
+            assert shown is any(getattr(change, side) for change in all_of_it), (
+                all_of_it,
+                taking,
+                refusing,
+            )
     assert len(of_field) > 80
 
 
 @pytest.mark.parametrize(("old", "new"), PAIRS)
-def test_a_use_case_listed_as_added_or_removed_exists_in_only_one_schema_pack(old: str, new: str) -> None:
+def test_a_use_case_listed_as_added_or_removed_exists_in_only_one_schema_pack(
+    old: str, new: str
+) -> None:
     for change in changes(old, new):
         if change.what in ("model_added", "model_removed"):
             taking, refusing = (old, new) if change.breaks_senders else (new, old)
@@ -87,14 +98,22 @@ def test_a_changed_xml_namespace_is_a_breaking_schema_change() -> None:
     assert change.breaks_senders and change.breaks_recipients
     as_xml = pack("v3").xml.write_message(dumped(own_message()))
     assert change.new.encode() in as_xml
-    assert {fault.rule for fault in pack("v2").xml.read_message(as_xml).all_faults(())} == {"namespace"}
+    assert {fault.rule for fault in pack("v2").xml.read_message(as_xml).all_faults(())} == {
+        "namespace"
+    }
 
 
 @pytest.mark.parametrize(("old", "new"), PAIRS)
-def test_reversing_a_schema_diff_swaps_changes_that_break_senders_and_recipients(old: str, new: str) -> None:
+def test_reversing_a_schema_diff_swaps_changes_that_break_senders_and_recipients(
+    old: str, new: str
+) -> None:
     def broken(all_changes: list[Change], side: str) -> set[tuple[str, str]]:
         names = {"RPIS": "RS-RPIS"}  # renamed between v1 and v2
-        return {(names.get(each.model, each.model), each.field) for each in all_changes if getattr(each, side)}
+        return {
+            (names.get(each.model, each.model), each.field)
+            for each in all_changes
+            if getattr(each, side)
+        }
 
     there, back = changes(old, new), changes(new, old)
     assert broken(there, "breaks_senders") == broken(back, "breaks_recipients")
@@ -137,13 +156,17 @@ def differences(old: str, new: str) -> set[tuple[str, str, str]]:
             if path in was and path in is_now:
                 aspects = [name for name in was[path] if was[path][name] != is_now[path][name]]
                 # Of a field of another type, nothing else can be compared.
-                found |= {(root, path, name) for name in (["type"] if "type" in aspects else aspects)}
+                found |= {
+                    (root, path, name) for name in (["type"] if "type" in aspects else aspects)
+                }
             elif path.rpartition(".")[0] in was.keys() & is_now.keys():
                 found.add((root, path, "added" if path in is_now else "removed"))
     return found
 
 
-@pytest.mark.skipif(not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout")
+@pytest.mark.skipif(
+    not REFERENCE.is_dir(), reason="the reference facts are not beside this checkout"
+)
 @pytest.mark.parametrize(("old", "new"), PAIRS)
 def test_the_schema_diff_matches_the_reference_tables(old: str, new: str) -> None:
     found = {
@@ -153,9 +176,16 @@ def test_the_schema_diff_matches_the_reference_tables(old: str, new: str) -> Non
     }
     assert found == differences(old, new)
     came = {
-        root for change in changes(old, new) if change.what == "model_added" and (root := root_of(new, change.model))
+        root
+        for change in changes(old, new)
+        if change.what == "model_added" and (root := root_of(new, change.model))
     }
     gone = {
-        root for change in changes(old, new) if change.what == "model_removed" and (root := root_of(old, change.model))
+        root
+        for change in changes(old, new)
+        if change.what == "model_removed" and (root := root_of(old, change.model))
     }
-    assert (came, gone) == (facts(new).keys() - facts(old).keys(), facts(old).keys() - facts(new).keys())
+    assert (came, gone) == (
+        facts(new).keys() - facts(old).keys(),
+        facts(old).keys() - facts(new).keys(),
+    )

@@ -1,4 +1,5 @@
-"""The files for editors: JSON Schema and XSD judge the same, and the AsyncAPI document says what the hub does."""
+"""The files for editors: JSON Schema and XSD judge the same, and the AsyncAPI document says what
+the hub does."""
 
 import copy
 from collections.abc import Iterator
@@ -34,7 +35,8 @@ def models(name: str) -> Models:
 
 
 def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
-    """The sample, then the same with one change in both formats: an element is gone, or has another text."""
+    """The sample, then the same with one change in both formats: an element is gone, or has another
+    text."""
     yield body, xml
     way: list[str]
     for number, element in enumerate(xml.iter("*")):
@@ -57,12 +59,16 @@ def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_the_downloadable_json_schema_and_xsd_accept_the_same_samples(config: Config, name: str) -> None:
+def test_the_downloadable_json_schema_and_xsd_accept_the_same_samples(
+    config: Config, name: str
+) -> None:
     """The files as an editor downloads them."""
     site, refused = Site(config, VHOSTS), 0
     for case in models(name).manifest.use_cases:
         file = f"data/{name}/{case.model}"
-        by_schema = jsonschema_rs.Draft7Validator(orjson.loads(site.read(f"{file}.schema.json")), validate_formats=True)
+        by_schema = jsonschema_rs.Draft7Validator(
+            orjson.loads(site.read(f"{file}.schema.json")), validate_formats=True
+        )
         by_xsd = etree.XMLSchema(etree.fromstring(site.read(f"{file}.xsd")))
         ((root, body),) = orjson.loads(site.read(f"{file}.example.json")).items()
         xml = etree.fromstring(site.read(f"{file}.example.xml"))
@@ -96,12 +102,18 @@ def test_published_xml_samples_are_valid_against_the_generated_xsds(tmp_path: Pa
 # ---- AsyncAPI ------------------------------------------------------------------------------------
 
 
-def test_the_asyncapi_document_has_the_routing_keys_and_allowed_messages_of_the_client(config: Config) -> None:
+def test_the_asyncapi_document_has_the_routing_keys_and_allowed_messages_of_the_client(
+    config: Config,
+) -> None:
     hub = document(models("v3"), config, VHOSTS, None)
     assert hub["channels"]["message-out"]["address"] == "{client}.out.message"
-    assert hub["servers"]["15-v3"]["host"] == "hub.example:5671" and hub["servers"].keys() == {"15-v3"}
+    assert hub["servers"]["15-v3"]["host"] == "hub.example:5671" and hub["servers"].keys() == {
+        "15-v3"
+    }
     assert "RS-EDA" in hub["components"]["messages"]
-    fire = document(models("v3"), config, VHOSTS, Client("fr.fire.b", naming=Naming.FLAT, format=Format.XML))
+    fire = document(
+        models("v3"), config, VHOSTS, Client("fr.fire.b", naming=Naming.FLAT, format=Format.XML)
+    )
     assert fire["channels"]["message-out"]["address"] == "fr.fire.b"
     assert fire["channels"]["ack-in"]["address"] == "fr.fire.b.ack"
     assert "messages in XML" in fire["info"]["description"]
@@ -111,20 +123,28 @@ def test_the_asyncapi_document_has_the_routing_keys_and_allowed_messages_of_the_
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_each_asyncapi_example_is_valid_against_its_payload_schema(config: Config, name: str) -> None:
+def test_each_asyncapi_example_is_valid_against_its_payload_schema(
+    config: Config, name: str
+) -> None:
     made = document(models(name), config, VHOSTS, None)
     messages = dict(made["components"]["messages"])
-    of_any = jsonschema_rs.Draft7Validator({**messages.pop("any")["payload"], "components": made["components"]})
+    of_any = jsonschema_rs.Draft7Validator(
+        {**messages.pop("any")["payload"], "components": made["components"]}
+    )
     for title, message in messages.items():
         schema = {**message["payload"], "components": made["components"]}
         (told,) = message["examples"]
-        assert jsonschema_rs.Draft7Validator(schema, validate_formats=True).is_valid(told["payload"]), title
+        assert jsonschema_rs.Draft7Validator(schema, validate_formats=True).is_valid(
+            told["payload"]
+        ), title
         assert of_any.is_valid(told["payload"]), title
         assert pack(name).check_message(orjson.dumps(told["payload"])) == ()
 
 
 def test_every_hub_error_code_is_documented_in_the_specifications() -> None:
-    assert {code.value: code.name for code in Code}.items() <= {each.code: each.name for each in ERROR_CODES}.items()
+    assert {code.value: code.name for code in Code}.items() <= {
+        each.code: each.name for each in ERROR_CODES
+    }.items()
 
 
 @pytest.mark.parametrize("name", NAMES)

@@ -17,7 +17,9 @@ def test_each_generated_example_message_is_valid_and_has_every_field(name: str) 
         body = example(models, case.root)
         assert pack(name).check_case(case.root, body, "$") == ()
         assert pack(name).warnings_of_case(case.root, body, "$") == ()
-        reading = pack(name).xml.read_case(pack(name).xml.write_case(orjson.dumps({case.root: body})))
+        reading = pack(name).xml.read_case(
+            pack(name).xml.write_case(orjson.dumps({case.root: body}))
+        )
         assert pack(name).check_case(case.root, orjson.loads(reading.json)[case.root], "$") == ()
         for field in models.by_name[case.model].values():
             value = body

@@ -14,7 +14,9 @@ from tests.unit.validators.support import PACK_FOLDER, PACKS
 from web.sandbox.specs.asyncapi import document
 from web.sandbox.specs.fields import Models
 
-pytestmark = pytest.mark.covers("web/sandbox/specs/asyncapi.py", "web/sandbox/specs/schema.py", "schemas")
+pytestmark = pytest.mark.covers(
+    "web/sandbox/specs/asyncapi.py", "web/sandbox/specs/schema.py", "schemas"
+)
 
 JACKSON = ("jackson-databind", "jackson-core", "jackson-annotations")
 JARS = (
@@ -53,7 +55,17 @@ def tools(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("generator")
     in_node(folder, "@asyncapi/modelina@5")
     for jar in JARS:
-        installed(["mvn", "-B", "-q", "dependency:copy", f"-Dartifact={jar}", f"-DoutputDirectory={folder}"], jar)
+        installed(
+            [
+                "mvn",
+                "-B",
+                "-q",
+                "dependency:copy",
+                f"-Dartifact={jar}",
+                f"-DoutputDirectory={folder}",
+            ],
+            jar,
+        )
     return folder
 
 
@@ -62,13 +74,22 @@ def test_java_classes_generated_from_asyncapi_round_trip_each_example(
     config: Config, tools: Path, tmp_path: Path, name: str
 ) -> None:
     def run(*command: str) -> None:
-        environment = os.environ | {"NODE_PATH": str(tools / "node_modules"), "CLASSPATH": f".{os.pathsep}{tools}/*"}
-        done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
+        environment = os.environ | {
+            "NODE_PATH": str(tools / "node_modules"),
+            "CLASSPATH": f".{os.pathsep}{tools}/*",
+        }
+        done = subprocess.run(
+            command, cwd=tmp_path, env=environment, capture_output=True, text=True
+        )
         assert done.returncode == 0, done.stderr[:3000]
 
     api = document(Models(PACK_FOLDER.parent / name), config, VHOSTS, None)
     messages = api["components"]["messages"]
-    examples = {model: each["examples"][0]["payload"] for model, each in messages.items() if "examples" in each}
+    examples = {
+        model: each["examples"][0]["payload"]
+        for model, each in messages.items()
+        if "examples" in each
+    }
     classes = [
         f"{model}={messages[model if model in ('RC-REF', 'RS-ERROR') else 'any']['payload']['title']}"
         for model in examples

@@ -40,23 +40,33 @@ def rules_in(config: Config, here: Vhost, *clients: Client) -> dict[str, Rules]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PACKS)
-def test_the_client_kit_has_a_routable_sample_for_each_use_case_of_its_vhost(config: Config, name: str) -> None:
+def test_the_client_kit_has_a_routable_sample_for_each_use_case_of_its_vhost(
+    config: Config, name: str
+) -> None:
     models = Models(PACK_FOLDER.with_name(name))
     for perimeter, force, form in product(SHIPPED_PERIMETERS, ("health", "fire"), Format):
         client = Client(f"fr.{force}.kit", vhosts=("here",), format=form, test=True)
         rules = rules_in(config, Vhost("here", name, perimeter.name), client, ROBOT, SAMU)
         files = kit(config, rules, "here", client, b"")
-        samples = {Path(file).stem: body for file, body in files.items() if file.startswith("exemples/")}
-        assert set(samples) == set(filter(perimeter.carries, (case.model for case in sendable(models, client))))
+        samples = {
+            Path(file).stem: body for file, body in files.items() if file.startswith("exemples/")
+        }
+        assert set(samples) == set(
+            filter(perimeter.carries, (case.model for case in sendable(models, client)))
+        )
         for body in samples.values():
-            assert isinstance(decision_about(rules["here"], client, body, datetime.now(UTC)), Forward | Relay)
+            assert isinstance(
+                decision_about(rules["here"], client, body, datetime.now(UTC)), Forward | Relay
+            )
         first = re.findall('SAMPLE = "(.*)"', files["client.py"].decode())[0]
         assert Path(first).stem in (samples.keys() - IN_ALL_PERIMETERS or {"mon-message"})
 
 
 def test_the_kit_of_a_client_without_possible_recipients_has_no_samples(config: Config) -> None:
     real = Client("fr.fire.kit", vhosts=("here",))
-    files = kit(config, rules_in(config, Vhost("here", "v3", HEALTH), real, SAMU), "here", real, b"")
+    files = kit(
+        config, rules_in(config, Vhost("here", "v3", HEALTH), real, SAMU), "here", real, b""
+    )
     assert "client.py" in files and not any(file.startswith("exemples/") for file in files)
 
 
@@ -69,18 +79,26 @@ def texts_in(value: Any) -> Iterator[str]:
 
 
 @pytest.mark.parametrize("name", PACKS)
-def test_no_sample_of_the_kit_has_the_label_of_a_field_as_a_value(config: Config, name: str) -> None:
+def test_no_sample_of_the_kit_has_the_label_of_a_field_as_a_value(
+    config: Config, name: str
+) -> None:
     models = Models(PACK_FOLDER.with_name(name))
-    files = kit(config, rules_in(config, Vhost("here", name, HEALTH), SAMU, ROBOT), "here", SAMU, b"")
+    files = kit(
+        config, rules_in(config, Vhost("here", name, HEALTH), SAMU, ROBOT), "here", SAMU, b""
+    )
     for case in models.manifest.use_cases:
         labels = {field.french for field in models.by_name[case.model].values()}
-        assert not labels & set(texts_in(json.loads(files[f"exemples/{case.model}.json"]))), case.model
+        assert not labels & set(texts_in(json.loads(files[f"exemples/{case.model}.json"]))), (
+            case.model
+        )
 
 
 def test_the_kit_names_the_other_vhost_only_if_the_client_receives_there(config: Config) -> None:
     for receives in ("here",), ("here", "there"):
         client = Client("fr.health.kit", vhosts=("here", "there"), receives=receives, test=True)
-        files = kit(config, rules_in(config, Vhost("here", "v2", HEALTH), client), "here", client, b"")
+        files = kit(
+            config, rules_in(config, Vhost("here", "v2", HEALTH), client), "here", client, b""
+        )
         assert (b"`there`" in files["LISEZMOI.md"]) == ("there" in receives)
         assert f'VHOSTS = "{", ".join(receives)}"' in files["client.py"].decode()
 

@@ -35,11 +35,26 @@ const { readFileSync } = require('fs');
 """
 
 
-def test_the_official_asyncapi_parser_accepts_every_generated_document(config: Config, tmp_path: Path) -> None:
-    """Those of every pack, of one that is imported with another code and field, and of a client that reads XML."""
-    changed = json.dumps(published(PACK_FOLDER)).replace('"RECU"', '"ARRIVE"').replace('"refused"', '"declined"')
+def test_the_official_asyncapi_parser_accepts_every_generated_document(
+    config: Config, tmp_path: Path
+) -> None:
+    """Those of every pack, of one that is imported with another code and field, and of a client
+    that reads XML."""
+    changed = (
+        json.dumps(published(PACK_FOLDER))
+        .replace('"RECU"', '"ARRIVE"')
+        .replace('"refused"', '"declined"')
+    )
     models = written(json.loads(changed) | xsds(PACK_FOLDER), tmp_path / "published")
-    arguments = ("schemas", "import", str(models), "--name", "next", "--config", str(tmp_path / "hubex.toml"))
+    arguments = (
+        "schemas",
+        "import",
+        str(models),
+        "--name",
+        "next",
+        "--config",
+        str(tmp_path / "hubex.toml"),
+    )
     subprocess.run([*HUBEX, *arguments], cwd=CHECKOUT, check=True, capture_output=True)
     imported = tmp_path / "packs" / "next"
     documents = []
@@ -52,10 +67,14 @@ def test_the_official_asyncapi_parser_accepts_every_generated_document(config: C
     client = Client("fr.fire.b", naming=Naming.FLAT, format=Format.XML)
     documents[-1].write_bytes(orjson.dumps(document(Models(PACK_FOLDER), config, VHOSTS, client)))
     site = Site(config, VHOSTS)  # the pages have it too
-    assert b'"ARRIVE"' in site.read("data/next/codes.json") and b"ARRIVE" in site.read("data/v3-next.json")
+    assert b'"ARRIVE"' in site.read("data/next/codes.json") and b"ARRIVE" in site.read(
+        "data/v3-next.json"
+    )
     assert b'"declined"' in site.read("data/next/models.json")
     modules = in_node(tmp_path / "node", "@asyncapi/parser@3")
     done = subprocess.run(
-        ["node", "-e", PARSE, *map(str, documents)], env={**os.environ, "NODE_PATH": str(modules)}, capture_output=True
+        ["node", "-e", PARSE, *map(str, documents)],
+        env={**os.environ, "NODE_PATH": str(modules)},
+        capture_output=True,
     )
     assert (done.returncode, done.stdout.decode(), done.stderr.decode()) == (0, "", "")
