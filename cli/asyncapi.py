@@ -11,8 +11,8 @@ from cli.parts.files import PackName, put
 from cli.parts.models import models_of
 from cli.parts.settings import ConfigFile, settings_of
 from clientlib.connect import ClientError, directory_in_force
-from ihm.specs.asyncapi import document
-from router.settings.directory_file import listed_content
+from router.directory.file import listed_content
+from web.sandbox.specs.asyncapi import document
 
 
 def register(app: typer.Typer) -> None:
@@ -21,13 +21,20 @@ def register(app: typer.Typer) -> None:
 
 def asyncapi(
     pack: PackName = "v3",
-    client: Annotated[str, typer.Option(metavar="ID", help="With this client's own names, as the broker has it.")] = "",
+    client: Annotated[
+        str, typer.Option(metavar="ID", help="With this client's own names, as the broker has it.")
+    ] = "",
     config: ConfigFile = None,
 ) -> None:
-    """Print an AsyncAPI 3 document: servers, queues and keys, every message with schema and example, error codes."""
+    """Print an AsyncAPI 3 document: servers, queues and keys, every message with schema and
+    example, error codes."""
     with failing(ClientError):
         settings = settings_of(config)
-        content = asyncio.run(directory_in_force(settings)).content if client else listed_content(settings)
+        content = (
+            asyncio.run(directory_in_force(settings)).content
+            if client
+            else listed_content(settings)
+        )
     clients = {each.id: each for each in content.clients}
     if client and client not in clients:
         fail(unknown("the hub has no client", client, clients))

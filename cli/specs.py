@@ -9,9 +9,9 @@ from cli.app import add_group
 from cli.parts.fail import fail, failing
 from cli.parts.settings import ConfigFile, settings_of
 from cli.parts.terminal import say
-from ihm.specs.site import Site
-from router.settings.directory_file import listed_content
+from router.directory.file import listed_content
 from validators import PackError
+from web.sandbox.specs.site import Site
 
 
 def register(app: typer.Typer) -> None:
@@ -19,9 +19,11 @@ def register(app: typer.Typer) -> None:
 
 
 def build(
-    folder: Annotated[Path, typer.Argument(metavar="DIR", help="A new or empty folder.")], config: ConfigFile = None
+    folder: Annotated[Path, typer.Argument(metavar="DIR", help="A new or empty folder.")],
+    config: ConfigFile = None,
 ) -> None:
-    """Write the pages that `hubex ihm` serves at /specs/, with all files to download, for any web server."""
+    """Write the pages that `hubex ihm` serves at /specs/, with all files to download, for any web
+    server."""
     with failing(PackError):
         settings = settings_of(config)
         site = Site(settings, listed_content(settings).vhosts)

@@ -16,24 +16,24 @@ from typing import Final, NamedTuple, cast
 import msgspec
 from aiormq.abc import AbstractChannel
 
-from bench.bodies import HEADLINE, JSON_TYPE, XML_TYPE, Message, make_templates, spoil
+from bench.bodies import HEADLINE, JSON_TYPE, XML_TYPE, LoadMessage, make_templates, spoil
 from router.amqp.reader import BODY, HEADER, METHOD, OFFERED_FRAME_BYTES, Event, Inbound
 from router.broker.connection import Link
 from router.conversions.convert import Conversion, Side
 from router.conversions.rules import load_rules
-from router.core.clients import Client, Format
-from router.core.crash_marks import CrashMarks
-from router.core.decisions import OtherVhost, Rules
-from router.core.delivery import Role
-from router.core.directory import Directory
-from router.core.duplicates import DuplicateWindow
-from router.core.ledger import UnconfirmedOutputs
-from router.core.outcomes import CircuitBreaker, Outcome
-from router.core.outputs import Output
-from router.core.quota import Quotas
-from router.core.routes import Routes
-from router.core.sharing import OPEN
-from router.core.vhosts import SHIPPED_PERIMETERS, Vhost
+from router.core.directory.clients import Client, Format
+from router.core.directory.routes import Routes
+from router.core.directory.sharing import OPEN
+from router.core.directory.vhost_view import Directory
+from router.core.directory.vhosts import SHIPPED_PERIMETERS, Vhost
+from router.core.limits.quota import Quotas
+from router.core.publishing.duplicates import DuplicateWindow
+from router.core.publishing.ledger import UnconfirmedOutputs
+from router.core.publishing.outcomes import CircuitBreaker, Outcome
+from router.core.publishing.outputs import Output
+from router.core.routing.crash_markers import CrashMarkers
+from router.core.routing.decisions import OtherVhost, Rules
+from router.core.routing.delivery import Role
 from router.observe.events import Action, decode_events
 from router.observe.logs import EventLog
 from router.observe.metrics import Counts
@@ -41,7 +41,7 @@ from router.observe.recorder import Recorder
 from router.observe.stream import EventStream
 from router.session.flow import Flow
 from router.session.pipeline import Pipeline
-from router.session.shared import Shared, Source
+from router.session.shared import SessionState, SourceQueue
 from router.settings.pack_folders import shipped_packs
 from validators import Pack, load_pack
 
@@ -106,7 +106,9 @@ def _build_rules(home: str) -> Rules:
     """Return the rules of the vhost `home`, with the conversions to the other vhosts."""
     vhosts = [Vhost(name, pack, perimeter.name) for name, (pack, perimeter) in _VHOSTS.items()]
     routes = Routes(_CLIENTS, vhosts, "fr.health.")
-    directories, packs, sides = {}, {}, {}
+    directories = {}
+    packs = {}
+    sides = {}
     for name, (pack, perimeter) in _VHOSTS.items():
         directories[name] = Directory(_CLIENTS, name, perimeter=perimeter, routes=routes, pack=pack)
         packs[name] = _load_pack(pack)
@@ -132,10 +134,10 @@ def make_batches(scenario: Scenario, batches: int) -> list[bytes]:
         sender = scenario.senders[index]
         recipient = scenario.recipients[index - 1]
         body = template.filled(sender.id, recipient.id, number)
-        message = Message(body, template.kind, JSON_TYPE, 2, 0)
+        message = LoadMessage(body, template.kind, JSON_TYPE, 2, 0)
         if sender.format is Format.XML:
             body = _load_pack("v3").xml.write_message(body)
-            message = Message(body, template.kind, XML_TYPE, 2, 0)
+            message = LoadMessage(body, template.kind, XML_TYPE, 2, 0)
         if scenario.outcome == Action.REFUSED:
             message = spoil(message, "unknown_field")
         deliveries.append(_encode_delivery(message, sender, channel=index + 1, tag=earlier + 1))
@@ -151,7 +153,7 @@ def _encode_text(text: str) -> bytes:
     return bytes([len(text)]) + text.encode()
 
 
-def _encode_delivery(message: Message, sender: Client, channel: int, tag: int) -> bytes:
+def _encode_delivery(message: LoadMessage, sender: Client, channel: int, tag: int) -> bytes:
     """Encode `basic.deliver`, with the properties content_type, delivery_mode and timestamp."""
     method = struct.pack(">HH", 60, 60) + _encode_text("t") + struct.pack(">Q?", tag, False)
     method += _encode_text("hubsante") + _encode_text(f"{sender.id}.out.{message.kind}")
@@ -184,12 +186,12 @@ class DataPath:
         self._confirms = Inbound(OFFERED_FRAME_BYTES, _MAX_MESSAGE_BYTES)
 
         rules = _build_rules(scenario.senders[0].vhosts[0])
-        self._shared = Shared(
+        self._shared = SessionState(
             rules,
             CircuitBreaker(),
             Quotas(),
             Recorder(self._log, self._counts, 0, rules.vhost, _CLIENTS),
-            CrashMarks(),
+            CrashMarkers(),
             _MAX_BUFFER_BYTES,
             clock=count(1000.0, 20e-6).__next__,
             wall=count(_SENT_AT + 1.0, 60e-6).__next__,
@@ -201,7 +203,7 @@ class DataPath:
             self._open_pipeline(sender, number)
 
     def _open_pipeline(self, sender: Client, number: int) -> None:
-        source = Source(sender.dispatch_queue, Role.DISPATCH)
+        source = SourceQueue(sender.dispatch_queue, Role.DISPATCH)
         pipeline = Pipeline(source, self._shared, _PREFETCH, DuplicateWindow(_SENT_AT), alone=False)
         channel = cast(AbstractChannel, SimpleNamespace(number=number))
         pipeline.publish_on(channel)

@@ -1,4 +1,5 @@
-"""Who acts, and how the hub knows it. docs/reference/logs.md#audit-log says what each source is worth."""
+"""Who acts, and how the hub knows it. docs/reference/logs.md#audit-log says what each source is
+worth."""
 
 import os
 import pwd
@@ -16,7 +17,7 @@ _NO_LOGIN: Final = 2**32 - 1
 _NAME_MAX: Final = 200
 
 
-class Source(StrEnum):
+class NameOrigin(StrEnum):
     """How a name is known."""
 
     LOGIN = "login"
@@ -32,22 +33,25 @@ class Person(Struct, frozen=True):
     """`stated` is the name in HUBEX_OPERATOR, where a better source gives another one."""
 
     name: str
-    source: Source
+    source: NameOrigin
     stated: str = ""
 
 
-UNKNOWN: Final = Person("unknown", Source.NONE)
+UNKNOWN: Final = Person("unknown", NameOrigin.NONE)
 
 
 def command_person(environ: Mapping[str, str] = os.environ) -> Person:
-    """Return who runs this command, by the source that is hardest to forge. Root and a service's account are nobody."""
-    stated = environ.get(OPERATOR_VARIABLE, "").strip()[:_NAME_MAX].encode(errors="replace").decode()
+    """Return who runs this command, by the source that is hardest to forge. Root and a service's
+    account are nobody."""
+    stated = (
+        environ.get(OPERATOR_VARIABLE, "").strip()[:_NAME_MAX].encode(errors="replace").decode()
+    )
     sudo_user = environ.get("SUDO_USER", "")[:_NAME_MAX].encode(errors="replace").decode()
     for name, source in (
-        (_login_name(), Source.LOGIN),
-        (sudo_user if sudo_user != "root" else "", Source.SUDO),
-        (stated, Source.STATED),
-        (_personal_account(), Source.ACCOUNT),
+        (_login_name(), NameOrigin.LOGIN),
+        (sudo_user if sudo_user != "root" else "", NameOrigin.SUDO),
+        (stated, NameOrigin.STATED),
+        (_personal_account(), NameOrigin.ACCOUNT),
     ):
         if name:
             return Person(name, source, stated if stated != name else "")
@@ -67,8 +71,10 @@ def _account_name(uid: int) -> str:
 
 
 def _login_name() -> str:
-    """Return the account that logged in to this session: the kernel keeps it through sudo and su."""
-    # KeyError: a container may inherit the number from whoever started its runtime, and has no such account.
+    """Return the account that logged in to this session: the kernel keeps it through sudo and
+    su."""
+    # KeyError: a container may inherit the number from whoever started its runtime, and has no such
+    # account.
     with suppress(OSError, ValueError, KeyError):
         uid = int(LOGIN_UID.read_text())
         if uid not in (0, _NO_LOGIN):

@@ -1,8 +1,9 @@
-"""A worker's side of the link to its supervisor: heartbeats, readiness, metrics, and the memory of crash marks.
+"""A worker's side of the link to its supervisor: heartbeats, readiness, metrics, and the memory of
+crash marks.
 
-The event loop itself sends the heartbeat, so a loop that hangs is noticed. An end of file on the link means that the
-supervisor is gone: the worker drains and exits. Sending never blocks the loop, and one line at most waits for a
-supervisor that does not read.
+The event loop itself sends the heartbeat, so a loop that hangs is noticed. An end of file on the
+link means that the supervisor is gone: the worker drains and exits. Sending never blocks the loop,
+and one line at most waits for a supervisor that does not read.
 """
 
 import asyncio
@@ -19,7 +20,7 @@ from contextlib import suppress
 
 import msgspec
 
-from router.core.crash_marks import MARKS_BYTES, CrashMarks
+from router.core.routing.crash_markers import MARKS_BYTES, CrashMarkers
 from router.observe.metrics import Change
 from router.status.health import Layout
 
@@ -28,14 +29,16 @@ WORKERS_VARIABLE = "HUBEX_WORKERS"
 REPLICA_VARIABLE = "HUBEX_REPLICA"  # `new_replica_name` of the supervisor
 MARKS_VARIABLE = "HUBEX_MARKS_FD"  # `new_marks_memory` of the supervisor
 BEAT_SECONDS = 1.0
-MACHINE_MAX_CHARACTERS = 48  # of its name in a worker's id, which is part of each delivery's consumer tag
+# Of its name in a worker's id, which is part of each delivery's consumer tag.
+MACHINE_MAX_CHARACTERS = 48
 REFUSED = 2  # exit code of a worker that cannot use its configuration
 STACK_SIGNAL = signal.SIGUSR1  # a worker prints its stack; sent before a hung one is killed
 LAST_METRICS_SECONDS = 1.0  # a worker that ends waits so long for a supervisor that does not read
 
 
-class Message(msgspec.Struct, omit_defaults=True):
-    """What a worker sends, one JSON object a line: `{"beat":7}`, `{"ready":false,"why":"…"}` or `{"changes":[…]}`."""
+class WorkerReport(msgspec.Struct, omit_defaults=True):
+    """What a worker sends, one JSON object a line: `{"beat":7}`, `{"ready":false,"why":"…"}` or
+    `{"changes":[…]}`."""
 
     beat: int | None = None
     ready: bool | None = None
@@ -47,7 +50,8 @@ class Message(msgspec.Struct, omit_defaults=True):
 
 
 class SupervisorLink:
-    """A worker's socket to its supervisor, for the event loop's thread only. Without a descriptor it does nothing.
+    """A worker's socket to its supervisor, for the event loop's thread only. Without a descriptor
+    it does nothing.
 
     `lag_seconds` is how late the event loop was at the last heartbeat.
     """
@@ -63,8 +67,8 @@ class SupervisorLink:
         self._on_gone: Callable[[], None] = _ignore
         self._beat_seconds = BEAT_SECONDS
         self._beats = 0
-        self._ready: Message | None = None
-        self._ready_sent: Message | None = None
+        self._ready: WorkerReport | None = None
+        self._ready_sent: WorkerReport | None = None
         self._rest = b""
         self.lag_seconds = 0.0
 
@@ -74,7 +78,8 @@ class SupervisorLink:
         return cls(int(named) if named else None)
 
     def start(self, on_gone: Callable[[], None], *, beat_seconds: float = BEAT_SECONDS) -> None:
-        """Start the heartbeat on the running loop. `on_gone` is called once, when the supervisor is gone."""
+        """Start the heartbeat on the running loop. `on_gone` is called once, when the supervisor is
+        gone."""
         self._loop = asyncio.get_running_loop()
         if self._socket is None:
             return
@@ -84,9 +89,11 @@ class SupervisorLink:
         self._loop.add_reader(self._socket, self._read)
         self._beat(self._loop.time())
 
-    def ready(self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()) -> None:
+    def ready(
+        self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()
+    ) -> None:
         """Send whether the worker is ready, and if not why, when that has changed."""
-        said = Message(ready=ready, why=why, layout=layout, faults=faults)
+        said = WorkerReport(ready=ready, why=why, layout=layout, faults=faults)
         if said != self._ready:
             self._ready = said
             self._send()
@@ -94,10 +101,11 @@ class SupervisorLink:
     def count(self, changes: Iterator[Sequence[Change]]) -> None:
         """Send as many metric changes as the socket accepts now; the rest stay in the iterator."""
         while self._sent_all() and (some := next(changes, None)) is not None:
-            self._rest = _line(Message(changes=tuple(some)))
+            self._rest = _line(WorkerReport(changes=tuple(some)))
 
     def finish(self, changes: Iterator[Sequence[Change]]) -> None:
-        """Send all metric changes and close the link. Blocks, but gives up if the supervisor reads nothing for 1 s."""
+        """Send all metric changes and close the link. Blocks, but gives up if the supervisor reads
+        nothing for 1 s."""
         if self._socket is not None:
             self._socket.settimeout(LAST_METRICS_SECONDS)
         self.count(changes)
@@ -119,14 +127,15 @@ class SupervisorLink:
         now = self._loop.time()
         self.lag_seconds = max(0.0, now - due)
         self._beats += 1
-        self._send(Message(beat=self._beats))
+        self._send(WorkerReport(beat=self._beats))
         if self._socket is not None:
             due = now + self._beat_seconds
             self._timer = self._loop.call_at(due, self._beat, due)
 
-    def _send(self, beat: Message | None = None) -> None:
-        """Send a changed readiness and the heartbeat. While the supervisor does not read, heartbeats are skipped, and
-        the latest readiness waits."""
+    def _send(self, beat: WorkerReport | None = None) -> None:
+        """Send a changed readiness and the heartbeat. While the supervisor does not read,
+        heartbeats are skipped, and the latest readiness waits.
+        """
         if self._sent_all() and self._ready is not None and self._ready != self._ready_sent:
             self._rest = _line(self._ready)
             self._ready_sent = self._ready
@@ -159,7 +168,8 @@ class SupervisorLink:
             self._gone()
 
     def _gone(self) -> None:
-        on_gone, self._on_gone = self._on_gone, _ignore
+        on_gone = self._on_gone
+        self._on_gone = _ignore
         self.close()
         on_gone()
 
@@ -168,19 +178,20 @@ def _ignore() -> None:
     return None
 
 
-def _line(said: Message) -> bytes:
+def _line(said: WorkerReport) -> bytes:
     return msgspec.json.encode(said) + b"\n"
 
 
 def refuse(environ: Mapping[str, str], why: str) -> int:
-    """Say why a worker cannot use its configuration: to the supervisor, or on standard error when there is none.
-    Returns the exit code."""
+    """Say why a worker cannot use its configuration: to the supervisor, or on standard error when
+    there is none. Returns the exit code.
+    """
     named = environ.get(FD_VARIABLE)
     if not named:
         print(f"hubex: {why}", file=sys.stderr)
         return REFUSED
     with suppress(OSError):  # the supervisor may be gone
-        os.write(int(named), _line(Message(ready=False, why=why)))
+        os.write(int(named), _line(WorkerReport(ready=False, why=why)))
     return REFUSED
 
 
@@ -189,19 +200,21 @@ def supervised_workers(environ: Mapping[str, str]) -> int:
     return int(environ.get(WORKERS_VARIABLE) or "1")
 
 
-def crash_marks(environ: Mapping[str, str]) -> CrashMarks:
-    """Return the marks that this supervisor's workers share, or private ones for a worker run by hand."""
+def crash_marks(environ: Mapping[str, str]) -> CrashMarkers:
+    """Return the marks that this supervisor's workers share, or private ones for a worker run by
+    hand."""
     named = environ.get(MARKS_VARIABLE)
-    return marks_in(int(named)) if named else CrashMarks()
+    return marks_in(int(named)) if named else CrashMarkers()
 
 
-def marks_in(fd: int) -> CrashMarks:
+def marks_in(fd: int) -> CrashMarkers:
     """Return the marks in a memory that `new_marks_memory` made."""
-    return CrashMarks(memoryview(mmap.mmap(fd, MARKS_BYTES)))
+    return CrashMarkers(memoryview(mmap.mmap(fd, MARKS_BYTES)))
 
 
 def new_marks_memory() -> int:
-    """Make the memory of a replica's crash marks, and return its descriptor. The caller closes it."""
+    """Make the memory of a replica's crash marks, and return its descriptor. The caller closes
+    it."""
     fd = os.memfd_create("hubex-crash-marks")
     os.ftruncate(fd, MARKS_BYTES)
     return fd

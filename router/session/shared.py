@@ -1,4 +1,5 @@
-"""The state that all pipelines of a vhost share while its connections last, and the types that describe them."""
+"""The state that all pipelines of a vhost share while its connections last, and the types that
+describe them."""
 
 from collections.abc import Callable, Iterable
 from enum import Enum, auto
@@ -6,18 +7,18 @@ from typing import NamedTuple, Protocol
 
 from router import names
 from router.amqp.reader import OFFERED_FRAME_BYTES
-from router.core.crash_marks import CrashMarks
-from router.core.decisions import Rules
-from router.core.delivery import Delivery, Role
-from router.core.fleets import Fleets
-from router.core.ledger import Sizes
-from router.core.outcomes import CircuitBreaker, Outcome, OutputKind
-from router.core.outputs import Output
-from router.core.quota import Quotas
+from router.core.limits.quota import Quotas
+from router.core.publishing.ledger import Sizes
+from router.core.publishing.outcomes import CircuitBreaker, Outcome, OutputKind
+from router.core.publishing.outputs import Output
+from router.core.routing.crash_markers import CrashMarkers
+from router.core.routing.decisions import Rules
+from router.core.routing.delivery import Delivery, Role
+from router.core.routing.fleets import Fleets
 from router.session.outbox import Outbox
 
 
-class State(Enum):
+class PipelineState(Enum):
     """What a pipeline does with deliveries."""
 
     CLOSED = auto()
@@ -26,7 +27,7 @@ class State(Enum):
     """It decides nothing more; the broker redelivers what still comes."""
 
 
-class Source(NamedTuple):
+class SourceQueue(NamedTuple):
     """A queue that a session consumes."""
 
     queue: str
@@ -38,20 +39,21 @@ class Source(NamedTuple):
         return names.client_of_dispatch_queue(self.queue)
 
 
-def sources_of(dispatch_queues: Iterable[str]) -> list[Source]:
+def sources_of(dispatch_queues: Iterable[str]) -> list[SourceQueue]:
     """Return every queue that a vhost's workers consume."""
     return [
-        *(Source(queue, Role.DISPATCH) for queue in dispatch_queues),
-        Source(names.UNKNOWN_QUEUE, Role.UNKNOWN),
-        Source(names.DEAD_INBOX, Role.DEAD_INBOX),
-        Source(names.DEAD_SHARD, Role.DEAD_SHARD),
-        Source(names.DEAD_PARKED, Role.DEAD_PARKED),
-        Source(names.OVERDUE, Role.OVERDUE),
+        *(SourceQueue(queue, Role.DISPATCH) for queue in dispatch_queues),
+        SourceQueue(names.UNKNOWN_QUEUE, Role.UNKNOWN),
+        SourceQueue(names.DEAD_INBOX, Role.DEAD_INBOX),
+        SourceQueue(names.DEAD_SHARD, Role.DEAD_SHARD),
+        SourceQueue(names.DEAD_PARKED, Role.DEAD_PARKED),
+        SourceQueue(names.OVERDUE, Role.OVERDUE),
     ]
 
 
-def groups_of(sources: list[Source]) -> tuple[list[str], list[str]]:
-    """Split the sources into dispatch queues and others. Each group is spread evenly over the workers."""
+def groups_of(sources: list[SourceQueue]) -> tuple[list[str], list[str]]:
+    """Split the sources into dispatch queues and others. Each group is spread evenly over the
+    workers."""
     dispatch_queues = [source.queue for source in sources if source.role is Role.DISPATCH]
     return dispatch_queues, [source.queue for source in sources if source.role is not Role.DISPATCH]
 
@@ -69,9 +71,10 @@ class Observer(Protocol):
     def bug(self, delivery: Delivery, error: BaseException) -> None: ...
 
 
-class Shared:
-    """The state shared by a vhost's pipelines. Clocks in seconds: `clock` monotonic, `wall` epoch, `processor` CPU
-    time."""
+class SessionState:
+    """The state shared by a vhost's pipelines. Clocks in seconds: `clock` monotonic, `wall` epoch,
+    `processor` CPU time.
+    """
 
     def __init__(
         self,
@@ -79,7 +82,7 @@ class Shared:
         breaker: CircuitBreaker,
         quotas: Quotas,
         observer: Observer,
-        marks: CrashMarks,
+        marks: CrashMarkers,
         pending_max_bytes: int,
         clock: Callable[[], float],
         wall: Callable[[], float],
@@ -88,9 +91,15 @@ class Shared:
         fleets: Fleets | None = None,
     ) -> None:
         """Create the state. `relay` publishes outputs in other vhosts."""
-        self.rules, self.breaker, self.observer, self.marks = rules, breaker, observer, marks
-        self.pending_max_bytes, self.clock, self.wall = pending_max_bytes, clock, wall
-        self.quotas, self.processor = quotas, processor
+        self.rules = rules
+        self.breaker = breaker
+        self.observer = observer
+        self.marks = marks
+        self.pending_max_bytes = pending_max_bytes
+        self.clock = clock
+        self.wall = wall
+        self.quotas = quotas
+        self.processor = processor
         self.fleets = Fleets() if fleets is None else fleets
         self.outbox = Outbox(relay, observer.write_records)
         self.max_frame_bytes = OFFERED_FRAME_BYTES

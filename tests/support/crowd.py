@@ -1,4 +1,5 @@
-"""Many clients that stay connected, each with one connection and one channel, as the kit's clients have.
+"""Many clients that stay connected, each with one connection and one channel, as the kit's clients
+have.
 
 They run in a thread of the test. The bench's load does not serve here: its recipients connect
 again whenever they have been quiet, so a hub under that load is never idle.
@@ -17,7 +18,7 @@ from aiormq.abc import AbstractChannel, AbstractConnection, DeliveredMessage
 from pamqp.commands import Basic
 
 from router import names
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from tests.support.hub import Hub
 from tests.support.messages import encoded, message
 

@@ -10,13 +10,13 @@ from router.amqp import writer
 from router.amqp.headers import MAX_HEADER_BYTES
 from router.amqp.properties import parse
 from router.amqp.reader import Content, Event, Inbound
-from router.core import outputs
-from router.core.decide import decide
-from router.core.decisions import Decision, Forward, Park, Refuse, Wait
-from router.core.delivery import Delivery
-from router.core.envelope import fast_read
-from router.core.outputs import Output
-from router.core.parking import park
+from router.core.message.envelope import fast_read
+from router.core.publishing import outputs
+from router.core.publishing.outputs import Output
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Forward, Park, Refuse, Wait
+from router.core.routing.delivery import Delivery
+from router.core.routing.parking import park
 from tests.support.hostile import Hostile
 from tests.support.repeated import judged_by
 from tests.unit.router.core.making import pack, report_for, rules
@@ -24,7 +24,12 @@ from tests.unit.router.core.making import pack, report_for, rules
 FRAME_BYTES = 4096
 CHANNEL = 1
 RULES = rules()
-HUBS_OWN = {names.HEADER_CLIENT, names.HEADER_FIRST_SEEN, names.HEADER_PUBLISH, names.HEADER_CONVERSION}
+HUBS_OWN = {
+    names.HEADER_CLIENT,
+    names.HEADER_FIRST_SEEN,
+    names.HEADER_PUBLISH,
+    names.HEADER_CONVERSION,
+}
 """What a recipient sees of the hub, besides the mark of what may come twice."""
 
 
@@ -64,8 +69,12 @@ def judged(one: Delivery, now: float) -> tuple[Decision, tuple[Output, ...]]:
         case Park():
             made = outputs.build_parked_copy(one, decision, RULES, now)
         case Wait():  # in vain
-            made = outputs.build_parked_copy(one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now)
-    return decision, tuple(output for output in (made, report_for(one, decision, RULES, now)) if output is not None)
+            made = outputs.build_parked_copy(
+                one, park(one, RULES, names.REASON_UNKNOWN_KEY), RULES, now
+            )
+    return decision, tuple(
+        output for output in (made, report_for(one, decision, RULES, now)) if output is not None
+    )
 
 
 def holds(one: Delivery, decision: Decision, made: tuple[Output, ...], rnd: Random) -> None:
@@ -75,7 +84,8 @@ def holds(one: Delivery, decision: Decision, made: tuple[Output, ...], rnd: Rand
     if isinstance(decision, Forward):
         _nothing_forged(one, made[0])
         assert decision.converted_to is not None or decision.body == one.body
-        if decision.body[:1] == b"{":  # whichever of two fields its reader takes, it is what the hub judged
+        # Whichever of two fields its reader takes, it is what the hub judged.
+        if decision.body[:1] == b"{":
             assert judged_by(decision.body, first=True) == judged_by(decision.body, first=False)
     if isinstance(decision, Refuse) and made:
         _is_a_report(made[0].body)
@@ -98,9 +108,11 @@ def _nothing_forged(one: Delivery, output: Output) -> None:
     headers.discard(names.HEADER_POSSIBLE_DUPLICATE)
     assert headers <= HUBS_OWN, headers - HUBS_OWN
     assert written.headers.texts.keys() <= set(RULES.forwarded_headers)
-    assert not int.from_bytes(output.first[:2], "big") & 0x4A7C, "encoding, priority, reply_to, timestamp … cluster_id"
+    assert not int.from_bytes(output.first[:2], "big") & 0x4A7C, (
+        "encoding, priority, reply_to, timestamp … cluster_id"
+    )
     assert written.persistent
-    if not one.believed:
+    if not one.has_trusted_headers:
         assert written.text(names.HEADER_CLIENT) == names.sender_of(one.routing_key)[0]
 
 

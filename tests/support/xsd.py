@@ -4,8 +4,8 @@ from functools import cache
 
 from lxml import etree
 
-from ihm.specs.xsd import XLINK, files
 from validators import Pack
+from web.sandbox.specs.xsd import XLINK, files
 
 
 def is_valid(pack: Pack, body: bytes) -> bool:
@@ -28,7 +28,9 @@ def _schema_of(pack: Pack) -> etree.XMLSchema:
     made = files(pack)
     parser = etree.XMLParser(no_network=True)
     parser.resolvers.add(_Files(made))
-    return etree.XMLSchema(etree.fromstring(made["main.xsd"].encode(), parser, base_url="memory:/main.xsd"))
+    return etree.XMLSchema(
+        etree.fromstring(made["main.xsd"].encode(), parser, base_url="memory:/main.xsd")
+    )
 
 
 class _Files(etree.Resolver):

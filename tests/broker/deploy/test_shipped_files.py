@@ -1,4 +1,5 @@
-"""A node that starts from deploy/rabbitmq as a site's does, with modules that do not fit its RabbitMQ."""
+"""A node that starts from deploy/rabbitmq as a site's does, with modules that do not fit its
+RabbitMQ."""
 
 import re
 import socket
@@ -9,7 +10,7 @@ import pytest
 from deploy.local import LocalCluster, broker_files, state_root, temporary_cluster
 from deploy.local.node import Node
 from router.broker.monitor import Monitor
-from router.core.clients import Client
+from router.core.directory.clients import Client
 from router.status.nodes import Nodes
 from tests.support.hub import A, Hub, wait_until
 from tests.support.needs import RABBITMQ_4, need
@@ -44,7 +45,9 @@ def site() -> Iterator[LocalCluster]:
             yield running
 
 
-def test_a_node_started_from_the_shipped_files_has_the_hub_administrator_and_no_guest(site: LocalCluster) -> None:
+def test_a_node_started_from_the_shipped_files_has_the_hub_administrator_and_no_guest(
+    site: LocalCluster,
+) -> None:
     assert [user["name"] for user in site.nodes[0].api("users")] == ["hubex-admin"]
 
 

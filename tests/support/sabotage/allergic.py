@@ -2,15 +2,16 @@
 
 import sys
 
-from router.core.decide import decide
-from router.core.decisions import Decision, Rules
-from router.core.delivery import Delivery
+from router.core.routing.decide import decide
+from router.core.routing.decisions import Decision, Rules
+from router.core.routing.delivery import Delivery
 from router.process.worker import main
 from router.session import pipeline
 
 VICTIM = "fr.health.bench.c000"
 _IDS = f"{VICTIM}_".encode()
-"""In each distributionID of the victim's, also when a message comes from replay under another routing key."""
+"""In each distributionID of the victim's, also when a message comes from replay under another
+routing key."""
 
 
 def allergic(delivery: Delivery, rules: Rules, now: float) -> Decision:

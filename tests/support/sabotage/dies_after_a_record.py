@@ -1,11 +1,12 @@
-"""A router whose worker is killed just after it has acknowledged an input whose report it has only recorded."""
+"""A router whose worker is killed just after it has acknowledged an input whose report it has only
+recorded."""
 
 import asyncio
 import os
 import signal
 import sys
 
-from router.core.delivery import Delivery
+from router.core.routing.delivery import Delivery
 from router.observe.recorder import Recorder
 from router.process.worker import main
 

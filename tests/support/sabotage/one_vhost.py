@@ -1,8 +1,9 @@
-"""A router that gives a client everything on its last vhost of a perimeter, also what is sent on another of its own."""
+"""A router that gives a client everything on its last vhost of a perimeter, also what is sent on
+another of its own."""
 
 import sys
 
-from router.core.routes import Route, Routes
+from router.core.directory.routes import Route, Routes
 from tests.support.sabotage.poisoned import main
 
 

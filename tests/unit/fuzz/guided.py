@@ -1,9 +1,11 @@
-"""Inputs guided by coverage (atheris on libFuzzer) through the frame reader, decoders and decision, for `test_guided`.
+"""Inputs guided by coverage (atheris on libFuzzer) through the frame reader, decoders and decision,
+for `test_guided`.
 
     python -m tests.unit.fuzz.guided CORPUS [libFuzzer's options]
 
-The first byte of an input says what it is: frames of a broker, or a body in JSON or XML with its properties before it.
-What is raised, and what costs more than its share, ends the run: libFuzzer writes the input into a file and says which.
+The first byte of an input says what it is: frames of a broker, or a body in JSON or XML with its
+properties before it. What is raised, and what costs more than its share, ends the run: libFuzzer
+writes the input into a file and says which.
 """
 
 import sys
@@ -17,7 +19,7 @@ with atheris.instrument_imports(include=["router", "validators"]):
     from router import names
     from router.amqp.headers import MAX_HEADER_BYTES
     from router.amqp.reader import Event, Inbound
-    from router.core.delivery import Delivery, Role
+    from router.core.routing.delivery import Delivery, Role
     from router.errors import FrameError
     from tests.support.fuzzing import CHANNEL, FRAME_BYTES, RULES, delivered, holds, judged
     from tests.support.hostile import hostile

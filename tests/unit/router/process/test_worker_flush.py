@@ -10,7 +10,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from router.core.decide import decide
+from router.core.routing.decide import decide
 from router.observe.events import Notice
 from router.observe.recorder import Recorder
 from router.process.worker import Worker
@@ -44,7 +44,10 @@ def test_a_failure_in_sending_metrics_does_not_stop_the_log_from_flushing(
     worker._log.close()
     messages = [json.loads(line)["message"] for line in log.read_text().splitlines()]
     assert "a callback failed" in messages
-    assert [message for message in messages if message != "a callback failed"] == ["first", "second"]
+    assert [message for message in messages if message != "a callback failed"] == [
+        "first",
+        "second",
+    ]
 
 
 def test_a_worker_logs_a_message_whose_confirm_does_not_come(tmp_path: Path) -> None:

@@ -1,4 +1,5 @@
-"""Simulated time and simulated inboxes, in which the real `Measuring` runs without an event loop."""
+"""Simulated time and simulated inboxes, in which the real `Measuring` runs without an event
+loop."""
 
 from collections import defaultdict, deque
 from collections.abc import Callable, Coroutine, Generator
@@ -7,7 +8,7 @@ from itertools import count
 from types import SimpleNamespace
 from typing import Any
 
-from router.core.quota import Depth
+from router.core.limits.quota import QueueMeasurement
 from router.session import connections, measuring
 
 Task = Coroutine[Any, Any, Any]
@@ -34,7 +35,8 @@ def _finish_at_once(task: Task) -> SimpleNamespace:
 
 
 class Tasks:
-    """Runs coroutines by a simulated clock. While one runs, `measuring` and `connections` use it too."""
+    """Runs coroutines by a simulated clock. While one runs, `measuring` and `connections` use it
+    too."""
 
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
@@ -70,7 +72,8 @@ class Tasks:
 
 
 class Inbox:
-    """A first-in, first-out queue. While `keeps_up` is true, its recipient reads each message at once."""
+    """A first-in, first-out queue. While `keeps_up` is true, its recipient reads each message at
+    once."""
 
     def __init__(self) -> None:
         self.keeps_up = True
@@ -99,8 +102,8 @@ class Inbox:
         self.read()
 
     @property
-    def depth(self) -> Depth:
-        return Depth(len(self), self.consumers)
+    def depth(self) -> QueueMeasurement:
+        return QueueMeasurement(len(self), self.consumers)
 
 
 class Broker:
@@ -110,16 +113,22 @@ class Broker:
         self.queues: defaultdict[tuple[str, str], Inbox] = defaultdict(Inbox)
         """By vhost and name."""
         self.answer_seconds = 0.0
-        self.distort: Callable[[Depth], Depth | None] = lambda depth: depth
+        self.distort: Callable[[QueueMeasurement], QueueMeasurement | None] = lambda depth: depth
         """Turns a true depth into the answer."""
         self.depth_questions = 0
         self.size_questions = 0
 
-    async def depth(self, vhost: str, queue: str, timeout_seconds: float) -> Depth | None:
+    async def depth(
+        self, vhost: str, queue: str, timeout_seconds: float
+    ) -> QueueMeasurement | None:
         self.depth_questions += 1
         if self.answer_seconds:
             await Sleep(min(self.answer_seconds, timeout_seconds))
-        return None if self.answer_seconds > timeout_seconds else self.distort(self.queues[vhost, queue].depth)
+        return (
+            None
+            if self.answer_seconds > timeout_seconds
+            else self.distort(self.queues[vhost, queue].depth)
+        )
 
     async def ready_bytes(self, vhost: str, queue: str) -> int:
         self.size_questions += 1

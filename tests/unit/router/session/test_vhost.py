@@ -1,4 +1,5 @@
-"""What a session makes of its flow's requests, without a connection. (The rest is for the tests on a broker.)"""
+"""What a session makes of its flow's requests, without a connection. (The rest is for the tests on
+a broker.)"""
 
 import asyncio
 import time
@@ -12,11 +13,11 @@ from yarl import URL
 from router import names
 from router.broker.statistics import Statistics
 from router.core.assignment import Assignment, QueueConsumers
-from router.core.crash_marks import CrashMarks
-from router.core.delivery import Place, Role
-from router.core.duplicates import DuplicateWindow
-from router.core.outcomes import SCOPES, CircuitBreaker, Failure, Scope
-from router.core.poison import DEAD_LETTERS_LATER_SECONDS
+from router.core.publishing.duplicates import DuplicateWindow
+from router.core.publishing.outcomes import SCOPES, CircuitBreaker, Failure, Scope
+from router.core.routing.crash_markers import CrashMarkers
+from router.core.routing.delivery import DeliveryState, Role
+from router.core.routing.poison import DEAD_LETTERS_LATER_SECONDS
 from router.errors import BrokerError
 from router.session import vhost
 from router.session.channels import Channels
@@ -27,7 +28,7 @@ from router.session.outbox import Alarm, Broken, Probe, ReadInputs, Resubscribe
 from router.session.pipeline import Pipeline
 from router.session.queues import Queues, may_hand_over
 from router.session.scope import ConnectionScope
-from router.session.shared import Source, sources_of
+from router.session.shared import SourceQueue, sources_of
 from router.session.vhost import VhostSession
 from tests.unit.router.core.making import CLIENTS, SAMU, EasyPack, delivery, rules
 from tests.unit.router.session.stage import QUEUE, Stage, message
@@ -36,7 +37,8 @@ NOTHING_KNOWN = Statistics(None, "v", "hubex-router", print)
 
 
 class Slow:
-    """A link that opens no channel before `due` are asked for; `subscribed` are the queues that were."""
+    """A link that opens no channel before `due` are asked for; `subscribed` are the queues that
+    were."""
 
     def __init__(self, due: int) -> None:
         self._due, self._asked, self._all = due, 0, asyncio.Event()
@@ -103,7 +105,9 @@ def queues_of_a_lone_worker() -> Queues:
 
 
 @pytest.mark.parametrize("failure", Failure)
-def test_each_broker_failure_is_counted_and_only_session_level_ones_end_the_session(failure: Failure) -> None:
+def test_each_broker_failure_is_counted_and_only_session_level_ones_end_the_session(
+    failure: Failure,
+) -> None:
     async def play(scope: ConnectionScope) -> None:
         assert scope.broke(failure, "why")
         assert scope.ended.done() is (SCOPES[failure] is Scope.SESSION)
@@ -137,7 +141,9 @@ def test_the_broker_reply_timeout_restarts_after_a_resource_alarm(alarm_seconds:
 
     async def play(scope: ConnectionScope) -> None:
         clock = asyncio.get_running_loop().time
-        waiting = asyncio.create_task(scope.answer(asyncio.Event().wait(), timeout_seconds, "silent"))
+        waiting = asyncio.create_task(
+            scope.answer(asyncio.Event().wait(), timeout_seconds, "silent")
+        )
         scope.alarm(True)
         await asyncio.sleep(alarm_seconds)
         unblocked_at = clock()
@@ -150,7 +156,7 @@ def test_the_broker_reply_timeout_restarts_after_a_resource_alarm(alarm_seconds:
     run(play)
 
 
-# ---- requests -------------------------------------------------------------------------------------
+# ---- requests ------------------------------------------------------------------------------------
 
 
 class Carrying(Connections):
@@ -205,11 +211,12 @@ def test_a_half_open_probe_cancelled_before_it_starts_does_not_block_later_probe
     run(play)
 
 
-# ---- channels and queues --------------------------------------------------------------------------
+# ---- channels and queues -------------------------------------------------------------------------
 
 
 def test_a_worker_subscribes_to_all_its_assigned_queues_concurrently() -> None:
-    """One queue after the other, a start with a backlog took seconds: each answer came behind the messages so far."""
+    """One queue after the other, a start with a backlog took seconds: each answer came behind the
+    messages so far."""
     queues = [client.dispatch_queue for client in CLIENTS]
 
     async def play(scope: ConnectionScope) -> None:
@@ -222,7 +229,8 @@ def test_a_worker_subscribes_to_all_its_assigned_queues_concurrently() -> None:
 
 
 def test_duplicate_detection_survives_a_reconnect_of_the_hub() -> None:
-    """What was read from a queue outlives its channels: a client sends again what it saw no confirm of, on its own."""
+    """What was read from a queue outlives its channels: a client sends again what it saw no confirm
+    of, on its own."""
     queues, marked = queues_of_a_lone_worker(), []
 
     async def play(scope: ConnectionScope) -> None:
@@ -237,7 +245,8 @@ def test_duplicate_detection_survives_a_reconnect_of_the_hub() -> None:
 
 
 def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_consume() -> None:
-    """The channel would be closed without the broker, and its consumer would hold the queue, read by nobody."""
+    """The channel would be closed without the broker, and its consumer would hold the queue, read
+    by nobody."""
 
     async def play(scope: ConnectionScope) -> None:
         stage, consuming, order = Stage(), Slow(1), []
@@ -254,7 +263,7 @@ def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_co
         consuming._subscribe, consuming.close_channel = subscribe, close  # type: ignore[method-assign]
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         pipeline = stage.flow.pipelines[QUEUE] = Pipeline(
-            Source(QUEUE, Role.DISPATCH), stage.shared, 16, DuplicateWindow(), False
+            SourceQueue(QUEUE, Role.DISPATCH), stage.shared, 16, DuplicateWindow(), False
         )
         scope.spawn(channels.open(pipeline))
         await soon(lambda: order == ["asked"])
@@ -269,14 +278,20 @@ def test_a_consumer_channel_is_not_closed_before_the_broker_answers_its_basic_co
 
 def test_a_worker_subscribes_to_the_dead_letter_queue_only_after_its_dispatch_queues() -> None:
     async def play(scope: ConnectionScope) -> None:
-        stage, consuming, queues = Stage(rules(EasyPack(), (SAMU,))), Slow(1), queues_of_a_lone_worker()
+        stage, consuming, queues = (
+            Stage(rules(EasyPack(), (SAMU,))),
+            Slow(1),
+            queues_of_a_lone_worker(),
+        )
         queues.assignment.begin(time.monotonic())
         channels = Channels(scope, stage.flow, Slow(1), consuming, "me")  # type: ignore[arg-type]
         following = scope.spawn(queues.follow(scope, stage.flow, channels))
         await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS / 2)
         assert set(consuming.subscribed).isdisjoint(names.DEAD_QUEUES)
         await following
-        assert QUEUE in consuming.subscribed and set(consuming.subscribed[-3:]) == set(names.DEAD_QUEUES)
+        assert QUEUE in consuming.subscribed and set(consuming.subscribed[-3:]) == set(
+            names.DEAD_QUEUES
+        )
 
     run(play)
 
@@ -306,15 +321,15 @@ def test_held_strict_order_messages_delay_a_queue_handover_by_up_to_a_minute() -
     pipeline, held = Stage().pipeline(), delivery(b"{}")
     pipeline.inputs.arrive(held)
     assert may_hand_over(pipeline, 100.0)
-    pipeline.inputs.move(held, Place.HELD)
+    pipeline.inputs.move(held, DeliveryState.HELD)
     assert [may_hand_over(pipeline, now) for now in (100.0, 159.9, 160.0)] == [False, False, True]
-    pipeline.inputs.move(held, Place.UNSETTLED)
+    pipeline.inputs.move(held, DeliveryState.UNSETTLED)
     assert may_hand_over(pipeline, 160.0)
-    pipeline.inputs.move(held, Place.HELD)
+    pipeline.inputs.move(held, DeliveryState.HELD)
     assert not may_hand_over(pipeline, 170.0), "the minute counts from the next time"
 
 
-# ---- the session ----------------------------------------------------------------------------------
+# ---- the session ---------------------------------------------------------------------------------
 
 
 def session(status: Callable[[bool, str], None], statistics: Any = NOTHING_KNOWN) -> VhostSession:
@@ -325,7 +340,7 @@ def session(status: Callable[[bool, str], None], statistics: Any = NOTHING_KNOWN
         statistics,
         Settings("me", 256, 30.0, 1000, 1000, 1000),
         Stage(),
-        CrashMarks(),
+        CrashMarkers(),
         status,
         lambda: None,
         OtherVhosts("v", lambda _, __: URL("amqp://nowhere"), lambda: None, 1000, 30.0, print),
@@ -337,7 +352,9 @@ class Brief(Connections):
 
     met_unreadable = False
 
-    def __init__(self, _: Any, __: Any, settings: Settings, scope: ConnectionScope, flow: Flow, *___: Any) -> None:
+    def __init__(
+        self, _: Any, __: Any, settings: Settings, scope: ConnectionScope, flow: Flow, *___: Any
+    ) -> None:
         self.scope, self.flow = scope, flow
         self.channels = Channels(scope, flow, Slow(1), Slow(1), settings.worker)  # type: ignore[arg-type]
 
@@ -355,7 +372,8 @@ class Brief(Connections):
 def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeout(
     comes: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Otherwise the first messages after `ready` would come again from the other worker, as possible duplicates."""
+    """Otherwise the first messages after `ready` would come again from the other worker, as
+    possible duplicates."""
     monkeypatch.setattr(vhost, "Connections", Brief)
     monkeypatch.setattr(vhost, "FOLLOW_SECONDS", 0.01)
     monkeypatch.setattr("router.session.queues.DEAD_LETTERS_LATER_SECONDS", 0.0)
@@ -367,7 +385,9 @@ def test_a_session_becomes_ready_when_it_is_the_active_consumer_or_after_a_timeo
     async def read() -> dict[str, QueueConsumers]:
         nonlocal readings
         readings += 1
-        consumers = QueueConsumers(frozenset(("me", "other")), "me" if comes and readings > 3 else "other")
+        consumers = QueueConsumers(
+            frozenset(("me", "other")), "me" if comes and readings > 3 else "other"
+        )
         return dict.fromkeys(made._queues.windows, consumers)
 
     statistics = SimpleNamespace(consumers=read, ready_bytes=NOTHING_KNOWN.ready_bytes)
@@ -397,7 +417,7 @@ def test_a_queue_whose_prefetch_is_full_of_held_messages_counts_as_stalled() -> 
         pipeline = stage.pipeline(prefetch=2)
         for _ in range(count):
             pipeline.inputs.arrive(delivery(b"", "a.out.message"))
-            pipeline.inputs.move(pipeline.inputs.take(), Place.HELD)
+            pipeline.inputs.move(pipeline.inputs.take(), DeliveryState.HELD)
     made._connections = stage.connections
     assert (made.gauges()["held_messages"], made.gauges()["stalled_queues"]) == (3, 1)
 

@@ -1,0 +1,2 @@
+"""The terms of the protocol that clients see: error codes, ids, references and overdue notices.
+Pure."""
