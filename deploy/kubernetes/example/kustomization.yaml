@@ -4,7 +4,7 @@ namespace: hubex
 resources: [../base, namespace.yaml]
 components: [../components/broker, ../components/monitoring, ../components/logs, ../components/pages]
 images:
-  - {name: hubex, newName: registry.example.org/hubex, newTag: 2.0.0}
+  - {name: hubex, newName: registry.example.org/hubex, newTag: 3.0.0}
 configMapGenerator:
   - name: hubex
     files: [hubex.toml]
