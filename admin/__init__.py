@@ -1,0 +1,1 @@
+"""The work behind the operators' commands. The package `cli` only parses their options."""

@@ -10,13 +10,13 @@ from router.settings.sections import HttpConfig, host_and_port
 from router.status.health import Health, HealthReport, Part, PartKind, report
 
 TIMEOUT_SECONDS: Final = 10.0
-"""The router checks the balancer and Elasticsearch before it answers."""
+"""How long to wait for the router, which checks the balancer and Elasticsearch before it answers.
+"""
 
 
 def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> HealthReport:
-    """Return the report of the router at `http.host`, or one that says DOWN if it does not
-    answer."""
-    # A router that listens on every address is asked on this machine's own.
+    """Fetch the health report of the router at `http.host`; report DOWN if it does not answer."""
+    # Reach a router that listens on every address through the loopback address.
     host = {"0.0.0.0": "127.0.0.1", "::": "::1"}.get(http.host, http.host)  # noqa: S104
     url = f"http://{host_and_port(host, http.port)}/health"
     try:
@@ -28,7 +28,7 @@ def fetch_health(http: HttpConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> 
                 body = error.read()
         return msgspec.json.decode(body, type=HealthReport)
     except msgspec.MsgspecError:
-        why = "the answer is not from a hub"
+        reason = "the answer is not from a hub"
     except OSError as error:
-        why = str(getattr(error, "reason", error))
-    return report([Part(PartKind.HUB, "hubex", Health.DOWN, f"no answer at {url} ({why})")])
+        reason = str(getattr(error, "reason", error))
+    return report([Part(PartKind.HUB, "hubex", Health.DOWN, f"no answer at {url} ({reason})")])

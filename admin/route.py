@@ -1,4 +1,4 @@
-"""Tells what the hub would do with a message, by the router's own decision. Nothing is sent."""
+"""Shows what the hub would do with a message, using the router's own code. Nothing is sent."""
 
 from collections.abc import Iterable
 from datetime import datetime
@@ -22,14 +22,17 @@ _KINDS = {"RC-REF": "Ack", "RS-ERROR": "Error"}
 
 
 class Answer(Struct, frozen=True):
-    """Labelled facts about one vhost. `passes`: a message would be delivered."""
+    """What would happen to a message in one vhost.
+
+    `passes` is true if the message would be delivered. `facts` are (label, text) pairs to print.
+    """
 
     passes: bool
     facts: list[tuple[str, str]]
 
 
 def publisher_of(rules: Rules, sender: str) -> Client | None:
-    """Return the client that publishes for a sender in this vhost: itself, or its partner hub."""
+    """Return the client that publishes a sender's messages: the sender itself, or its partner hub."""
     directory = rules.directory
     partner = directory.routes.partner_of(sender)
     return directory.by_id.get(sender if partner is None else partner.id)
@@ -40,16 +43,16 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
     directory = rules.directory
     route = directory.route(recipient)
     if not (directory.routes.is_own(sender) or directory.routes.is_own(recipient)):
-        why = (
+        reason = (
             f"501: neither the sender nor the recipient is of this hub's force ({directory.force})"
         )
-        return Answer(False, [("refused", why), *_reports(rules, client)])
+        return Answer(False, [("refused", reason), *_reports(rules, client)])
     if route is None:
-        why = f"501: {recipient} does not receive in the perimeter {directory.perimeter.name}"
-        return Answer(False, [("refused", why), *_reports(rules, client)])
+        reason = f"501: {recipient} does not receive in the perimeter {directory.perimeter.name}"
+        return Answer(False, [("refused", reason), *_reports(rules, client)])
     if (refusal := refused_sandbox(client, route.reader)) is not None:
-        why = f"{refusal.code:d}: {refusal.cause.partition(' / ')[2]}"
-        return Answer(False, [("refused", why), *_reports(rules, client)])
+        reason = f"{refusal.code:d}: {refusal.cause.partition(' / ')[2]}"
+        return Answer(False, [("refused", reason), *_reports(rules, client)])
     other = rules.other_vhosts.get(route.vhost)
     facts = [
         ("inbox", f"{route.inboxes[names.MESSAGE]} in {route.vhost}, {route.format}"),
@@ -74,9 +77,9 @@ def describe_route(rules: Rules, client: Client, sender: str, recipient: str) ->
 def describe_message(
     rules: Rules, client: Client, sender: str, recipient: str, body: bytes, now: datetime
 ) -> Answer:
-    """Describe what becomes of a whole message or a bare use case, sent now. Raises ClientError.
+    """Describe what the hub would do now with a whole message, or with a use case without envelope.
 
-    The hub is taken to know nothing of the case's vehicles.
+    The answer assumes that the hub has no vehicle state for the case. Raises ClientError.
     """
     decision = decision_about(rules, client, _addressed(rules, sender, recipient, body, now), now)
     match decision:
@@ -109,8 +112,7 @@ def describe_message(
 def decision_about(
     rules: Rules, client: Client, message: bytes, now: datetime
 ) -> Forward | Relay | Refuse | Retry | Discard:
-    """Return the router's decision if the client published this message now, as it stands and with
-    the fitting key."""
+    """Return the router's decision if the client published this message now, with the right key."""
     read = summary(message)
     first, last = encode_halves(own(read.content_type), b"", None)
     key = publish_key(client, read.kind or names.MESSAGE)
@@ -119,7 +121,7 @@ def decision_about(
     decision = decide(delivery, rules, now.timestamp())
     if isinstance(decision, Convert):
         return convert_for_reader(decision, None, rules)
-    # A first delivery of a known client.
+    # No other decision is possible for the first delivery of a known client's message.
     assert isinstance(decision, Forward | Refuse | Retry | Discard)
     return decision
 
@@ -143,6 +145,7 @@ def _addressed(rules: Rules, sender: str, recipient: str, body: bytes, now: date
 
 
 def _reports(rules: Rules, client: Client) -> Iterable[tuple[str, str]]:
+    """Yield the fact that says where the client's error reports would go."""
     route = rules.directory.report_route(client)
     yield (
         "reports to",

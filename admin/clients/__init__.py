@@ -1,2 +1,1 @@
-"""Adds, moves and removes clients, tells their editors how to connect, and shows their
-connections."""
+"""The work behind `hubex clients`: add, move and remove clients, and show how they connect."""

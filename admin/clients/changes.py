@@ -1,7 +1,7 @@
-"""Adding clients to the clients directory and removing them. Pure. An addition never takes anything
-away.
+"""Computes the directory's content after clients are added or removed. Does no I/O.
 
-Blocking a client is in `admin/topology/blocking.py`.
+Invariant: adding never takes a vhost or a login away from a client. Blocking a client is in
+`admin/topology/blocking.py`.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -27,11 +27,11 @@ class Wanted(Struct, frozen=True):
 
 
 def with_client(content: Content, wanted: Wanted) -> Content:
-    """Return the content with this client added, or changed: editor, format, further vhosts and
-    logins.
+    """Return the content with a new client added, or with an existing client updated.
 
-    Raises NotPossible for a new client without a vhost, for a change of naming, which would replace
-    its queues, and for making a real client a test one.
+    An update sets the editor and the format, and adds vhosts and logins. Raises NotPossible for a
+    new client without a vhost, for a change of naming (which would replace the client's queues),
+    and for turning a real client into a test client.
     """
     clients = content.clients
     known = next((client for client in clients if client.id == wanted.id), None)
@@ -68,10 +68,10 @@ def with_client(content: Content, wanted: Wanted) -> Content:
 
 
 def _with_vhosts(client: Client, vhosts: Iterable[str], content: Content) -> Client:
-    """Return the client with rights on these vhosts too. It receives on one only if that gives it a
-    route it lacks.
+    """Return the client with access to these vhosts too.
 
-    A new client receives on the first one of each perimeter.
+    The client receives on an added vhost only if it cannot be reached in that vhost's perimeter
+    yet. So a new client receives on the first vhost of each perimeter.
     """
     perimeters = {vhost.name: vhost.perimeter for vhost in content.vhosts}
     receives = client.receives or client.vhosts
@@ -88,8 +88,10 @@ def _with_vhosts(client: Client, vhosts: Iterable[str], content: Content) -> Cli
 def without_clients(
     clients: Sequence[Client], ids: Collection[str], gone: Collection[str]
 ) -> tuple[Client, ...]:
-    """Return the clients without `ids`. Raises NotPossible for unknown ids, except those removed
-    earlier (`gone`)."""
+    """Return the clients without those named in `ids`.
+
+    Raises NotPossible for an unknown id, unless it is in `gone`, the clients removed earlier.
+    """
     if unknown := sorted({*ids} - {client.id for client in clients} - {*gone}):
         raise NotPossible(f"not in the directory: {', '.join(unknown)}")
     return tuple(

@@ -1,4 +1,4 @@
-"""Moves the vhost on which a client receives (docs/how-to/move-a-client.md)."""
+"""Changes the vhost in which a client receives its messages (docs/how-to/move-a-client.md)."""
 
 from msgspec.structs import replace
 
@@ -16,10 +16,10 @@ from router.settings.config import Config
 
 
 def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: str = "") -> Client:
-    """Return the client receiving on `to`, and no longer on its other vhosts of that perimeter, nor
-    on `away_from`.
+    """Return the client, changed to receive in the vhost `to`.
 
-    Raises NotPossible.
+    The client stops receiving in its other vhosts of the same perimeter, and in `away_from`. Raises
+    NotPossible.
     """
     client = next((each for each in content.clients if each.id == client_id), None)
     if client is None:
@@ -53,11 +53,10 @@ def with_receiving_vhost(content: Content, client_id: str, to: str, away_from: s
 def move(
     config: Config, api: Management, client_id: str, to: str, away_from: str, force: bool, say: Say
 ) -> None:
-    """Route a client's messages to its inboxes in `to`. It keeps its rights, so it can read its old
-    inboxes empty.
+    """Route a client's messages to its inboxes in the vhost `to`.
 
-    Raises NotPossible while one of the new inboxes has no consumer, unless `force`; and what
-    `change` does.
+    The client keeps its permissions, so that it can empty its old inboxes. Raises NotPossible if a
+    new inbox has no consumer, unless `force` is set, and the errors of `change`.
     """
 
     def edit(before: Version | None) -> Content:

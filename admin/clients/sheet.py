@@ -1,4 +1,4 @@
-"""What an editor needs to know to connect a client's software, as text. Pure."""
+"""Formats the connection sheet: what a client's software vendor (editor) needs to connect."""
 
 from datetime import datetime
 
@@ -23,7 +23,7 @@ _KINDS = {
 
 
 class Sample(Struct, frozen=True):
-    """A valid message of the client's own to try the connection with. Marked as an exercise."""
+    """A valid message with which a client can test its connection. Its status is Exercise."""
 
     kind: str
     body: bytes
@@ -85,10 +85,10 @@ def sheet(config: Config, vhost: str, client: Client, sample_of: Sample | None) 
 def sheet_with_sample(
     config: Config, directory: Directory, client_id: str, pack: Pack, unique: str, now: datetime
 ) -> str:
-    """Format a client's sheet with a sample that the hub will forward.
+    """Format a client's connection sheet, with a sample message that the hub will forward.
 
-    The sample is addressed to the client itself, or for a partner hub to a client of the hub's own
-    force.
+    The sample is addressed to the client itself. For a partner hub, it is addressed to a client of
+    the emergency service (force) that this hub serves.
     """
     client = directory.by_id[client_id]
     own = [other.id for other in directory.clients if other.is_of(directory.force)]
@@ -104,10 +104,10 @@ def sheet_with_sample(
 def sample_for(
     client: Client, recipient: str, pack: Pack, unique: str, now: datetime
 ) -> Sample | None:
-    """Build a sample case in the client's format, or an acknowledgement if the pack refuses the
-    case, or None.
+    """Build a sample message in the client's format that the model pack accepts.
 
-    `now` must have an offset, and `unique` ends the id.
+    The sample is a case, or else an acknowledgement; None if the pack refuses both. `now` must have
+    a UTC offset, and `unique` becomes the end of the message's id.
     """
     case = readdress(
         sample_case(), MessageIdentity(new_id(client.id, unique), client.id, now), recipient

@@ -1,8 +1,7 @@
-"""What the broker knows of the clients: their connections, and the messages in their inboxes. Pure
-but for `read_states`.
+"""Reports each client's connections, and the number of messages waiting in its inboxes.
 
-The figures are as old as the broker's statistics, 10 s at most. Where these are off, only the
-connections and their addresses are known.
+The figures are as old as the broker's statistics, 10 s at most. If statistics are disabled, only
+the connections and their addresses are known. Only `read_states` does I/O.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -32,12 +31,15 @@ HEADING: Final = (
     "CERTIFICATE",
 )
 _MOST_CHARACTERS: Final = 40
-"""The library's name is truncated, because the client chooses it."""
+"""The length at which the name of a client's AMQP library is cut, since the client chooses it."""
 
 
 class ConnectionState(Struct, frozen=True):
-    """One connection of a client, or a client without one (`address` ""). `waiting`: messages in
-    its inboxes of this vhost, None where unknown; `days_left` of its certificate, None without one.
+    """One connection of a client, or a client that is not connected (then `address` is "").
+
+    `waiting` counts the messages in the client's inboxes in this vhost, and is None if unknown.
+    `days_left` is the time until the client's certificate expires, and is None without a
+    certificate.
     """
 
     client_id: str
@@ -52,22 +54,20 @@ class ConnectionState(Struct, frozen=True):
 
     def row(self) -> tuple[str, ...]:
         """Return the cells of a row under `HEADING`."""
-        away = "blocked" if self.blocked else "not connected"
-        since = (
-            f"{self.connected_at:%Y-%m-%d %H:%M:%S}"
-            if self.connected_at
-            else "connected"
-            if self.address
-            else away
-        )
+        if self.connected_at:
+            since = f"{self.connected_at:%Y-%m-%d %H:%M:%S}"
+        elif self.address:
+            since = "connected"
+        else:
+            since = "blocked" if self.blocked else "not connected"
         days = UNKNOWN if self.days_left is None else f"{self.days_left} days"
         waiting = UNKNOWN if self.waiting is None else str(self.waiting)
-        told = (self.address, self.library, self.tls)
+        details = (self.address, self.library, self.tls)
         return (
             self.client_id,
             self.vhost,
             since,
-            *(each or UNKNOWN for each in told),
+            *(detail or UNKNOWN for detail in details),
             waiting,
             days,
         )
@@ -76,8 +76,8 @@ class ConnectionState(Struct, frozen=True):
 def read_states(api: Management, content: Content, now: datetime) -> list[ConnectionState]:
     """Read the state of every client on each of its vhosts. Raises ManagementError."""
     links = tuple(link_states(content.shovels, Monitor(api)))
-    # For all vhosts: the list of a single one is empty where the statistics are off (measured on
-    # 3.10).
+    # List the connections of all vhosts: the list of a single vhost is empty if statistics are
+    # disabled (measured on 3.10).
     connections = api.get_long_list("connections")
     return [
         state
@@ -96,15 +96,15 @@ def states_of(
     now: datetime,
     links: Iterable[LinkState] = (),
 ) -> list[ConnectionState]:
-    """Build the states of one vhost from the management API's lists: a row for each connection,
-    oldest first.
+    """Build one state for each connection to a vhost, oldest first, from the API's lists.
 
-    A connection of a shared login has a row for each of its clients. A link's connections make one
-    row. The partner of a link that runs one way connects too, like any client.
+    A connection of a shared login appears once for each of its clients. The connections of a link's
+    shovels appear as one state. If a link runs in one direction only, the partner also connects by
+    itself, and is listed like any client.
     """
     depths = {queue["name"]: queue.get("messages") for queue in queues}
     linked = {state.link.client: state for state in links if state.link.vhost == vhost}
-    found = []
+    states = []
     for client in clients:
         if not client.is_on(vhost):
             continue
@@ -119,22 +119,24 @@ def states_of(
         ]
         own.sort(key=lambda connection: int(connection.get("connected_at") or 0))
         if client.id in linked:
-            found.append(_linked(client, linked[client.id], own, waiting))
+            states.append(_linked(client, linked[client.id], own, waiting))
             if linked[client.id].link.way == "both":
                 continue
             own = [each for each in own if each.get("type") != BY_THE_BROKER]
-        found += [_state(client, vhost, connection, waiting, now) for connection in own]
+        states += [_state(client, vhost, connection, waiting, now) for connection in own]
         if not own:
-            found.append(ConnectionState(client.id, vhost, waiting=waiting, blocked=client.blocked))
-    return found
+            states.append(
+                ConnectionState(client.id, vhost, waiting=waiting, blocked=client.blocked)
+            )
+    return states
 
 
 def _state(
-    client: Client, vhost: str, told: Mapping[str, Any], waiting: int | None, now: datetime
+    client: Client, vhost: str, connection: Mapping[str, Any], waiting: int | None, now: datetime
 ) -> ConnectionState:
-    since = told.get("connected_at")
-    end = _end(str(told.get("peer_cert_validity") or ""))
-    announced = told.get("client_properties")
+    since = connection.get("connected_at")
+    end = _end(str(connection.get("peer_cert_validity") or ""))
+    announced = connection.get("client_properties")
     announced = announced if isinstance(announced, Mapping) else {}
     library = " ".join(str(announced[key]) for key in ("product", "version") if announced.get(key))
     return ConnectionState(
@@ -142,10 +144,10 @@ def _state(
         vhost,
         datetime.fromtimestamp(since / 1000, UTC) if isinstance(since, int) else None,
         # The connection's name begins with the address: "10.0.0.7:4711 -> 10.0.0.1:5671".
-        str(told.get("name") or UNKNOWN).partition(" -> ")[0]
-        + ("" if told["user"] == client.id else f" as {told['user']}"),
+        str(connection.get("name") or UNKNOWN).partition(" -> ")[0]
+        + ("" if connection["user"] == client.id else f" as {connection['user']}"),
         printable(library)[:_MOST_CHARACTERS],
-        str(told.get("ssl_protocol") or "") if told.get("ssl") else "",
+        str(connection.get("ssl_protocol") or "") if connection.get("ssl") else "",
         waiting,
         None if end is None else (end - now).days,
     )
@@ -154,7 +156,7 @@ def _state(
 def _linked(
     client: Client, state: LinkState, own: Sequence[Mapping[str, Any]], waiting: int | None
 ) -> ConnectionState:
-    """Return the state of a partner hub that this hub links to."""
+    """Return the state of a partner hub to which this hub's shovels connect."""
     link = state.link
     partner = ConnectionState(client.id, link.vhost, waiting=waiting)
     if state.why:
@@ -172,8 +174,7 @@ def _linked(
 
 
 def _end(validity: str) -> datetime | None:
-    """Parse a certificate's expiry from the broker's `<from> - <until>`; return None for other
-    text."""
+    """Parse a certificate's expiry from the broker's `<from> - <until>`; None for other text."""
     try:
         return datetime.fromisoformat(validity.partition(" - ")[2])
     except ValueError:

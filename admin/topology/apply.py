@@ -1,8 +1,11 @@
-"""The one way to change the directory, and the broker's objects with it.
+"""Writes a new version of the client directory, and changes the broker's objects to match.
 
-It changes nothing if it finds a fault, and running it twice is harmless. It reads every change
-back, and fails if the broker did not keep one. A command may die after any step: the hub goes on
-working, and the next command finishes (`diff` has the order).
+Every command that changes the directory goes through `change`.
+
+Invariants: nothing is changed if a check fails, and running a command twice is harmless. Every
+change is read back, and the command fails if the broker did not keep it. A command may die after
+any step: the hub goes on working, and the next command finishes the work. `diff` explains the order
+of the steps.
 """
 
 import socket
@@ -14,7 +17,7 @@ from typing import Final
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from admin.topology.broker_state import Actual, read_actual, read_depth, read_vhost
+from admin.topology.broker_state import Actual, read_actual, read_vhost
 from admin.topology.broker_version import version_faults
 from admin.topology.client_flags import (
     changing_sides,
@@ -22,6 +25,16 @@ from admin.topology.client_flags import (
     inboxes_on_broker,
     shut_out,
     unblocked,
+)
+from admin.topology.departures import (
+    KeptClient,
+    Membership,
+    count_messages,
+    expired_formers,
+    kept_clients,
+    removed_memberships,
+    send_back,
+    with_kept,
 )
 from admin.topology.diff import Plan, has_directory, plan
 from admin.topology.members import repair_members
@@ -36,12 +49,10 @@ from router.core.directory.routes import changed_routes
 from router.core.directory.sharing import use_case_faults
 from router.core.directory.version import (
     Content,
-    Former,
     Version,
     changes,
     completed,
     content_of,
-    is_due,
     next_version,
 )
 from router.directory.capacity import capacity_faults, capacity_warnings
@@ -57,15 +68,16 @@ from router.settings.strict import SettingsError, SettingsFault
 from router.settings.tls import file_ends
 
 DISK_FACTS_SECONDS: Final = 15.0
-"""A node that has just started needs this long to measure its disk."""
+"""How long to wait for a node that has just started to report its free disk space."""
 READ_BACK_ATTEMPTS: Final = 10
-"""Attempts are a second apart, because the management API may cache its lists for a few seconds."""
+"""How often to look for a change on the broker before concluding that it was lost.
+
+Attempts are a second apart, because the management API may cache its lists for a few seconds.
+"""
 SETTLE_SECONDS: Final = 2.0
-"""The time for messages and directory versions in transit to arrive."""
-DEPTH_READINGS: Final = 8
-"""Readings are a second apart: the API still counts messages for a few seconds after they are
-acknowledged."""
+"""How long to wait for messages and directory versions that are in transit to arrive."""
 DRAIN_WAIT_SECONDS: Final = 30.0
+"""How long an upgrade waits for the routers to empty the shared dispatch queues of release 2.0."""
 STILL_DRAINING: Final = (
     "they still hold messages. The routers of this release deliver those first, "
     "and then the newer ones; run `hubex"
@@ -79,18 +91,23 @@ BEGINS_ANEW: Final = (
 )
 
 Say = Callable[[str], None]
+"""A function that shows one line of text to the operator."""
 Edit = Callable[[Version | None], Content]
-"""Makes the next content from the version in force (None before the first). It may raise to
-refuse."""
+"""A function that computes the directory's next content from the version in force.
+
+Its argument is None if the directory has no version yet. It may raise to refuse the change.
+"""
 
 
 class TopologyRefused(SettingsError):
-    """The configuration cannot be applied to the broker; `faults` has every reason. Nothing was
-    changed."""
+    """The configuration cannot be applied to the broker, and nothing was changed.
+
+    `faults` lists every reason.
+    """
 
 
 class NotKept(ManagementError):
-    """The broker accepted a change and does not show it."""
+    """The broker accepted some operations, but their result was missing when it was read back."""
 
     def __init__(self, operations: tuple[Operation, ...]) -> None:
         super().__init__(
@@ -99,28 +116,12 @@ class NotKept(ManagementError):
         self.operations = operations
 
 
-class Membership(Struct, frozen=True):
-    """A client in a vhost."""
-
-    client: Client
-    vhost: str
-
-
-class KeptClient(Struct, frozen=True):
-    """A client that should leave a vhost, but has messages there."""
-
-    membership: Membership
-    reason: str
-
-    def __str__(self) -> str:
-        return (
-            f"[{self.membership.vhost}] client {self.membership.client.id} is kept: {self.reason}"
-        )
-
-
 class Applied(Struct, frozen=True):
-    """What was done. `before` and `version` are versions of the directory, equal when nothing in it
-    changed. `wanted` is what the edit asked for, with each client's routes written out.
+    """The result of `change`.
+
+    `before` and `version` are the directory's versions before and after the command; they are equal
+    if the directory did not change. `wanted` is the content that the edit asked for, with each
+    client's routes written out.
     """
 
     before: Version | None
@@ -131,8 +132,11 @@ class Applied(Struct, frozen=True):
 
 
 class Planned(Struct, frozen=True):
-    """What `change` will do. `wanted` is what the edit asked for; `version` differs from it by the
-    `kept` clients, and by the `leaving` ones, whose rights go in a second version.
+    """The next version of the directory, and the operations that make the broker match it.
+
+    `wanted` is the content that the edit asked for. `version` may still contain two kinds of
+    clients that `wanted` takes off a vhost: `kept` clients have unread messages there, and
+    `leaving` clients lose their routes now and their permissions in a second version.
     """
 
     before: Version | None
@@ -142,39 +146,43 @@ class Planned(Struct, frozen=True):
     kept: tuple[KeptClient, ...]
     leaving: tuple[Membership, ...]
     routes: tuple[str, ...]
-    """A line for each route that changes."""
+    """One line of text for each route that changes."""
     notes: tuple[str, ...]
-    """A line for each thing in which `wanted` differs from the file or from the edit, for a lost
-    directory, and for each limit that is near.
+    """Remarks for the operator, one on a line.
+
+    They say where `wanted` differs from the file or from the edit, that the directory was lost, or
+    that a limit is nearly reached.
     """
 
     @property
     def is_new(self) -> bool:
+        """Whether the plan writes a new version of the directory."""
         return self.version is not self.before
 
     @property
     def changes(self) -> tuple[str, ...]:
-        """What the new version changes; empty when there is none."""
+        """The new version's changes as lines of text; empty if there is no new version."""
         if not self.is_new:
             return ()
         return changes(content_of(self.before), self.version.content) or ("the clients as before",)
 
 
 class Options(Struct, frozen=True):
-    """How a command changes the directory.
+    """The options with which a command changes the directory.
 
-    - `action` and `facts` go into the audit log.
-    - Removed clients with messages in their inboxes are kept. With `force` they are removed, and
-      the messages go back to their senders.
-    - `urgent`: also when the audit log cannot be written, when foreign policies overrule the hub's,
-      and on a broker of a refused version.
-    - `read_packs`: check this machine's model packs, and record their digests. The first version
-      always does.
-    - `members`: first make the members that queues and streams lack.
-    - `file` is the file that is applied. An older one lets no blocked client in.
-    - `unblocks` names a client that is let in although the directory is lost and the broker has it
-      shut out.
-    - `progress(text, share)` shows a long run of operations. These are then summed up, not listed.
+    - `action` and `facts` are written to the audit log.
+    - `force` removes a client even if its inboxes hold messages, which are reported to their
+      senders as undelivered. Without it, such a client is kept.
+    - `urgent` goes ahead even if the audit log cannot be written, if foreign policies overrule the
+      hub's, or if the broker's version is one that the hub refuses.
+    - `read_packs` checks this machine's model packs, and stores their digests in the version. The
+      first version always does so.
+    - `members` first creates the missing members (replicas) of quorum queues and streams.
+    - `file` is the directory file being applied. An outdated file cannot unblock a client.
+    - `unblocks` names a client to let in even though the directory is lost and the broker's
+      permissions show the client as blocked.
+    - `progress(text, share)` displays the progress of a long list of operations, which are then
+      summarised instead of listed.
     """
 
     action: str = "topology apply"
@@ -189,8 +197,10 @@ class Options(Struct, frozen=True):
 
 
 def version_in_force(config: Config, api: Management) -> Version | None:
-    """Read the directory as the administrator; None before its first version. Raises
-    ManagementError."""
+    """Read the directory's current version as the administrator.
+
+    Returns None if the directory has no version yet. Raises ManagementError.
+    """
     with Writer(config, print, alone=False) as writer:
         return _lock_and_read(config, api, writer)
 
@@ -198,8 +208,11 @@ def version_in_force(config: Config, api: Management) -> Version | None:
 def make_plan(
     config: Config, api: Management, edit: Edit, file: DirectoryFile | None = None
 ) -> Planned:
-    """Return what applying a file would do now; its faults are in `plan.faults`. Raises as
-    `change`."""
+    """Return what `change` would do now, without changing anything.
+
+    Reasons to refuse the plan are in the result's `plan.faults`. Raises the same errors as
+    `change`.
+    """
     _check_broker_version(api)
     with Writer(config, print, alone=False) as writer:
         return _planned(
@@ -210,11 +223,13 @@ def make_plan(
 def change(
     config: Config, api: Management, edit: Edit, options: Options, say: Say = print
 ) -> Applied:
-    """Write the next version of the directory, and change the broker to fit it. `say` gets a line
-    for each step.
+    """Write the next version of the directory, and change the broker to match it.
 
-    Raises what `edit` does, TopologyRefused, ConfigError or AuditError, when nothing was changed;
-    and ManagementError or NotKept, after which the command may be run again.
+    `say` is called with one line for each step.
+
+    Raises TopologyRefused, ConfigError, AuditError or an error of `edit` if nothing was changed.
+    Raises ManagementError or NotKept if the work was interrupted; the command may then be run
+    again.
     """
     if not options.urgent:
         _check_broker_version(api)
@@ -227,8 +242,8 @@ def change(
         waits_for_drain = first.version.shared_queues and not options.urgent
         is_drained = waits_for_drain and _wait_until_drained(config, api, first.version, say)
         if first.leaving or is_drained:
-            # Check their old inboxes only now: with no route left to them, an empty one stays
-            # empty.
+            # Check the old inboxes of the leaving clients only now: with no route left to it, an
+            # empty inbox stays empty.
             time.sleep(SETTLE_SECONDS)
             last = _planned(
                 config,
@@ -248,8 +263,11 @@ def change(
 
 
 def _note_certificate(config: Config, api: Management) -> None:
-    """Tell the routers when the administrator's certificate ends: they cannot read its file, and it
-    rarely connects."""
+    """Store the expiry date of the administrator's certificate where the routers can read it.
+
+    The date goes into the description of the hub's own vhost. The routers cannot read the
+    certificate's file, and the administrator is rarely connected.
+    """
     ends = file_ends(config.management.certificate_file, config.broker.ca_file)
     if ends and ends != Monitor(api).administrator_ends(config.hub.vhost):
         api.put("vhosts", config.hub.vhost, body={"description": f"{ADMINISTRATOR_ENDS}{ends}"})
@@ -258,14 +276,18 @@ def _note_certificate(config: Config, api: Management) -> None:
 def _carry_out(
     config: Config, api: Management, writer: Writer, planned: Planned, options: Options, say: Say
 ) -> None:
+    """Audit a plan, run its operations in order, write its version, and read the result back."""
     todo = planned.plan
     version = planned.version
-    if todo.faults and not (options.urgent and set(todo.faults) <= set(todo.overruled)):
+    may_ignore_faults = options.urgent and set(todo.faults) <= set(todo.overruled)
+    if todo.faults and not may_ignore_faults:
         raise TopologyRefused(*todo.faults)
     if todo.operations or planned.is_new:
         _audit(config, planned, options, say)
     for note in planned.notes:
         say(note)
+
+    # Revoke permissions, and create the objects that the new version needs.
     _perform(config, api, writer, (*todo.lock_out, *todo.make), say, options.progress)
     if not writer.is_locked:
         writer.lock()
@@ -273,6 +295,8 @@ def _carry_out(
             raise ManagementError(
                 "another command has made the directory meanwhile: run this one again"
             )
+
+    # Write the version.
     closed = _close_inboxes(config, api, writer, planned)
     if planned.is_new:
         say(f"version {version.number} of the directory: {', '.join(planned.changes)}")
@@ -286,33 +310,40 @@ def _carry_out(
         )
         writer.write(version)
     if closed or _ends_upgrade(planned):
-        time.sleep(SETTLE_SECONDS)  # the routers read this version
+        time.sleep(SETTLE_SECONDS)  # give the routers time to read this version
     if closed:
         _open_inboxes(config, api, writer, version)
-    at_once = (each for each in todo.take_away if not _is_postponed(each))
+
+    # Let clients in, and delete what is no longer needed.
+    at_once = (step for step in todo.take_away if not _is_postponed(step))
     _perform(config, api, writer, (*todo.let_in, *at_once), say, options.progress)
     for operation in todo.take_away:
         if isinstance(operation, DeleteQueue) and _is_idle(writer, operation):
             _perform(config, api, writer, [operation], say)
+
     for fault in _read_back(config, api, version):
         say(str(fault))
-    # For all clients that have left a vhost, because an earlier command may have died before this
-    # step.
-    for member in _removed_memberships(
+    # Look at every client that has ever left a vhost, because an earlier command may have died
+    # before this step.
+    for member in removed_memberships(
         (former.client for former in version.former), version.content
     ):
-        _send_back(writer, member, say)
+        send_back(writer, member, say)
 
 
 def _ends_upgrade(planned: Planned) -> bool:
-    """Return whether the plan deletes shared dispatch queues of release 2.0, which routers should
-    leave first."""
+    """Return whether the plan deletes shared dispatch queues of release 2.0.
+
+    The routers should stop consuming from those queues first.
+    """
     return any(isinstance(operation, DeleteSharedQueue) for operation in planned.plan.take_away)
 
 
 def _wait_until_drained(config: Config, api: Management, version: Version, say: Say) -> bool:
-    """Wait for the routers to empty the shared dispatch queues of release 2.0. Return whether they
-    did in time."""
+    """Wait for the routers to empty the shared dispatch queues of release 2.0.
+
+    Returns whether the queues were empty within `DRAIN_WAIT_SECONDS`.
+    """
     say("waiting for the routers to empty the shared dispatch queues of release 2.0")
     deadline = time.monotonic() + DRAIN_WAIT_SECONDS
     while undrained_queues(version, _read(config, api, version.shared_queues), datetime.now(UTC)):
@@ -324,6 +355,7 @@ def _wait_until_drained(config: Config, api: Management, version: Version, say: 
 
 
 def _audit(config: Config, planned: Planned, options: Options, say: Say) -> None:
+    """Write the plan to the audit log. Only an urgent command goes on if that fails."""
     done = [str(operation) for operation in planned.plan.operations]
     try:
         Audit.of(config).note(
@@ -354,57 +386,74 @@ def _planned(
     *,
     routes_first: bool,
 ) -> Planned:
-    """Plan the next version. With `routes_first`, a client that leaves a receiving vhost keeps its
-    rights for now."""
+    """Compute the next version of the directory, and the operations that it needs.
+
+    With `routes_first`, a client that stays on the hub but leaves a vhost on which it receives
+    loses only its routes, and keeps its permissions there for now. Raises TopologyRefused.
+    """
     before = _lock_and_read(config, api, writer)
-    now = content_of(before)
+    current = content_of(before)
     wanted = completed(edit(before), before)
     digests, pack_faults = _read_packs(config, wanted, before, options.read_packs)
     if faults := (
-        *directory_faults(config, wanted, before.former if before else (), now),
+        *directory_faults(config, wanted, before.former if before else (), current),
         *pack_faults,
     ):
         raise TopologyRefused(*faults)
-    actual = _read(config, api, (vhost.name for vhost in (*now.vhosts, *wanted.vhosts)))
-    taken = changes(completed(options.file.content, before), wanted) if options.file else ()
+
+    # Respect the client flags `blocked` and `test`.
+    actual = _read(config, api, (vhost.name for vhost in (*current.vhosts, *wanted.vhosts)))
+    taken_from_hub = (
+        changes(completed(options.file.content, before), wanted) if options.file else ()
+    )
     wanted, blocks = _with_blocks_kept(before, wanted, actual, options)
     is_lost = before is None and has_directory(actual.vhosts[config.hub.vhost])
     notes = (
-        *(f"into the file: {change}" for change in listed_clients(taken)),
-        *[BEGINS_ANEW] * is_lost,
+        *(f"into the file: {change}" for change in listed_clients(taken_from_hub)),
+        *([BEGINS_ANEW] if is_lost else []),
         *blocks,
     )
     if faults := tuple(_side_faults(api, writer, actual, changing_sides(before, wanted))):
         raise TopologyRefused(*faults)
+
+    # Find the clients that cannot leave a vhost yet.
     going = [
         member
-        for member in _removed_memberships(now.clients, wanted)
+        for member in removed_memberships(current.clients, wanted)
         if actual.vhosts[member.vhost].exists
     ]
     staying = {client.id for client in wanted.clients}
     leaving = tuple(
-        each
-        for each in going
-        if routes_first and each.client.id in staying and each.client.receives_on(each.vhost)
+        candidate
+        for candidate in going
+        if routes_first
+        and candidate.client.id in staying
+        and candidate.client.receives_on(candidate.vhost)
     )
-    # A report cannot go back to anybody. So even `force` leaves a client that stays on the hub its
-    # unread reports.
-    asked = (
-        each
-        for each in going
-        if each not in leaving and (not options.force or each.client.id in staying)
+    # An error report has no sender to return to. So a client that stays on the hub is kept in a
+    # vhost where it has unread reports, even with `force`.
+    to_check = (
+        candidate
+        for candidate in going
+        if candidate not in leaving and (not options.force or candidate.client.id in staying)
     )
-    kept = tuple(_kept(api, writer, asked, (names.INFO,) if options.force else names.KINDS))
-    if faults := tuple(kept_faults(now, wanted, (each.membership.client for each in kept))):
+    kept = tuple(
+        kept_clients(api, writer, to_check, (names.INFO,) if options.force else names.KINDS)
+    )
+    if faults := tuple(
+        kept_faults(current, wanted, (candidate.membership.client for candidate in kept))
+    ):
         raise TopologyRefused(*faults)
-    content = _with_kept(wanted, (*leaving, *(each.membership for each in kept)))
+    content = with_kept(wanted, (*leaving, *(candidate.membership for candidate in kept)))
+
+    # Build the version.
     at = datetime.now(UTC)
     version = next_version(
         before,
         content,
         by=f"{command_person().name}@{socket.gethostname()}",
         at=at,
-        gone=_expired_formers(before, content, actual, at),
+        gone=expired_formers(before, content, actual, at),
         # Start from the clock, so that a file of another hub or of a lost directory matches no
         # version of this one.
         first_number=int(at.timestamp()),
@@ -416,12 +465,13 @@ def _planned(
     version = replace(version, pack_digests=digests, shared_queues=shared_queues)
     if before is not None and _says_the_same(version, before):
         version = before
-    # A site that takes larger messages than the default has raised the broker's limit too.
+    # A site that accepts larger messages than the default has raised the broker's limit too.
     max_message_bytes = max(config.delivery.max_message_bytes, MIB)
     if faults := tuple(capacity_faults(version, before, max_message_bytes)):
         raise TopologyRefused(*faults)
     notes += tuple(capacity_warnings(version, before, max_message_bytes))
-    routes = changed_routes(now.routes(config.hub.id), content.routes(config.hub.id))
+
+    routes = changed_routes(current.routes(config.hub.id), content.routes(config.hub.id))
     todo = plan(config, version, before, actual)
     return Planned(before, wanted, version, todo, kept, leaving, tuple(routes), notes)
 
@@ -429,18 +479,17 @@ def _planned(
 def _shared_queues_with_ready_messages(
     writer: Writer, before: Version | None
 ) -> dict[str, tuple[str, ...]]:
-    """Return the shared dispatch queues of each vhost in which one of them holds a message right
-    now.
+    """Return, by vhost, all shared dispatch queues if any of them holds a ready message now.
 
-    The management API's counts stand still while a node is overloaded, so its 0 alone must not
-    delete a queue.
+    The count is taken over AMQP. The management API's counts freeze while a node is overloaded, so
+    a 0 from the API is not enough to delete a queue.
     """
-    found = {}
+    by_vhost = {}
     for vhost, queues in before.shared_queues.items() if before else ():
         depths = (writer.depth(vhost, queue) for queue in queues)
         if any(depth is not None and depth.ready for depth in depths):
-            found[vhost] = tuple(queues)
-    return found
+            by_vhost[vhost] = tuple(queues)
+    return by_vhost
 
 
 def _says_the_same(version: Version, before: Version) -> bool:
@@ -451,7 +500,10 @@ def _says_the_same(version: Version, before: Version) -> bool:
 
 
 def _lock_and_read(config: Config, api: Management, writer: Writer) -> Version | None:
-    """Return the version in force. The lock is taken now if the hub's own vhost exists."""
+    """Take the directory's lock, and return the version in force, or None if there is none.
+
+    On a new broker the lock cannot be taken yet, because it lives in the hub's own vhost.
+    """
     own = config.hub.vhost
     user = config.management.user
     if own not in {vhost["name"] for vhost in api.get("vhosts")}:
@@ -474,8 +526,11 @@ def _lock_and_read(config: Config, api: Management, writer: Writer) -> Version |
 def _read_packs(
     config: Config, wanted: Content, before: Version | None, read: bool
 ) -> tuple[Mapping[str, str], list[object]]:
-    """Return the digest of each model pack, and the faults of the packs and of the directory's use
-    cases."""
+    """Return the digest of each model pack, and the errors found while loading the packs.
+
+    If the packs load, the errors are use cases that the directory names and no pack defines. Unless
+    `read` is set, the previous version's digests are returned unchecked.
+    """
     if before is not None and not read:
         return before.pack_digests, []
     packs = Packs(config.packs.folder)
@@ -493,28 +548,32 @@ def _read_packs(
     return digests, faults or [*use_case_faults(wanted.sharing, models), *declined]
 
 
-# ---- the marks `blocked` and `test` --------------------------------------------------------------
+# ---- the client flags `blocked` and `test` -------------------------------------------------------
 
 
 def _with_blocks_kept(
     before: Version | None, wanted: Content, actual: Actual, options: Options
 ) -> tuple[Content, list[str]]:
-    """Return `wanted` with the blocks that it may not lift, and a line for each."""
+    """Return `wanted` with clients blocked again that it may not unblock, and a note for each.
+
+    Neither an outdated file nor the loss of the directory may unblock a client.
+    """
     if before is None:
-        ids = [each for each in shut_out(actual, wanted) if each != options.unblocks]
-        why = "the directory was lost, and nobody may read its inboxes"
+        ids = [client_id for client_id in shut_out(actual, wanted) if client_id != options.unblocks]
+        reason = "the directory was lost, and nobody may read its inboxes"
     else:
         ids = (
             unblocked(before, wanted)
             if options.file and options.file.version != before.number
             else []
         )
-        why = "the file is older than the directory"
+        reason = "the file is older than the directory"
     clients = tuple(
         replace(client, blocked=True) if client.id in ids else client for client in wanted.clients
     )
     lines = [
-        f"{each} stays blocked: {why}; `hubex clients unblock {each}` lets it in" for each in ids
+        f"{client_id} stays blocked: {reason}; `hubex clients unblock {client_id}` lets it in"
+        for client_id in ids
     ]
     return replace(wanted, clients=clients), lines
 
@@ -522,19 +581,22 @@ def _with_blocks_kept(
 def _side_faults(
     api: Management, writer: Writer, actual: Actual, clients: Iterable[Client]
 ) -> Iterable[SettingsFault]:
-    """Yield a fault for each of these clients, whose `test` changes, that has messages in an
-    inbox."""
+    """Yield an error for each of `clients` that has messages in an inbox.
+
+    The callers pass the clients whose `test` flag changes: real messages must not reach a test
+    client, nor test messages a real client.
+    """
     for client in clients:
         inboxes = inboxes_on_broker(actual, client)
         counts = (
-            (vhost, inbox, _count_messages(api, writer, vhost, inbox)) for vhost, inbox in inboxes
+            (vhost, inbox, count_messages(api, writer, vhost, inbox)) for vhost, inbox in inboxes
         )
-        if held := ", ".join(
+        if contents := ", ".join(
             f"[{vhost}] {inbox} holds {count} messages" for vhost, inbox, count in counts if count
         ):
             problem = (
                 f"`test` changes, but it was a {'test' if client.test else 'real'} "
-                f"client and {held}"
+                f"client and {contents}"
             )
             yield SettingsFault(
                 f"client {client.id}", problem, "this change once they are read or have expired"
@@ -542,12 +604,11 @@ def _side_faults(
 
 
 def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Planned) -> bool:
-    """Close the inboxes of the clients whose `test` changes, and count again. Returns whether there
-    are such clients.
+    """Close the inboxes of clients whose `test` flag changes, and check that they are empty.
 
-    The plan's count is not enough: a message may have come since, and the API shows an
-    unacknowledged one seconds late. Raises TopologyRefused if there is one; then the inboxes are
-    open again.
+    Returns whether there are such clients. The count taken while planning is not enough: a message
+    may have arrived since, and the API shows an unacknowledged message seconds late. If an inbox
+    holds a message, the inboxes are reopened and TopologyRefused is raised.
     """
     before = planned.before
     clients = changing_sides(planned.before, planned.version.content)
@@ -569,7 +630,7 @@ def _close_inboxes(config: Config, api: Management, writer: Writer, planned: Pla
 
 
 def _open_inboxes(config: Config, api: Management, writer: Writer, version: Version) -> None:
-    """Give back the bindings and rights that `_close_inboxes` took, as `version` has them."""
+    """Restore the bindings and permissions of `version` that `_close_inboxes` removed."""
     todo = plan(
         config,
         version,
@@ -579,114 +640,7 @@ def _open_inboxes(config: Config, api: Management, writer: Writer, version: Vers
     _perform(config, api, writer, (*todo.make, *todo.let_in), lambda _: None)
 
 
-# ---- clients that go -----------------------------------------------------------------------------
-
-
-def _removed_memberships(were: Iterable[Client], content: Content) -> tuple[Membership, ...]:
-    """Return the clients that were on one of the content's vhosts and are no longer."""
-    now = {client.id: client for client in content.clients}
-    return tuple(
-        Membership(client, vhost.name)
-        for client in were
-        for vhost in content.vhosts
-        if client.is_on(vhost.name) and not (client.id in now and now[client.id].is_on(vhost.name))
-    )
-
-
-def _with_kept(wanted: Content, kept: Iterable[Membership]) -> Content:
-    """Return `wanted`, with each kept client still on its vhost. It receives where `wanted`
-    says."""
-    clients = {client.id: client for client in wanted.clients}
-    for member in kept:
-        now = clients.setdefault(member.client.id, member.client)
-        if member.vhost not in now.vhosts:
-            clients[now.id] = replace(
-                now, vhosts=(member.vhost, *now.vhosts), receives=now.receives or now.vhosts
-            )
-    return replace(wanted, clients=tuple(clients.values()))
-
-
-def _kept(
-    api: Management, writer: Writer, going: Iterable[Membership], kinds: Sequence[str]
-) -> Iterable[KeptClient]:
-    for member in going:
-        held = {
-            inbox: _count_messages(api, writer, member.vhost, inbox)
-            for inbox in map(member.client.inbox, kinds)
-        }
-        if any(held.values()):
-            reason = ", ".join(
-                f"{inbox} holds {count} messages" for inbox, count in held.items() if count
-            )
-            yield KeptClient(member, reason)
-
-
-def _count_messages(api: Management, writer: Writer, vhost: str, queue: str) -> int:
-    """Count a queue's messages, including unacknowledged ones.
-
-    Only the management API counts those, a few seconds late, so it is asked repeatedly until it
-    says 0.
-    """
-    counted: int | None = 0
-    for _ in range(DEPTH_READINGS):
-        now = writer.depth(vhost, queue)
-        if now is None or now.ready:
-            return now.ready if now else 0
-        counted = read_depth(api, vhost, queue)
-        if counted == 0:
-            return 0
-        time.sleep(1.0)
-    return counted or 1
-
-
-def _send_back(writer: Writer, member: Membership, say: Say) -> None:
-    """Report the messages in the inboxes of a removed client to their senders. Its error reports
-    stay, in case it comes back.
-    """
-    for kind in (names.MESSAGE, names.ACK):
-        inbox = member.client.inbox(kind)
-        depth = writer.depth(member.vhost, inbox)
-        if depth is not None and depth.ready and (count := writer.reject_all(member.vhost, inbox)):
-            say(f"  [{member.vhost}] {count} messages of {inbox} go back to their senders")
-
-
-def _expired_formers(
-    before: Version | None, wanted: Content, actual: Actual, now: datetime
-) -> tuple[Former, ...]:
-    """Return the former clients that can be forgotten: they are due, and their queues are empty and
-    unread."""
-    idle = {
-        (vhost.name, queue.name)
-        for vhost in actual.vhosts.values()
-        for queue in vhost.queues
-        if queue.messages == 0 and queue.consumers == 0
-    }
-    there = {(vhost.name, queue.name) for vhost in actual.vhosts.values() for queue in vhost.queues}
-    current = {
-        (vhost, inbox)
-        for vhost in actual.vhosts
-        for client in wanted.clients
-        if client.is_on(vhost)
-        for inbox in client.inboxes
-    }
-    undelivered = {
-        queue.name
-        for vhost in actual.vhosts.values()
-        for queue in vhost.queues
-        if queue.messages != 0
-    }
-    return tuple(
-        former
-        for former in (before.former if before else ())
-        if is_due(former, now)
-        and former.client.dispatch_queue not in undelivered
-        and {(vhost, inbox) for vhost in actual.vhosts for inbox in former.client.inboxes}
-        & there - current
-        <= idle
-    )
-
-
-# ---- doing it ------------------------------------------------------------------------------------
+# ---- running the operations ----------------------------------------------------------------------
 
 
 def _perform(
@@ -697,8 +651,11 @@ def _perform(
     say: Say,
     progress: Callable[[str, float], None] | None = None,
 ) -> None:
-    """Run the operations, checking the lock before each: a process that was suspended has lost
-    it."""
+    """Run the operations in order, and show them or their progress to the operator.
+
+    The directory's lock is checked before each operation, because a process that was suspended may
+    have lost it.
+    """
     show = progress if len(operations) > SCREEN_LINES else None
     for line in format_operations(operations) if show else ():
         say(line)
@@ -715,20 +672,24 @@ def _perform(
 
 
 def _is_postponed(operation: Operation) -> bool:
-    """Return whether an operation waits until the end. Queues are deleted last, each after a fresh
-    count."""
+    """Return whether an operation runs last: a queue is deleted only after a fresh count."""
     return isinstance(operation, DeleteQueue)
 
 
 def _is_idle(writer: Writer, operation: DeleteQueue) -> bool:
-    """Return whether a queue is empty and has no consumer right now; the plan's figures are seconds
-    old."""
+    """Return whether a queue is empty and has no consumer right now.
+
+    The figures on which the plan was based are several seconds old.
+    """
     depth = writer.depth(operation.vhost, operation.name)
     return depth is None or not (depth.ready or depth.consumers)
 
 
 def _read(config: Config, api: Management, vhosts: Iterable[str]) -> Actual:
-    """Read the broker's state, again while the free disk is needed and no node has measured it."""
+    """Read the broker's state in these vhosts and in the hub's own vhost.
+
+    If no disk budget is configured, wait until a node has reported its free disk space.
+    """
     vhost_names = dict.fromkeys((config.hub.vhost, *vhosts))
     actual = read_actual(api, vhost_names)
     waited = 0.0
@@ -744,8 +705,10 @@ def _read(config: Config, api: Management, vhosts: Iterable[str]) -> Actual:
 
 
 def _read_back(config: Config, api: Management, version: Version) -> tuple[SettingsFault, ...]:
-    """Raise NotKept when something of the plan is missing on the broker after 10 s. Returns the
-    foreign policies that overrule the hub's, because a broker may give a new vhost some of its own.
+    """Check that the broker matches `version`; raise NotKept if it still does not after 10 s.
+
+    Returns the foreign policies that overrule the hub's. They are looked for again here, because a
+    broker may add policies of its own to a new vhost.
     """
     lost: tuple[Operation, ...] = ()
     vhost_names = (config.hub.vhost, *(vhost.name for vhost in version.content.vhosts))

@@ -1,9 +1,12 @@
 """Blocks and unblocks clients.
 
-A blocked client loses its rights and connections first, without waiting for a file or the
-directory: the broker says which logins act for it. Then it is marked in the directory, or the next
-apply would give the rights back. They are taken once more at the end, in case another command has
-given them back meanwhile.
+Blocking has three steps:
+
+1. Revoke the client's permissions and close its connections. This waits for neither a file nor the
+   directory, because the broker's permissions show which logins act for the client.
+2. Set the client flag `blocked` in the directory, so that the next `apply` does not restore the
+   permissions.
+3. Revoke the permissions once more, in case another command has restored them meanwhile.
 """
 
 from collections.abc import Callable, Collection
@@ -24,16 +27,17 @@ from router.settings.strict import SettingsError
 
 
 class NoClient(NotPossible):
-    """The user is no client. Nothing was changed."""
+    """The name belongs to a broker user that is not a client. Nothing was changed."""
 
 
 def block(config: Config, api: Management, client_id: str, say: Callable[[str], None]) -> None:
-    """Take all rights of a client, close its connections and mark it as blocked. Its inboxes and
-    its messages stay. A login that it shares connects again for its other clients. A second time
-    changes nothing. `say` gets a line for each step.
+    """Revoke a client's permissions, close its connections, and flag it as blocked.
 
-    Raises NoClient, NotPossible for a client that is not in the directory, and what `change` does
-    (run it again).
+    The client's inboxes and messages stay. A login that it shares with other clients may reconnect
+    for those clients. Blocking twice is harmless. `say` is called with one line for each step.
+
+    Raises NoClient, NotPossible if the client is not in the directory, and the errors of `change`,
+    after which the command must be run again.
     """
     served = clients_by_login(api)
     has_rights = any(client_id in ids for ids in served.values())
@@ -48,7 +52,7 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
     else:
         say(f"{client_id}: no rights on the broker, {len(closed)} connections closed")
     try:
-        done = _mark(config, api, client_id, say, blocked=True)
+        done = _set_blocked_flag(config, api, client_id, say, blocked=True)
     except (SettingsError, ManagementError):
         say(
             f"{client_id}: the next command that changes the hub lets it in again, "
@@ -62,35 +66,37 @@ def block(config: Config, api: Management, client_id: str, say: Callable[[str], 
 
 
 def unblock(config: Config, api: Management, client_id: str, say: Callable[[str], None]) -> None:
-    """Give a blocked client its rights back. Raises as `block`."""
-    follow(config, _mark(config, api, client_id, say, blocked=False), [client_id], say)
+    """Restore a blocked client's permissions. Raises the same errors as `block`."""
+    follow(config, _set_blocked_flag(config, api, client_id, say, blocked=False), [client_id], say)
 
 
 def clients_by_login(api: Management) -> dict[str, set[str]]:
     """Ask the broker for which clients each login may act now. Raises ManagementError."""
-    found: dict[str, set[str]] = {}
+    clients: dict[str, set[str]] = {}
     for _, rights, topic in _client_permissions(api):
-        found.setdefault(rights.user, set()).update(map(names.reader_of, _inboxes(rights, topic)))
-    return found
+        clients.setdefault(rights.user, set()).update(map(names.reader_of, _inboxes(rights, topic)))
+    return clients
 
 
 def _cut_off(
     api: Management, client_id: str, logins: Collection[str], closed_before: Collection[str] = ()
 ) -> set[str]:
-    """Take a client from each login that can read its inboxes. Lock out those of `logins` that name
-    no inbox at all.
+    """Remove a client from the permissions of every login that can read its inboxes.
 
-    Returns the names of the closed connections and of `closed_before`.
+    A login that serves no other client is locked out, and so is each of `logins` whose permissions
+    name no inbox. Returns the names of the closed connections, together with `closed_before`.
     """
     own = set(names.all_inboxes(client_id))
     closed = set(closed_before)
-    held = _client_permissions(api)
-    readers = {rights.user for _, rights, topic in held if own & _inboxes(rights, topic)}
-    of_others = {rights.user for _, rights, _ in held if set(named_in(rights.read)) - own}
-    for login in sorted({*readers, *logins} - of_others):
+    permissions = _client_permissions(api)
+    readers = {rights.user for _, rights, topic in permissions if own & _inboxes(rights, topic)}
+    serving_others = {
+        rights.user for _, rights, _ in permissions if set(named_in(rights.read)) - own
+    }
+    for login in sorted({*readers, *logins} - serving_others):
         closed = lock_out(api, login, closed)
-    for vhost, rights, topic in held:
-        if rights.user in of_others and (lost := _inboxes(rights, topic) & own):
+    for vhost, rights, topic in permissions:
+        if rights.user in serving_others and (lost := _inboxes(rights, topic) & own):
             left, keys = without_client(rights, topic, client_id)
             if left.read == NOTHING:
                 closed = lock_out(api, rights.user, closed, vhost=vhost)
@@ -100,14 +106,18 @@ def _cut_off(
 
 
 def _client_permissions(api: Management) -> list[tuple[str, Rights, TopicRights]]:
-    """Read the vhost, permission and topic permission of each login. One without the latter gets
-    one without keys."""
+    """Read the vhost, the permission and the topic permission of each client login.
+
+    A login without a topic permission is listed with one that names no routing key.
+    """
     topics = {
-        (each["vhost"], each["user"]): msgspec.convert(each, TopicRights)
-        for each in api.get("topic-permissions")
-        if each["exchange"] == names.ENTRANCE
+        (entry["vhost"], entry["user"]): msgspec.convert(entry, TopicRights)
+        for entry in api.get("topic-permissions")
+        if entry["exchange"] == names.ENTRANCE
     }
-    held = ((str(each["vhost"]), msgspec.convert(each, Rights)) for each in api.get("permissions"))
+    permissions = (
+        (str(entry["vhost"]), msgspec.convert(entry, Rights)) for entry in api.get("permissions")
+    )
     return [
         (
             vhost,
@@ -116,18 +126,20 @@ def _client_permissions(api: Management) -> list[tuple[str, Rights, TopicRights]
                 (vhost, rights.user), TopicRights(rights.user, names.ENTRANCE, NOTHING, NOTHING)
             ),
         )
-        for vhost, rights in held
+        for vhost, rights in permissions
         if is_client_permission(rights) or (vhost, rights.user) in topics
     ]
 
 
 def _inboxes(rights: Rights, topic: TopicRights) -> set[str]:
-    """Return the inboxes that a login may read, and those that its open connections may still read
-    (`narrow`)."""
+    """Return the inboxes that a login may read, or that its open connections may still be reading.
+
+    `lockout.narrow` explains why the topic permission names the latter.
+    """
     return {*named_in(rights.read), *named_in(topic.read)}
 
 
-def _mark(
+def _set_blocked_flag(
     config: Config, api: Management, client_id: str, say: Callable[[str], None], *, blocked: bool
 ) -> Applied:
     """Write into the directory whether a client is blocked."""
@@ -144,13 +156,13 @@ def _mark(
 
 
 def _check_client(config: Config, api: Management, user: str) -> None:
-    """Raise NoClient for another user, such as one of the hub's own, before anything is changed."""
+    """Raise NoClient if `user` is a broker user but no client, such as one of the hub's own."""
     try:
         tags = api.get("users", user).get("tags")
         rights = api.get("users", user, "permissions")
         keys = api.get("users", user, "topic-permissions")
     except NotFound:
-        return  # no user, no rights to take; `_mark` checks the directory
+        return  # nothing to revoke; `_set_blocked_flag` checks the directory
     is_client = any(each["exchange"] == names.ENTRANCE for each in keys)
     if user in config.own_users or tags or (rights and not is_client):
         raise NoClient(f"{user} is a broker user but not a client: see `hubex clients list`")

@@ -1,4 +1,4 @@
-"""What the broker has now, read from the management API."""
+"""Reads the broker's current objects, users and free disk space from the management API."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -20,8 +20,10 @@ from router.broker.objects import (
 
 
 class ActualQueue(Struct, frozen=True):
-    """A queue on the broker. `messages` is up to 10 s old, or None if it has not been counted
-    yet."""
+    """A queue as the management API lists it.
+
+    `messages` is up to 10 s old, or None if the broker has not counted the messages yet.
+    """
 
     name: str
     durable: bool = True
@@ -32,11 +34,13 @@ class ActualQueue(Struct, frozen=True):
     consumers: int = 0
 
     def is_as(self, wanted: Queue) -> bool:
-        """Return whether all that cannot be changed in place is as wanted."""
+        """Return whether the properties that are fixed at declaration match those of `wanted`."""
         return self.durable and not self.auto_delete and self.arguments == wanted.arguments
 
 
 class ActualExchange(Struct, frozen=True):
+    """An exchange as the management API lists it."""
+
     name: str
     type: str
     durable: bool = True
@@ -46,7 +50,7 @@ class ActualExchange(Struct, frozen=True):
 
 
 class ActualVhost(Struct, frozen=True):
-    """What a vhost has now. `exists` False: the vhost itself is missing."""
+    """The objects that a vhost has now. `exists` is False if the vhost itself is missing."""
 
     name: str
     exists: bool = True
@@ -61,10 +65,13 @@ class ActualVhost(Struct, frozen=True):
 
 
 class Actual(Struct, frozen=True):
-    """What the broker has now. `users` maps each user to its tags. `other_rights` are users with
-    rights in vhosts that are not the hub's. `disk_free_bytes` is what the fullest node has above
-    its `disk_free_limit`, None when no node has measured it. `user_limits` is None on a broker that
-    does not know such limits.
+    """A snapshot of the broker, which `diff` compares with the desired state.
+
+    - `users` maps each user to its tags.
+    - `other_rights` names the users that have permissions in vhosts other than the hub's.
+    - `disk_free_bytes` is the fullest node's free space above its `disk_free_limit`, or None if no
+      node has measured it.
+    - `user_limits` is None if the broker does not support limits for users.
     """
 
     vhosts: Mapping[str, ActualVhost]

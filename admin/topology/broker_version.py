@@ -1,4 +1,4 @@
-"""The versions of RabbitMQ that the hub refuses, and why. Pure."""
+"""Decides whether a RabbitMQ version is too old to be safe for the hub. Does no I/O."""
 
 from typing import Final
 
@@ -15,7 +15,7 @@ INSTEAD: Final = "RabbitMQ 4.3 (docs/how-to/move-to-a-new-broker.md)"
 
 
 def version_faults(version: str, cluster_name: str) -> list[SettingsFault]:
-    """Return the reasons against a broker, from what it says of itself."""
+    """Return the reasons to refuse a broker's version. The local demo broker is never refused."""
     is_too_old = (0,) <= series_of(version) < OLDEST
     is_refused = is_too_old and cluster_name != LOCAL_CLUSTER_NAME
     return [SettingsFault(f"RabbitMQ {version}", WHY, INSTEAD)] if is_refused else []

@@ -1,7 +1,7 @@
-"""Guards the two marks of a client that keep data from the wrong reader: `blocked` and `test`.
-Pure.
+"""Finds the changes of the client flags `blocked` and `test` that need special care.
 
-The rules are in docs/delivery.md#the-directory.
+Both flags keep messages from the wrong reader. The rules are in docs/delivery.md#the-directory, and
+`apply` enforces them. This module does no I/O.
 """
 
 from collections.abc import Iterable
@@ -15,19 +15,20 @@ from router.core.directory.version import Content, Version
 
 
 def unblocked(before: Version, wanted: Content) -> list[str]:
-    """Return the clients that `wanted` lets in, and that are blocked, or were when they were
-    removed."""
+    """Return the ids of the clients that `wanted` would unblock.
+
+    This includes a client that was blocked when it was removed, and that `wanted` adds again.
+    """
     blocked = {client.id for client in _last_known(before) if client.blocked}
     return [client.id for client in wanted.clients if client.id in blocked and not client.blocked]
 
 
 def shut_out(actual: Actual, wanted: Content) -> list[str]:
-    """Return the clients that `wanted` lets in, and that have inboxes which no client's user may
-    read.
+    """Return the ids of clients that `wanted` lets in, but whose inboxes no login may read now.
 
-    That is all that the broker knows of a block or a removal once the directory is lost. A vhost
-    without the exchange `hubsante` has never let anybody in: its inboxes are those of a first
-    `apply` that died.
+    Once the directory is lost, such inboxes are the only trace of a block or a removal. A vhost
+    without the exchange `hubsante` is ignored: it has never admitted a client, and its inboxes were
+    left by a first `apply` that was interrupted.
     """
     opened = [
         vhost
@@ -48,16 +49,21 @@ def shut_out(actual: Actual, wanted: Content) -> list[str]:
 
 
 def changing_sides(before: Version | None, wanted: Content) -> tuple[Client, ...]:
-    """Return the clients whose `test` changes, as they were. A removed one counts, because its
-    inboxes stay."""
+    """Return the clients whose `test` flag `wanted` changes, as they were before the change.
+
+    A removed client that is added again counts too, because its inboxes were kept.
+    """
     is_test = {client.id: client.test for client in wanted.clients}
     known = _last_known(before) if before else ()
     return tuple(client for client in known if is_test.get(client.id, client.test) != client.test)
 
 
 def inboxes_on_broker(actual: Actual, client: Client) -> list[tuple[str, str]]:
-    """Return vhost and name of each inbox of a client, also of a former naming and on a vhost that
-    it has left."""
+    """Return the vhost and name of each inbox that a client has on the broker.
+
+    This includes inboxes of an earlier naming scheme, and inboxes in vhosts that the client has
+    left.
+    """
     own = names.all_inboxes(client.id)
     return [
         (vhost.name, queue.name)
@@ -68,8 +74,10 @@ def inboxes_on_broker(actual: Actual, client: Client) -> list[tuple[str, str]]:
 
 
 def closing(actual: Actual, client: Client) -> Iterable[Operation]:
-    """Yield the operations after which nothing enters or leaves a client's inboxes, and no reader
-    holds a message."""
+    """Yield the operations that unbind a client's inboxes and disconnect their consumers.
+
+    Afterwards no message enters or leaves the inboxes, and none is unacknowledged.
+    """
     own = names.all_inboxes(client.id)
     for vhost in actual.vhosts.values():
         if client.is_on(vhost.name) and vhost.exists:
@@ -80,8 +88,7 @@ def closing(actual: Actual, client: Client) -> Iterable[Operation]:
 
 
 def _taking(client: Client, login: str, vhost: ActualVhost) -> Operation:
-    """Return the operation that takes a client from a login, and leaves the login its other
-    clients."""
+    """Return the operation that revokes a login's access to one client, and to no other."""
     rights = next((each for each in vhost.rights if each.user == login), None)
     topic = next(
         (
@@ -91,12 +98,14 @@ def _taking(client: Client, login: str, vhost: ActualVhost) -> Operation:
         ),
         None,
     )
-    if rights and topic and (left := without_client(rights, topic, client.id))[0].read != NOTHING:
-        return Narrow(vhost.name, *left, tuple(sorted(client.inboxes)))
+    if rights and topic:
+        rights_left, topic_left = without_client(rights, topic, client.id)
+        if rights_left.read != NOTHING:
+            return Narrow(vhost.name, rights_left, topic_left, tuple(sorted(client.inboxes)))
     return LockOut(login, vhost.name)
 
 
 def _last_known(version: Version) -> Iterable[Client]:
-    """Return the version's clients, and the removed ones as they were last."""
+    """Return the version's current clients, and the last known state of each removed client."""
     clients = (*(former.client for former in version.former), *version.content.clients)
     return {client.id: client for client in clients}.values()

@@ -1,4 +1,7 @@
-"""What the broker should have, by the configuration and the directory. Pure."""
+"""Computes the objects that the broker should have from the configuration and the directory.
+
+This module does no I/O.
+"""
 
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Final
@@ -25,24 +28,34 @@ from router.core.directory.version import Version
 from router.settings.config import Config
 
 MONITORING: Final = "monitoring"
-"""The tag of the monitoring user. It sees queues, policies and shovels only in vhosts that it may
-enter, so it gets rights there that allow nothing.
+"""The RabbitMQ tag of the monitoring user.
+
+That user sees queues, policies and shovels only in vhosts where it has a permission, so it gets a
+permission that allows nothing.
 """
 EVERYTHING: Final = ".*"
 ROUTER_WRITE: Final = r"^hub\.|\.(message|ack|info)$"
-"""Since RabbitMQ 4.2.7, asking an inbox for its depth needs some right on it. This one reads
-nothing."""
+"""The router's write permission in a vhost of clients: the hub's own objects, and the inboxes.
+
+Since RabbitMQ 4.2.7, asking for a queue's depth needs some permission on the queue. Write
+permission is enough, and does not let the router read an inbox.
+"""
 ROUTER_READ: Final = (
     r"^(dispatch\..+|hub\.(dead\.(inbox|shard|parked)|cases|cases\.copy|overdue|parked|probe))$"
 )
+"""The router's read permission in a vhost of clients: dispatch queues and the hub's own queues."""
 OWN_VHOST_READ: Final = (names.DIRECTORY, names.DIRECTORY_COPY, names.SANDBOX)
-"""What the router and the watch may read in the hub's own vhost. The pages log in as either of
-them."""
+"""The queues that both the router and the watch may read in the hub's own vhost.
+
+The web pages log in as one of these two users.
+"""
 
 
 class DesiredVhost(Struct, frozen=True):
-    """All objects of one vhost. `logins` has the clients that each login acts for, with their
-    former namings. Nobody acts for a blocked client.
+    """All objects that one vhost should have.
+
+    `logins` maps each login to the clients that it acts for. A client whose queue names have
+    changed is listed once more for each earlier naming. No login acts for a blocked client.
     """
 
     name: str
@@ -58,7 +71,7 @@ class DesiredVhost(Struct, frozen=True):
 
 
 def desired_vhosts(config: Config, version: Version) -> list[DesiredVhost]:
-    """Return the hub's own vhost, then those of the directory."""
+    """Return the desired state of the hub's own vhost, then of each vhost in the directory."""
     listed = dict.fromkeys(
         vhost.name for vhost in version.content.vhosts if vhost.name != config.hub.vhost
     )
@@ -66,7 +79,7 @@ def desired_vhosts(config: Config, version: Version) -> list[DesiredVhost]:
 
 
 def _own_vhost(config: Config) -> DesiredVhost:
-    """Return the vhost of the directory and of the events. No client has rights in it."""
+    """Return the vhost that stores the directory and the events. No client has access to it."""
     rights = (
         Rights(config.management.user, EVERYTHING, EVERYTHING, EVERYTHING),
         Rights(
@@ -105,6 +118,7 @@ def _own_vhost(config: Config) -> DesiredVhost:
 
 
 def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
+    """Return the objects that the vhost `name` needs for the clients of this directory version."""
     here = tuple(client for client in version.content.clients if client.is_on(name))
     ids = {client.id for client in here}
     former = [each.client for each in version.former if each.client.is_on(name)]
@@ -117,7 +131,8 @@ def desired_vhost(config: Config, name: str, version: Version) -> DesiredVhost:
     for client in here:
         for login in () if client.blocked else client.users:
             logins.setdefault(login, []).extend((client, *renamed[client.id]))
-    # A former client keeps its queue, so that what it has sent is still delivered or reported.
+    # A removed client keeps its dispatch queue, so that the messages that it has sent are still
+    # delivered or reported.
     dispatch_queues = tuple(client.dispatch_queue for client in (*here, *removed))
     vhosts = len(version.content.vhosts)
     inboxes = (inbox for client in (*here, *former) for inbox in client.inboxes)
@@ -160,15 +175,17 @@ def _hub_bindings(dispatch_queues: tuple[str, ...]) -> Iterable[Binding]:
     for name in FANOUT_QUEUES:
         yield Binding(name, name, "")
     yield Binding(names.CASES, names.CASES_COPY, "")
-    # Retries and replays reach a queue by its name. A client's retries return through
-    # `dispatch.unknown`.
+    # Retries and replays use a queue's name as their routing key. The retries of a client's
+    # messages return through `dispatch.unknown`.
     for name in (*dispatch_queues, names.UNKNOWN_QUEUE, *names.DEAD_QUEUES, names.OVERDUE):
         yield Binding(names.SHARD_EXCHANGE, name, name)
 
 
 def _inbox_bindings(clients: Iterable[Client], removed: Iterable[Client]) -> Iterable[Binding]:
-    """Yield the inboxes' bindings. A removed client keeps only that of `info`, for reports about
-    its own messages."""
+    """Yield the bindings through which the router publishes to the inboxes.
+
+    A removed client keeps only its `info` binding, for error reports about messages that it sent.
+    """
     inboxes = (inbox for client in clients for inbox in client.inboxes)
     for inbox in (*inboxes, *(client.inbox(names.INFO) for client in removed)):
         yield Binding(names.INBOX_EXCHANGE, inbox, inbox)
@@ -177,6 +194,7 @@ def _inbox_bindings(clients: Iterable[Client], removed: Iterable[Client]) -> Ite
 def _key_bindings(
     clients: Iterable[Client], renamed: Mapping[str, list[Client]]
 ) -> Iterable[Binding]:
+    """Yield the bindings that lead each client's routing keys to its dispatch queue."""
     for client in clients:
         for naming in (client, *renamed[client.id]):
             for key in naming.publish_keys:

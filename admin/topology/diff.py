@@ -1,14 +1,16 @@
-"""Compares what the broker has with what it should have, and lists the operations between the two
-in order. Pure.
+"""Plans the operations that take the broker from its actual state to the desired state.
 
-The order lets a command die after any step without stopping the hub:
-1. Logins lose the clients that are blocked, removed or no longer theirs.
-2. The objects that the next version of the directory needs are made, policies before the queues
+This module does no I/O. Invariant: a command may die after any operation without stopping the hub.
+The order of the operations ensures that:
+
+1. Logins lose access to the clients that are blocked, removed or no longer theirs.
+2. The objects that the next version of the directory needs are created, policies before the queues
    that they limit. In a hub of release 2.0, the clients then move to their own dispatch queues
    (`upgrade`).
-3. (`change` writes the version, and the routers learn its clients.)
-4. Clients are let in: the exchange `hubsante`, its bindings, users, and their rights last.
-5. What is no longer needed is deleted, but only what the hub itself has made.
+3. `apply.change` writes the version, and the routers learn its clients.
+4. Clients are let in: the exchange `hubsante` is created, then its bindings, the users, and last
+   their permissions.
+5. Objects that are no longer needed are deleted, but only if the hub created them.
 """
 
 import re
@@ -47,11 +49,11 @@ from router.settings.strict import SettingsFault
 
 
 class Plan(Struct, frozen=True):
-    """The operations, in their order, or the `faults` because of which nothing is done.
+    """The operations to run, grouped by step, and the reasons (`faults`) not to run any of them.
 
-    `overruled` are the faults caused by foreign policies that would lose or refuse messages; a
-    client can be blocked in spite of them. `left_alone` names foreign queues and users, and queues
-    that stay because they are in use.
+    `overruled` is the part of `faults` that is caused by foreign policies which would lose or
+    refuse messages; a client can be blocked in spite of these. `left_alone` has a line for each
+    foreign queue or user, and for each obsolete queue that stays because it is in use.
     """
 
     lock_out: tuple[Operation, ...] = ()
@@ -64,38 +66,41 @@ class Plan(Struct, frozen=True):
 
     @property
     def operations(self) -> tuple[Operation, ...]:
+        """All operations, in the order in which they run."""
         return (*self.lock_out, *self.make, *self.let_in, *self.take_away)
 
 
 def has_directory(own: ActualVhost) -> bool:
-    """Return whether the directory has a version, judging by the read permission that is granted
-    after the first.
+    """Return whether a first version of the directory has been written to the hub's own vhost.
 
-    Reading the stream itself would take 30 s if it is empty.
+    The sign is the router's permission to read the directory, which is granted only after the first
+    version. Reading the stream itself would take 30 s if it is empty.
     """
     return any(map(_lets_router_read_directory, own.rights))
 
 
 def _lets_router_read_directory(rights: Rights) -> bool:
-    """Return whether these are the router's permissions in the hub's own vhost, of this release or
-    an earlier one.
+    """Return whether `rights` is the router's permission in the hub's own vhost, in any release.
 
-    The watch may read the directory too, but it gets its permissions first. Only the watch may read
-    the events.
+    The watch may read the directory too, but it gets its permission before the first version is
+    written. The two are distinguished by the events, which only the watch may read.
     """
     readable = named_in(rights.read)
     return names.DIRECTORY in readable and names.EVENTS not in readable
 
 
 def plan(config: Config, version: Version, before: Version | None, actual: Actual) -> Plan:
-    """Plan the operations that take the broker from `actual` to `version`. `before` is the current
-    version, if any."""
+    """Plan the operations that take the broker from `actual` to what `version` needs.
+
+    `before` is the directory version now in force, if there is one.
+    """
     desired = desired_vhosts(config, version)
     content = version.content
     faults = [*client_faults(config, content.clients, actual), *monitor_faults(config, actual)]
     for dropped in (each for each in content_of(before).vhosts if content.vhost(each.name) is None):
         faults += dropped_vhost_faults(content_of(before), actual.vhosts[dropped.name])
     served = Counter(login for client in content.clients for login in client.users)
+
     making: list[Operation] = []
     switching: list[Operation] = []
     lock_out: list[Operation] = []
@@ -103,31 +108,39 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
     left_alone: list[str] = []
     overruling: list[SettingsFault] = []
     for vhost in desired:
-        now = actual.vhosts[vhost.name]
-        if _has_old_events(vhost, now):
+        actual_vhost = actual.vhosts[vhost.name]
+        if _has_old_events(vhost, actual_vhost):
             making.append(operations.DeleteOldEvents(vhost.name, names.EVENTS))
-            now = _without_queue(now, names.EVENTS)
-        faults += vhost_faults(vhost, now, is_first=before is None)
-        losses = (*_lock_outs(vhost, now), *_narrowings(vhost, now))
+            actual_vhost = _without_queue(actual_vhost, names.EVENTS)
+        faults += vhost_faults(vhost, actual_vhost, is_first=before is None)
+        losses = (*_lock_outs(vhost, actual_vhost), *_narrowings(vhost, actual_vhost))
         lock_out += losses
-        making += _make(vhost, _after(losses, now), actual, config, served)
-        switching += upgrade.switch(vhost, now)
-        take_away += (*upgrade.clean_up(now, version), *_take(vhost, now))
-        left_alone += _left_alone(vhost, now)
+        making += _make(vhost, _after(losses, actual_vhost), actual, config, served)
+        switching += upgrade.switch(vhost, actual_vhost)
+        take_away += (*upgrade.clean_up(actual_vhost, version), *_take(vhost, actual_vhost))
+        left_alone += _left_alone(vhost, actual_vhost)
         overruling += find_overruling_policies(
-            vhost.name, vhost.policies, now.policies, now.operator_policies, vhost.queues
+            vhost.name,
+            vhost.policies,
+            actual_vhost.policies,
+            actual_vhost.operator_policies,
+            vhost.queues,
         )
     take_away += _users_to_delete(config, actual, version, before)
     if any(_uses_disk(operation) for operation in making):
         faults += budget_faults(config, content, actual)
-    known = {*config.own_users, *(served.keys() - _logins_that_gain(version, before))}
+
+    # Operations that admit a client must wait until the routers know that client.
+    known_users = {*config.own_users, *(served.keys() - _logins_that_gain(version, before))}
     making = list(_unique_users(making))
-    new = {
+    new_vhosts = {
         name
-        for name, now in actual.vhosts.items()
-        if all(each.name != names.ENTRANCE for each in now.exchanges)
+        for name, actual_vhost in actual.vhosts.items()
+        if all(each.name != names.ENTRANCE for each in actual_vhost.exchanges)
     }
-    lets_in = partial(_lets_in, known=known, own_users=config.own_users, new_vhosts=new)
+    lets_in = partial(
+        _lets_in, known=known_users, own_users=config.own_users, new_vhosts=new_vhosts
+    )
     return Plan(
         lock_out=tuple(lock_out),
         make=(*(operation for operation in making if not lets_in(operation)), *switching),
@@ -140,8 +153,10 @@ def plan(config: Config, version: Version, before: Version | None, actual: Actua
 
 
 def _has_old_events(desired: DesiredVhost, actual: ActualVhost) -> bool:
-    """Return whether `hub.events` is of an earlier release. No other queue is replaced: this one
-    holds no messages."""
+    """Return whether `hub.events` was declared by an earlier release, and must be replaced.
+
+    It is the only queue that is ever replaced, because it holds events and no client's messages.
+    """
     there = (queue for queue in actual.queues if queue.name == names.EVENTS)
     return EVENTS_STREAM in desired.queues and any(
         not queue.is_as(EVENTS_STREAM) for queue in there
@@ -149,7 +164,7 @@ def _has_old_events(desired: DesiredVhost, actual: ActualVhost) -> bool:
 
 
 def _without_queue(actual: ActualVhost, name: str) -> ActualVhost:
-    """Return a vhost as it is after a queue was deleted, which takes its bindings with it."""
+    """Return the vhost as it will be once a queue, and with it its bindings, is deleted."""
     queues = tuple(queue for queue in actual.queues if queue.name != name)
     return replace(
         actual,
@@ -159,7 +174,7 @@ def _without_queue(actual: ActualVhost, name: str) -> ActualVhost:
 
 
 def _logins_that_gain(version: Version, before: Version | None) -> set[str]:
-    """Return the logins that get a client or a key which the routers may not know yet."""
+    """Return the logins that get a client or a routing key which the routers may not know yet."""
     had, has = (
         {
             (login, client.id, client.key_name)
@@ -174,8 +189,7 @@ def _logins_that_gain(version: Version, before: Version | None) -> set[str]:
 def _lets_in(
     operation: Operation, known: Set[str], own_users: Container[str], new_vhosts: Set[str]
 ) -> bool:
-    """Return whether an operation would admit a client or reader before the directory's version is
-    written."""
+    """Return whether an operation admits a client or reader, and so must follow the new version."""
     match operation:
         case operations.PutShovel():
             return True
@@ -188,8 +202,8 @@ def _lets_in(
         case operations.SetRights(rights=rights) if _lets_router_read_directory(rights):
             return True  # see `has_directory`
         case operations.SetTopicRights(rights=rights) | operations.SetRights(rights=rights):
-            # RabbitMQ 4.3 refuses topic rights on an exchange that is not there yet, and the rights
-            # must follow them.
+            # RabbitMQ 4.3 refuses a topic permission on an exchange that does not exist yet, and
+            # the ordinary permission must be set after the topic permission.
             return rights.user not in (own_users if operation.vhost in new_vhosts else known)
     return False
 
@@ -204,8 +218,10 @@ def _make(
     config: Config,
     served: Mapping[str, int],
 ) -> Iterable[Operation]:
-    """Yield what a vhost lacks. `served` has the number of clients of each login, on the whole
-    hub."""
+    """Yield the operations that create or update what a vhost lacks.
+
+    `served` maps each login to the number of its clients on the whole hub.
+    """
     name = desired.name
     if not actual.exists:
         yield operations.CreateVhost(name)
@@ -240,7 +256,8 @@ def _make(
     yield from _set_limits(
         {login: served[login] for login in desired.logins}, broker.user_limits, config
     )
-    # Before the rights: a user with write rights and without topic rights may use any routing key.
+    # Set topic permissions first: a user with write permission and no topic permission may use any
+    # routing key.
     topics = {(rights.user, rights.exchange): rights for rights in actual.topic_rights}
     for topic in desired.topic_rights:
         if topic not in actual.topic_rights:
@@ -255,7 +272,10 @@ def _make(
 def _set_limits(
     served: Mapping[str, int], limits: Mapping[str, UserLimits] | None, config: Config
 ) -> Iterable[Operation]:
-    """Give a login the limits of all its clients together: a platform may connect once for each."""
+    """Yield the operations that give each login the sum of its clients' connection limits.
+
+    A platform that serves several clients may open separate connections for each of them.
+    """
     if limits is None:
         return
     for user, count in served.items():
@@ -282,18 +302,18 @@ def _set_rights(vhost: str, wanted: Iterable[Rights], actual: ActualVhost) -> It
 
 
 def _unique_users(making: Iterable[Operation]) -> Iterable[Operation]:
-    """Create and limit a user of several vhosts only once."""
-    made: set[tuple[type[Operation], str]] = set()
+    """Drop repeated operations, so that a user of several vhosts is created and limited once."""
+    seen: set[tuple[type[Operation], str]] = set()
     for operation in making:
         if isinstance(operation, operations.CreateUser | operations.SetUserLimits):
-            if (type(operation), operation.user) in made:
+            if (type(operation), operation.user) in seen:
                 continue
-            made.add((type(operation), operation.user))
+            seen.add((type(operation), operation.user))
         yield operation
 
 
 def _uses_disk(operation: Operation) -> bool:
-    """Return whether an operation reserves room. A client's queues reserve none (`faults`)."""
+    """Return whether an operation reserves disk space. A client's queues do not (see `faults`)."""
     if isinstance(operation, operations.CreateQueue):
         name = operation.queue.name
         return name.startswith(names.HUB_PREFIXES) and names.client_of_dispatch_queue(name) is None
@@ -304,7 +324,7 @@ def _uses_disk(operation: Operation) -> bool:
 
 
 def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operations.LockOut]:
-    """Return a lock-out for each user with client permissions that acts for nobody any more."""
+    """Return a lock-out for each user that has client permissions but no longer serves a client."""
     let_in = {rights.user for rights in desired.rights}
     have = {rights.user for rights in actual.rights if is_client_permission(rights)}
     have |= {rights.user for rights in actual.topic_rights if rights.exchange == names.ENTRANCE}
@@ -314,10 +334,12 @@ def _lock_outs(desired: DesiredVhost, actual: ActualVhost) -> Iterable[operation
 def _narrowings(
     desired: DesiredVhost, actual: ActualVhost
 ) -> Iterable[operations.LockOut | operations.Narrow]:
-    """Yield what stops each login that stays from reading inboxes that are not its own. It gains no
-    client yet."""
+    """Yield the operations that stop each remaining login from reading inboxes of other clients.
+
+    These operations only revoke. A login gets its new clients in a later step.
+    """
     reads = {rights.user: rights.read for rights in actual.rights}
-    # What a command left undone: see `lockout.narrow`.
+    # An interrupted command may have left connections open: see `lockout.narrow`.
     unclosed = {
         topic.user: named_in(topic.read)
         for topic in actual.topic_rights
@@ -344,7 +366,7 @@ def _narrowings(
 def _after(
     losses: Sequence[operations.LockOut | operations.Narrow], actual: ActualVhost
 ) -> ActualVhost:
-    """Return a vhost as it is after these operations."""
+    """Return the vhost as it will be once these permissions have been revoked."""
     narrowed = [each for each in losses if isinstance(each, operations.Narrow)]
     users = {
         each.user if isinstance(each, operations.LockOut) else each.rights.user for each in losses
@@ -359,6 +381,7 @@ def _after(
 
 
 def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
+    """Yield the deletions of the hub's shovels, policies, bindings and queues that are obsolete."""
     links = {shovel.name for shovel in desired.shovels}
     for shovel in actual.shovels:
         if shovel.name.startswith(names.LINK_PREFIX) and shovel.name not in links:
@@ -380,8 +403,10 @@ def _take(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
 
 
 def _is_hub_binding(binding: Binding) -> bool:
-    """Return whether a binding is one that the hub makes. Foreign queues may be bound to
-    `hubsante`."""
+    """Return whether the ordinary plan manages a binding.
+
+    A binding from `hubsante` to a foreign queue is not the hub's, and is left alone.
+    """
     if upgrade.manages_binding(binding):
         return False
     is_dispatching = binding.source == names.ENTRANCE and binding.queue.startswith(
@@ -412,8 +437,10 @@ def _in_use(queue: ActualQueue) -> bool:
 def _users_to_delete(
     config: Config, actual: Actual, version: Version, before: Version | None
 ) -> Iterable[Operation]:
-    """Return deletions for the logins of no client, except those with tags or with permissions in
-    other vhosts."""
+    """Return a deletion for each login that no longer serves any client.
+
+    A user that has tags, or permissions in other vhosts than the hub's, is kept.
+    """
     kept = {*actual.other_rights, *config.own_users}
     kept |= {login for client in version.content.clients for login in client.users}
     had = {
@@ -422,7 +449,7 @@ def _users_to_delete(
         for rights in vhost.rights
         if is_client_permission(rights)
     }
-    # The login of a blocked client has no permissions to know it by.
+    # The login of a blocked client has no permissions, so only the directory can identify it.
     former = (each.client for each in (*version.former, *(before.former if before else ())))
     had |= {login for client in (*content_of(before).clients, *former) for login in client.users}
     return (
@@ -433,6 +460,7 @@ def _users_to_delete(
 
 
 def _left_alone(desired: DesiredVhost, actual: ActualVhost) -> Iterable[str]:
+    """Yield a line for each queue or user of a vhost that is not desired, but is not deleted."""
     known = {names.DIRECTORY_LOCK, names.EVENTS_LOCK, *(queue.name for queue in desired.queues)}
     unwanted = _unwanted_queues(desired, actual)
     for queue in unwanted:

@@ -1,5 +1,7 @@
-"""Reasons why a plan is refused before anything is changed: what cannot be changed in place, and
-limits that do not fit on the disk. Pure.
+"""Finds the reasons to refuse a plan before anything is changed.
+
+Examples are objects that cannot be changed in place, and queue limits that do not fit on the disk.
+This module does no I/O.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,13 +19,16 @@ from router.settings.sections import MIB
 from router.settings.strict import SettingsFault
 
 _OWN_RECORDS: Final = (names.CASES, names.CASES_COPY, names.PROBE)
-"""Queues without messages of clients."""
+"""The queues that hold only the hub's own data, and never a client's message."""
 
 
 def vhost_faults(
     desired: DesiredVhost, actual: ActualVhost, *, is_first: bool
 ) -> Iterable[SettingsFault]:
-    """Yield the faults of one vhost. `is_first` means that the directory has no version yet."""
+    """Yield the reasons to refuse the plan for one vhost.
+
+    `is_first` means that the directory has no version yet.
+    """
     if is_first:
         yield from _unknown_entries(desired, actual)
     yield from _immutable_faults(desired, actual)
@@ -32,6 +37,7 @@ def vhost_faults(
 def client_faults(
     config: Config, clients: tuple[Client, ...], actual: Actual
 ) -> Iterable[SettingsFault]:
+    """Yield an error for each client login that is one of the hub's own users, or has tags."""
     for client in clients:
         for login in client.users:
             place = f"client {client.id}" + (f", login {login}" if client.logins else "")
@@ -53,8 +59,10 @@ def monitor_faults(config: Config, actual: Actual) -> Iterable[SettingsFault]:
 
 
 def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
-    """Yield the clients, logins and links that the broker has and the first version lacks: its file
-    may be old."""
+    """Yield an error for each client, login or link that is on the broker but not in `desired`.
+
+    This guards the directory's first version, which may come from an outdated file.
+    """
     owners = {
         inbox: client
         for client in desired.clients.values()
@@ -62,15 +70,15 @@ def _unknown_entries(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Set
     }
     logins = {login for client in desired.clients.values() for login in client.users}
     unknown = []
-    for each in filter(is_client_permission, actual.rights):
-        inboxes = named_in(each.read)
+    for rights in filter(is_client_permission, actual.rights):
+        inboxes = named_in(rights.read)
         if missing := [inbox for inbox in inboxes if inbox not in owners]:
             unknown += [f"client {names.reader_of(inbox)}" for inbox in missing]
-        elif each.user not in logins:
-            unknown.append(f"login {each.user}")
+        elif rights.user not in logins:
+            unknown.append(f"login {rights.user}")
         else:
-            others = (owners[inbox] for inbox in inboxes if each.user not in owners[inbox].users)
-            unknown += [f"login {each.user} of {client.id}" for client in others]
+            others = (owners[inbox] for inbox in inboxes if rights.user not in owners[inbox].users)
+            unknown += [f"login {rights.user} of {client.id}" for client in others]
     if not desired.shovels and any(
         shovel.name.startswith(names.LINK_PREFIX) for shovel in actual.shovels
     ):
@@ -95,22 +103,27 @@ def dropped_vhost_faults(before: Content, actual: ActualVhost) -> Iterable[Setti
         yield SettingsFault(
             place, problem, "take its clients off it and apply; then remove the vhost"
         )
-    elif held := [
-        each.name for each in actual.queues if each.messages and each.name not in _OWN_RECORDS
+    elif non_empty := [
+        queue.name for queue in actual.queues if queue.messages and queue.name not in _OWN_RECORDS
     ]:
         yield SettingsFault(
             place,
-            f"is missing, but {held[0]} holds messages",
+            f"is missing, but {non_empty[0]} holds messages",
             "remove it once its queues are empty",
         )
 
 
 def _immutable_faults(desired: DesiredVhost, actual: ActualVhost) -> Iterable[SettingsFault]:
+    """Yield an error for each queue or exchange that exists with other properties than desired."""
     queues = {queue.name: queue for queue in actual.queues}
     for queue in desired.queues:
-        there = queues.get(queue.name)
-        if there and not there.is_as(queue):
-            shown = {"durable": there.durable, "auto_delete": there.auto_delete, **there.arguments}
+        existing_queue = queues.get(queue.name)
+        if existing_queue and not existing_queue.is_as(queue):
+            shown = {
+                "durable": existing_queue.durable,
+                "auto_delete": existing_queue.auto_delete,
+                **existing_queue.arguments,
+            }
             allowed = (
                 f"durable with {_shown(queue.arguments)}; delete it, once it is empty, "
                 "and apply again"
@@ -120,19 +133,19 @@ def _immutable_faults(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Se
             )
     exchanges = {exchange.name: exchange for exchange in actual.exchanges}
     for exchange in desired.exchanges:
-        have = exchanges.get(exchange.name)
-        plain = (
-            have
-            and have.durable
-            and not have.auto_delete
-            and not have.internal
-            and not have.arguments
+        existing_exchange = exchanges.get(exchange.name)
+        is_plain = (
+            existing_exchange
+            and existing_exchange.durable
+            and not existing_exchange.auto_delete
+            and not existing_exchange.internal
+            and not existing_exchange.arguments
         )
-        if have and not (plain and have.type == exchange.type):
+        if existing_exchange and not (is_plain and existing_exchange.type == exchange.type):
             where = f"[{desired.name}] exchange {exchange.name}"
             yield SettingsFault(
                 where,
-                f"exists as {have.type} or with arguments",
+                f"exists as {existing_exchange.type} or with arguments",
                 f"durable {exchange.type}, no arguments",
             )
 
@@ -154,14 +167,18 @@ def _shown(values: Mapping[str, object]) -> str:
 
 
 def needed_bytes(config: Config, content: Content) -> int:
-    """Return the least disk budget: for the default limits, or if one is set, for a largest message
-    in each queue."""
+    """Return the smallest disk budget, in bytes, that holds the hub's own queues.
+
+    Without `topology.disk_budget_bytes`, the queues have their default limits. With it, the limits
+    shrink to fit, down to one message of the largest size in each queue.
+    """
     has_budget = bool(config.topology.disk_budget_bytes)
     dispatch_bytes = config.delivery.max_message_bytes if has_budget else DEFAULT_DISPATCH_MAX_BYTES
     return own_max_bytes(dispatch_bytes, len(content.vhosts))
 
 
 def budget_faults(config: Config, content: Content, actual: Actual) -> Iterable[SettingsFault]:
+    """Yield an error if the hub's own queues, or one full inbox, exceed the disk budget."""
     budget = config.topology.disk_budget_bytes
     if not budget:
         if actual.disk_free_bytes is None:

@@ -1,7 +1,8 @@
-"""Keeps the file of the directory and the directory in force in step.
+"""Keeps the directory file that operators edit in step with the directory on the broker.
 
-An old file must not undo what others changed. So it has the number of the directory version that it
-last agreed with (`version`), and may be copied, kept in git, or be on several machines.
+Invariant: an outdated file does not silently undo other operators' changes. The file stores the
+number of the directory version that it last agreed with (`version`), so it may be copied, kept in
+git, or exist on several machines.
 """
 
 from collections.abc import Callable, Collection
@@ -28,23 +29,25 @@ from router.settings.strict import SettingsError, SettingsFault
 
 
 class Others(Enum):
-    """What `apply` does with changes that others made since the version of the file."""
+    """What `apply` does with changes that other operators made since the file's version."""
 
     REFUSE = auto()
-    """The file is not applied."""
+    """Refuse to apply the file."""
     TAKE = auto()
-    """They are merged with the edits in the file, and written into it."""
+    """Merge the other operators' changes with the file's edits, and write them into the file."""
     REPLACE = auto()
-    """They are undone, except blocks."""
+    """Undo the other operators' changes, except that blocked clients stay blocked."""
 
 
 class Outdated(SettingsError):
-    """The file would undo changes of others, or cannot be merged with them. `faults` has each, with
-    author and time."""
+    """The file would undo other operators' changes, or cannot be merged with them.
+
+    `faults` lists each such change with its author and time.
+    """
 
 
 def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
-    """Return the edit that applies the file. It raises Outdated and ManagementError."""
+    """Return the edit function that applies the file; it raises Outdated or ManagementError."""
 
     def edit(before: Version | None) -> Content:
         if before is not None and file.version != before.number and others is not Others.REPLACE:
@@ -55,8 +58,10 @@ def edit_of(config: Config, file: DirectoryFile, others: Others) -> Edit:
 
 
 def _caught_up(config: Config, file: DirectoryFile, now: Version, others: Others) -> Content:
-    """Return an older file's content with what others changed since. Raises Outdated,
-    ManagementError."""
+    """Merge an outdated file with the changes made since its version, and return the content.
+
+    Raises Outdated or ManagementError.
+    """
     source = f"{config.directory.file} is older than the hub's directory"
     base = _earlier(config, file.version, now) if file.version else None
     merged = merge(base, file.content, now) if file.version else merge_new(file.content, now)
@@ -95,8 +100,7 @@ def _caught_up(config: Config, file: DirectoryFile, now: Version, others: Others
 
 
 def _earlier(config: Config, number: int, now: Version) -> Version | None:
-    """Read the version that a file was made from; None if the stream no longer has it, or never
-    had."""
+    """Read the directory version that a file is based on; None if the stream does not have it."""
     with Writer(config, print, alone=False) as broker:
         broker.lock()
         return broker.read_earlier(number, now)
@@ -111,7 +115,8 @@ def read_file(config: Config, others: Others) -> DirectoryFile:
         raise DirectoryFileError(
             SettingsFault(str(path), "does not exist", "--take writes it from the hub's directory")
         )
-    # The plan names its faults, together with those that only it can see.
+    # Do not validate the content here: the plan reports these errors together with those that need
+    # the broker's state.
     file = read_directory_file(path, None)
     if twice := listed_twice(file.content):
         faults = (SettingsFault(name, "is listed more than once", "one table") for name in twice)
@@ -128,16 +133,19 @@ def apply(
     say: Callable[[str], None] = print,
     progress: Callable[[str, float], None] | None = None,
 ) -> Applied:
-    """Make the file's content the next version, change the broker to fit, and write the version's
-    number into the file. Raises DirectoryFileError, Outdated, and what `change` does.
+    """Apply the directory file: this is `hubex topology apply`.
+
+    The file's content becomes the next version, the broker is changed to match, and the new
+    version's number is written into the file. Raises DirectoryFileError, Outdated, and the errors
+    of `change`.
     """
     path = config.directory.file
     with locked(path.parent):
         file = read_file(config, others)
         options = Options(force=force, read_packs=True, members=True, file=file, progress=progress)
         done = change(config, api, edit_of(config, file, others), options, say)
-        # Read again, because somebody may have edited it meanwhile. Clients that were kept stay out
-        # of the file, so that the next apply tries again to remove them.
+        # Read the file again, because somebody may have edited it meanwhile. Clients that could not
+        # be removed stay out of the file, so that the next apply tries again to remove them.
         read, edited = (
             completed(each.content, done.before) for each in (file, read_file(config, others))
         )
@@ -149,18 +157,15 @@ def apply(
 
 
 def first_content(config: Config, before: Version | None) -> Content:
-    """Return the content in force; before the first version, that of the file."""
+    """Return the content that an edit starts from: the version in force, or else the file's."""
     return listed_content(config) if before is None else before.content
 
 
-def follow(
-    config: Config, done: Applied, ids: Collection[str], tell: Callable[[str], None]
-) -> None:
-    """Bring the file to the version that a command wrote about the entries `ids`. Edits that are
-    not applied yet stay.
+def follow(config: Config, done: Applied, ids: Collection[str], say: Callable[[str], None]) -> None:
+    """Update the directory file after a command has changed the entries `ids` on the broker.
 
-    `tell` gets the reason when the file cannot be merged or written; the change is in force all the
-    same.
+    Edits in the file that are not applied yet are kept. If the file cannot be merged or written,
+    `say` is called with the reason; the change is in force all the same.
     """
     path = config.directory.file
     version = done.version
@@ -180,7 +185,7 @@ def follow(
                 merged = Merged(_caught_up(config, file, version, Others.TAKE), ())
             _write(config, version, merged)
     except (SettingsError, ManagementError, OSError) as error:
-        tell(
+        say(
             f"{path} does not say so yet ({error}): once that is mended, "
             "`hubex topology apply --take` writes it"
         )
@@ -188,19 +193,23 @@ def follow(
     mine = merged.content.entries()
     theirs = version.content.entries()
     for name in (each for each in ids if mine.get(each) != theirs.get(each)):
-        tell(f"{path} has an edit of {name} that is not applied yet: see `hubex topology plan`")
+        say(f"{path} has an edit of {name} that is not applied yet: see `hubex topology plan`")
 
 
 def _is_overtaken(config: Config, file: DirectoryFile) -> bool:
-    """Return whether a file with a higher number is this hub's: a later command has brought it up
-    to date already."""
+    """Return whether a later command on this hub has already brought the file up to date.
+
+    Otherwise the file's higher version number comes from another hub, or from a lost directory.
+    """
     now = version_in_force(config, management_of(config))
     return now is not None and file.version <= now.number
 
 
 def _write(config: Config, version: Version, merged: Merged) -> None:
-    """Write the file as one of this version. Raises Outdated for conflicts, and as
-    `write_directory_file`."""
+    """Write the merged content to the file, under the number of `version`.
+
+    Raises Outdated if the merge had conflicts, and the errors of `write_directory_file`.
+    """
     if merged.conflicts:
         raise Outdated(
             *merged.conflicts,

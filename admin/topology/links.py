@@ -1,8 +1,9 @@
-"""RabbitMQ's shovels that link this hub with a partner hub (docs/how-to/link-hubs.md). Pure.
+"""Defines the RabbitMQ shovels that link this hub with a partner hub (docs/how-to/link-hubs.md).
 
-What lies in the partner's inboxes here goes to its entrance, and what lies in our queues there
-comes to this one. Each side sees a client with a client's rights. Here that needs no secret: the
-broker lets its own shovels log in as any user, and a blocked one is refused.
+Sending shovels move messages from the partner's inboxes on this broker to the partner's exchange
+`hubsante`. Fetching shovels move messages from this hub's queues on the partner's broker to our
+`hubsante`. Each broker sees the other hub as an ordinary client. The local end needs no secret: the
+broker lets its own shovels log in as any user, and refuses a blocked user. This module does no I/O.
 """
 
 from collections.abc import Iterable
@@ -19,8 +20,11 @@ from router.core.directory.vhosts import PartnerLink
 from router.settings.sections import host_and_port
 
 PREFETCH: Final = 100
-"""Messages in flight. One that the remote side refuses is requeued and overtaken, unless the
-prefetch is 1."""
+"""How many unconfirmed messages a shovel may have in flight.
+
+A message that the remote side refuses is requeued, and later messages overtake it. So a client with
+strict ordering gets a prefetch of 1 instead.
+"""
 RECONNECT_SECONDS: Final = 1
 
 
@@ -37,7 +41,7 @@ def link_shovels(hub_id: str, content: Content, vhost: str) -> Iterable[Shovel]:
 
 
 def _shovels(named: LinkShovels, client: Client, there: Client) -> Iterable[Shovel]:
-    """Yield the shovels of a link. `there` is this hub as a client of its partner."""
+    """Yield the shovels of a link. `there` is this hub in its role as the partner's client."""
     link = named.link
     here_uri = f"amqp://{quote(client.users[0], safe='')}@/{quote(link.vhost, safe='')}"
     far_uri = _far_uri(link)
@@ -56,10 +60,13 @@ def _shovels(named: LinkShovels, client: Client, there: Client) -> Iterable[Shov
 
 
 def _for_foreign_queue(client: Client) -> dict[str, object]:
-    """Return what a shovel needs to fetch from a queue that is no hub's inbox. RabbitMQ 3.10 does
-    not know it all."""
+    """Return the extra shovel settings for fetching from a queue that is not a hub's inbox.
+
+    RabbitMQ 3.10 does not support all of them.
+    """
     return {
-        # Else it declares a missing queue if it may, and runs on a misspelt name.
+        # Without this, the shovel would declare a missing queue, and a misspelt name would go
+        # unnoticed.
         "src-predeclared": True,
         # The broker refuses another login's `user_id`, so one message that has it would stop the
         # link for ever.
@@ -70,6 +77,7 @@ def _for_foreign_queue(client: Client) -> dict[str, object]:
 def _value(
     source_uri: str, queue: str, destination_uri: str, key: str, prefetch: int
 ) -> dict[str, object]:
+    """Return the definition of a shovel from `queue` to the destination's exchange `hubsante`."""
     return {
         "src-protocol": "amqp091",
         "src-uri": source_uri,

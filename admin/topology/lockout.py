@@ -1,8 +1,8 @@
-"""Takes a user's rights, or a part of them, and closes its connections, at once.
+"""Revokes all or some of a user's permissions, and closes its connections at once.
 
-The broker checks the right to read only when a consumer subscribes, so taking it is not enough. The
-rights go first, so that a client that reconnects cannot enter. The user stays, so that it can get
-its rights back.
+The broker checks read permission only when a consumer subscribes, so revoking it does not stop a
+running consumer. Permissions are revoked first, so that a client that reconnects is refused. The
+user is not deleted, so that its permissions can be restored.
 """
 
 import contextlib
@@ -17,11 +17,16 @@ from router.broker.management import Management, ManagementError, NotFound, Unre
 from router.broker.objects import Rights, TopicRights
 
 CLOSED_WITHIN_SECONDS: Final = 10.0
-"""Usually one second is enough; a node under an alarm answers later."""
+"""How long to wait for a user's connections to close.
+
+One second is usually enough, but a node under a resource alarm answers later.
+"""
 POLL_SECONDS: Final = 0.1
 QUIET_READINGS: Final = 3
-"""Stop after this many readings in a row without a connection. The list by user shows new ones at
-once (measured)."""
+"""How many polls in a row must show no open connection before a lock-out is complete.
+
+The API's list of connections by user shows a new connection at once (measured).
+"""
 
 
 def lock_out(
@@ -33,10 +38,11 @@ def lock_out(
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
 ) -> set[str]:
-    """Take the user's rights and close its connections, in one vhost or (`vhost` "") in all.
+    """Revoke a user's permissions and close its connections in `vhost`, or in all if it is "".
 
-    Returns the names of the closed connections and of `closed_before`. Raises ManagementError, also
-    when connections are left after 10 s: run it again.
+    Returns the names of the closed connections, together with `closed_before`. Raises
+    ManagementError, also if connections are still open after 10 s; the command must then be run
+    again.
     """
     try:
         rights = (
@@ -46,8 +52,8 @@ def lock_out(
     except NotFound:
         rights = ()
     for name in sorted({str(right["vhost"]) for right in rights if vhost in ("", right["vhost"])}):
-        # The rights first: a user with write rights and without topic rights may use any routing
-        # key.
+        # Delete the ordinary permission first: a user with write permission and no topic permission
+        # may use any routing key.
         api.delete_if_there("permissions", name, user)
         api.delete_if_there("topic-permissions", name, user)
     closed = set(closed_before)
@@ -74,17 +80,18 @@ def narrow(
     *,
     sleep: Callable[[float], None] = time.sleep,
 ) -> set[str]:
-    """Give a login these smaller rights, and close the connections that it opened with the larger
-    ones. It may connect again at any moment. Returns the names of the closed connections; raises as
-    `lock_out`.
+    """Reduce a login's permissions, and close the connections that it opened before.
 
-    Until they are closed, the topic permission's `read` names the `lost` inboxes. That permits
-    nothing, because a client cannot bind, and it tells the next command what is left to do if this
-    one dies.
+    The login may reconnect at any moment. Returns the names of the closed connections, and raises
+    the same errors as `lock_out`.
+
+    Until the connections are closed, the topic permission's `read` pattern names the `lost`
+    inboxes. That pattern permits nothing, because a client cannot bind. It only shows the next
+    command what is left to do if this command dies.
     """
     put_topic_rights(api, vhost, replace(topic, read=names.exactly(*lost)))
     put_rights(api, vhost, rights)
-    # A connection that was opened just before is listed by now.
+    # Wait until the API lists a connection that was opened just before the change.
     sleep(QUIET_READINGS * POLL_SECONDS)
     old = connections_of(api, rights.user, vhost)
     closed = set[str]()
@@ -119,8 +126,8 @@ def connections_of(api: Management, user: str, vhost: str = "") -> set[str]:
 def close(api: Management, connections: Iterable[str]) -> set[str]:
     """Close connections, and return the names of those that the broker has closed.
 
-    The broker takes nothing more from them, but lists them until the client has answered. Closing
-    one again takes 5 s (measured on 4.0.5), so callers leave closed ones out.
+    The broker accepts nothing more from a closed connection, but lists it until the client has
+    answered. Closing it again takes 5 s (measured on 4.0.5), so callers must leave it out.
     """
     closed = set()
     for name in connections:

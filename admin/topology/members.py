@@ -1,8 +1,8 @@
-"""Has the broker's nodes make the members that quorum queues and streams lack on them.
+"""Asks the broker's nodes to create their missing members (replicas) of quorum queues and streams.
 
-The management API cannot add a member to a stream, so each node does the work (hubex_members.erl).
-This comes before all else, because the directory cannot be read through a node that lacks its
-member.
+The management API cannot add a member to a stream, so each node does the work itself
+(hubex_members.erl). This is the first step of `apply`, because the directory cannot be read through
+a node that lacks its member of the directory's stream.
 """
 
 import time
@@ -15,15 +15,20 @@ from router.observe.audit import Audit
 from router.settings.config import Config
 
 REQUEST: Final = "hubex_repair_members"
-"""The global parameter that the nodes watch."""
+"""The global parameter that the nodes watch: a new value asks them to repair their members."""
 STALL_SECONDS: Final = 120.0
-"""A node reports again when it has tried all its queues, and a new member first copies its queue's
-messages."""
+"""How long to wait without any progress before the repair counts as failed.
+
+The wait is long because a node reports only after it has tried all its queues, and a new member
+first copies its queue's messages.
+"""
 
 
 def planned_members(api: Management) -> list[str]:
-    """Return a line of the plan for each vhost in which a node lacks members. A node in maintenance
-    is left alone."""
+    """Return one line of the plan for each node and vhost with missing members.
+
+    A node in maintenance mode is skipped.
+    """
     return [
         f"+ [{vhost}] members on {node.name}: {lack.count}, such as that of {lack.first}"
         for node in Monitor(api).nodes()
@@ -33,10 +38,10 @@ def planned_members(api: Management) -> list[str]:
 
 
 def repair_members(config: Config, api: Management, say: Callable[[str], None]) -> bool:
-    """Ask the nodes for the members that they lack, and wait until they have them. Returns whether
-    any lacked.
+    """Ask the nodes to create their missing members, and wait until they have done so.
 
-    Raises AuditError, and ManagementError when the nodes make no progress; they go on trying.
+    Returns whether any member was missing. Raises AuditError, and ManagementError if the nodes make
+    no progress; the nodes then go on trying.
     """
     lacking = planned_members(api)
     if not lacking:

@@ -1,4 +1,7 @@
-"""Each change of the broker as a value: `str()` is its line in a plan, `perform` makes it."""
+"""The operations of a plan, one class for each kind of change to the broker.
+
+`str(operation)` is the line that the operator sees, and `operation.perform` makes the change.
+"""
 
 from typing import ClassVar
 
@@ -21,14 +24,15 @@ from router.settings.config import Config
 
 
 class Operation(Struct, frozen=True):
-    """One change. Its line begins with `+` (makes), `~` (changes) or `-` (takes away)."""
+    """One change to the broker. Its text begins with `+` (create), `~` (update) or `-` (delete)."""
 
     plural: ClassVar[str] = ""
-    """The word for many of these in a long plan; "" if each always has its own line."""
+    """The noun under which a long plan counts operations of this class; "" to list each one."""
 
     def perform(self, api: Management, config: Config) -> None:
-        """Make the change; a second time changes nothing. Raises ManagementError, and ConfigError
-        when a secret cannot be read.
+        """Make the change through the management API. Repeating it is harmless.
+
+        Raises ManagementError, and ConfigError if a secret cannot be read.
         """
         raise NotImplementedError
 
@@ -44,6 +48,8 @@ class CreateVhost(Operation, frozen=True):
 
 
 class PutPolicy(Operation, frozen=True):
+    """Creates or updates a policy. `before` is the policy that it replaces, if any."""
+
     plural = "policies"
     vhost: str
     policy: Policy
@@ -130,6 +136,8 @@ class CreateQueue(Operation, frozen=True):
 
 
 class _Delete(Operation, frozen=True):
+    """Deletes a named object of a vhost. `kind` is its noun in a plan, `paths` its API paths."""
+
     kind: ClassVar[str]
     paths: ClassVar[tuple[str, ...]]
     vhost: str
@@ -161,8 +169,7 @@ class DeleteExchange(_Delete, frozen=True):
 
 
 class DeleteSharedQueue(_Delete, frozen=True):
-    """Deletes a drained dispatch queue of release 2.0, although routers of that release may still
-    be subscribed."""
+    """Deletes a drained dispatch queue of release 2.0, even if old routers still consume from it."""
 
     kind = "queue"
     paths = ("queues",)
@@ -170,8 +177,7 @@ class DeleteSharedQueue(_Delete, frozen=True):
 
 
 class DeleteOldEvents(_Delete, frozen=True):
-    """Deletes a `hub.events` that is not this release's stream, whatever it holds and whoever reads
-    it."""
+    """Deletes the `hub.events` of an earlier release, even if it has events or consumers."""
 
     kind = "queue"
     paths = ("queues",)
@@ -213,8 +219,11 @@ class Unbind(Operation, frozen=True):
 
 
 class CreateUser(Operation, frozen=True):
-    """Creates a user. It gets a `password` only if it is the hub's own, or a client of a local
-    broker."""
+    """Creates a broker user.
+
+    Only the hub's own users, and the clients of a local broker, can have a `password`. The other
+    users log in by certificate.
+    """
 
     plural = "users"
     user: str
@@ -236,6 +245,8 @@ class CreateUser(Operation, frozen=True):
 
 
 class SetUserLimits(Operation, frozen=True):
+    """Sets how many connections and channels a user may open."""
+
     plural = "limits of users"
     user: str
     limits: UserLimits
@@ -256,6 +267,8 @@ class SetUserLimits(Operation, frozen=True):
 
 
 class SetTopicRights(Operation, frozen=True):
+    """Sets a user's topic permission: the routing keys with which it may publish."""
+
     plural = "keys of users"
     vhost: str
     rights: TopicRights
@@ -270,6 +283,8 @@ class SetTopicRights(Operation, frozen=True):
 
 
 class SetRights(Operation, frozen=True):
+    """Sets a user's configure, write and read permissions in a vhost."""
+
     plural = "rights of users"
     vhost: str
     rights: Rights
@@ -286,8 +301,10 @@ class SetRights(Operation, frozen=True):
 
 
 class PutShovel(Operation, frozen=True):
-    """Creates or updates a shovel. The remote end's files and permissions are checked only when it
-    connects."""
+    """Creates or updates a shovel.
+
+    The certificate files and the remote permissions are checked only when the shovel connects.
+    """
 
     plural = "shovels"
     vhost: str
@@ -315,8 +332,10 @@ class DeleteShovel(Operation, frozen=True):
 
 
 class LockOut(Operation, frozen=True):
-    """A login that has no client left loses its rights and connections, in one vhost or (`vhost`
-    "") in all."""
+    """Revokes all permissions of a login that has no client left, and closes its connections.
+
+    An empty `vhost` means every vhost.
+    """
 
     user: str
     vhost: str = ""
@@ -329,8 +348,10 @@ class LockOut(Operation, frozen=True):
 
 
 class Narrow(Operation, frozen=True):
-    """A login loses the inboxes `lost` and its connections, and keeps the rights of its other
-    clients."""
+    """Revokes a login's access to the inboxes `lost`, and closes its connections.
+
+    The login keeps `rights` and `topic`, the permissions for its other clients.
+    """
 
     vhost: str
     rights: Rights

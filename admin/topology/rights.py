@@ -1,8 +1,8 @@
-"""The permissions of a login: the sum of those of the clients that it acts for
-(docs/protocol.md#connecting). Pure.
+"""Builds and parses the broker permissions of a login (docs/protocol.md#connecting).
 
-The patterns name each inbox and key in full. So one client can be taken out of them without the
-directory.
+A login's permissions are the union of those of the clients that it acts for. The patterns name each
+inbox and routing key in full, so that one client can be removed from them without reading the
+directory. This module does no I/O.
 """
 
 import re
@@ -20,15 +20,17 @@ NOTHING: Final = "^$"
 CLIENT_WRITE: Final = names.exactly(names.ENTRANCE)
 _ALTERNATIVE: Final = re.compile(r"(?:\\.|[^|\\])+")
 _OWNER: Final = "(?#"
-"""Begins a comment in a pattern. In a shared login it says whose a key is, where the key does
-not."""
+"""The start of a comment in a regular expression.
+
+In the pattern of a shared login, such a comment names the client that owns a routing key, if the
+key itself does not contain the client's id.
+"""
 
 
 def login_rights(login: str, namings: Iterable[Client]) -> Rights:
-    """Return a login's permissions: declare nothing, publish only to `hubsante`, read only its
-    clients' inboxes.
+    """Return a login's permissions: declare nothing, publish to `hubsante`, read its inboxes.
 
-    `namings` are its clients, and their former namings whose queues still exist.
+    `namings` are the login's clients, plus their earlier namings whose queues still exist.
     """
     inboxes = dict.fromkeys(inbox for client in namings for inbox in client.inboxes)
     return Rights(login, NOTHING, CLIENT_WRITE, names.exactly(*inboxes))
@@ -47,7 +49,7 @@ def login_topic_rights(login: str, namings: Sequence[Client]) -> TopicRights:
 
 
 def is_client_permission(rights: Rights) -> bool:
-    """Return whether these are client permissions."""
+    """Return whether `rights` has the form that the hub gives to the login of a client."""
     return rights.configure == NOTHING and rights.write == CLIENT_WRITE
 
 
@@ -65,15 +67,16 @@ def without_client(
 
 
 def named_in(pattern: str) -> tuple[str, ...]:
-    """Return the names of which `names.exactly` made a pattern; none if it was made in another
-    way."""
+    """Return the names from which `names.exactly` built a pattern; () for any other pattern."""
     found = tuple(map(_unescaped, _alternatives(pattern)))
     return found if names.exactly(*found) == pattern else ()
 
 
 def permitted(pattern: str, candidates: Iterable[str]) -> set[str]:
-    """Return the names that a pattern of the broker permits. One that Python cannot read may permit
-    them all."""
+    """Return the candidates that a permission pattern matches.
+
+    If Python cannot compile the pattern, assume the worst and return every candidate.
+    """
     try:
         return set(filter(re.compile(pattern or NOTHING).search, candidates))
     except re.error:

@@ -1,4 +1,4 @@
-"""A plan as text: each deletion by name, and only a number where many objects are made. Pure."""
+"""Formats a plan for the operator, and shortens a long plan by counting similar operations."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -7,13 +7,12 @@ from typing import Final
 from admin.topology.operations import Operation
 
 SCREEN_LINES: Final = 20
-"""Up to this length a plan is listed whole."""
+"""A plan with at most this many operations is listed in full."""
 _NEW_CLIENT: Final = "+ client "
 
 
 def format_operations(operations: Sequence[Operation]) -> list[str]:
-    """Return a line for each operation. In a long plan, one line counts all of a kind in a
-    vhost."""
+    """Return one line for each operation, or for each kind and vhost if the plan is long."""
     if len(operations) <= SCREEN_LINES:
         return [str(operation) for operation in operations]
     groups = [_group(operation) for operation in operations]
@@ -39,7 +38,7 @@ def listed_clients(changes: Sequence[str]) -> list[str]:
 
 
 def total(operations: Sequence[Operation]) -> str:
-    """Count the operations in one line."""
+    """Return a line that counts the operations that create, change and delete."""
     signs = Counter(str(operation)[0] for operation in operations)
     changes = "1 change" if len(operations) == 1 else f"{len(operations)} changes"
     return (
@@ -49,7 +48,7 @@ def total(operations: Sequence[Operation]) -> str:
 
 
 def _group(operation: Operation) -> tuple[str, str] | None:
-    """Return the text around an operation's count, or None if it always has its own line."""
+    """Return the text before and after the count of similar operations; None if never counted."""
     if not operation.plural:
         return None
     sign = str(operation)[0]

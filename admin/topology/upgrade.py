@@ -1,12 +1,13 @@
-"""Moves clients from the shared dispatch queues of release 2.0 to their own
-(docs/delivery.md#upgrade-from-20). Pure.
+"""Plans the move of clients from the shared dispatch queues of release 2.0 to their own queues.
+
+See docs/delivery.md#upgrade-from-20. This module does no I/O.
 
 Invariant: at every moment, each routing key leads to exactly one queue. RabbitMQ cannot replace a
 binding in one step: binding first would copy messages, and unbinding first would send them out of
 order through `dispatch.unknown`. So the new bindings are first made on an alternate exchange, which
 a key reaches at the instant when it loses its old binding.
 
-A command may die after any step. The next one finds the same kind of leftovers, and finishes.
+A command may die after any step. The next command sees what is left, and finishes the move.
 """
 
 from collections.abc import Iterable, Mapping
@@ -26,19 +27,17 @@ from router.core.directory.version import Version
 def undrained_queues(
     before: Version | None, actual: Actual, now: datetime
 ) -> Mapping[str, tuple[str, ...]]:
-    """Return, by vhost, the shared dispatch queues that routers must empty before they read the
-    clients' own."""
-    found = {name: _shared_queues(vhost) for name, vhost in actual.vhosts.items()}
+    """Return, by vhost, the shared queues that routers must empty before the clients' own queues."""
+    by_vhost = {name: _shared_queues(vhost) for name, vhost in actual.vhosts.items()}
     return {
         name: queues
-        for name, queues in found.items()
+        for name, queues in by_vhost.items()
         if queues and not _is_drained(before, actual.vhosts[name], now)
     }
 
 
 def _is_drained(before: Version | None, vhost: ActualVhost, now: datetime) -> bool:
-    """Return whether a vhost's shared queues are empty, and nothing has been able to enter them for
-    a while."""
+    """Return whether a vhost's shared queues are empty, and unbound long enough to trust that."""
     if (
         before is None
         or not before.has_client_queues
@@ -55,8 +54,10 @@ def _is_drained(before: Version | None, vhost: ActualVhost, now: datetime) -> bo
 
 
 def switch(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
-    """Yield the operations after which nothing enters a vhost's shared queues. The clients' own
-    must exist."""
+    """Yield the operations that divert new messages from the shared queues to the clients' own.
+
+    The clients' own dispatch queues must exist already.
+    """
     vhost = desired.name
     old_bindings = sorted(
         filter(_leads_to_shared_queue, actual.bindings), key=lambda each: (each.queue, each.key)
@@ -80,8 +81,10 @@ def switch(desired: DesiredVhost, actual: ActualVhost) -> Iterable[Operation]:
 
 
 def clean_up(actual: ActualVhost, version: Version) -> Iterable[Operation]:
-    """Yield the removal of what the upgrade no longer needs. The clients' keys must be bound on
-    `hubsante` by now."""
+    """Yield the operations that remove the upgrade's exchange and the drained shared queues.
+
+    The clients' routing keys must be bound on `hubsante` before these operations run.
+    """
     if _has_upgrade_exchange(actual) or any(map(_leads_to_shared_queue, actual.bindings)):
         yield operations.PutPolicy(
             actual.name, entrance_policy(), entrance_policy(names.UPGRADE_EXCHANGE)
@@ -93,8 +96,7 @@ def clean_up(actual: ActualVhost, version: Version) -> Iterable[Operation]:
 
 
 def manages_binding(binding: Binding) -> bool:
-    """Return whether the upgrade takes care of a binding, so that the ordinary plan must leave it
-    alone."""
+    """Return whether a binding belongs to the upgrade, so that the ordinary plan must skip it."""
     is_for_old_retries = binding.source == names.SHARD_EXCHANGE and names.is_shared_dispatch_queue(
         binding.key
     )
@@ -112,10 +114,8 @@ def _shared_queues(vhost: ActualVhost) -> tuple[str, ...]:
 
 
 def _leads_to_shared_queue(binding: Binding) -> bool:
-    return binding.source in (
-        names.ENTRANCE,
-        names.SHARD_EXCHANGE,
-    ) and names.is_shared_dispatch_queue(binding.queue)
+    is_from_hub_exchange = binding.source in (names.ENTRANCE, names.SHARD_EXCHANGE)
+    return is_from_hub_exchange and names.is_shared_dispatch_queue(binding.queue)
 
 
 def _has_upgrade_exchange(vhost: ActualVhost) -> bool:

@@ -1,0 +1,165 @@
+"""Handles clients that leave a vhost or the hub, so that their unread messages are not lost."""
+
+import time
+from collections.abc import Callable, Iterable, Sequence
+from datetime import datetime
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from admin.topology.broker_state import Actual, read_depth
+from router import names
+from router.broker.management import Management
+from router.core.directory.clients import Client
+from router.core.directory.version import (
+    Content,
+    Former,
+    Version,
+    is_due,
+)
+from router.directory.writer import Writer
+
+DEPTH_READINGS: Final = 8
+"""How often to ask the management API whether a queue is empty.
+
+Readings are a second apart: the API still counts messages for a few seconds after they are
+acknowledged.
+"""
+
+
+class Membership(Struct, frozen=True):
+    """One client's presence in one vhost: its permissions and inboxes there."""
+
+    client: Client
+    vhost: str
+
+
+class KeptClient(Struct, frozen=True):
+    """A client that was not removed from a vhost, because its inboxes there still hold messages."""
+
+    membership: Membership
+    reason: str
+
+    def __str__(self) -> str:
+        return (
+            f"[{self.membership.vhost}] client {self.membership.client.id} is kept: {self.reason}"
+        )
+
+
+def removed_memberships(were: Iterable[Client], content: Content) -> tuple[Membership, ...]:
+    """Return each vhost membership that the clients `were` had and that `content` no longer has.
+
+    Only the vhosts of `content` are considered.
+    """
+    now = {client.id: client for client in content.clients}
+    return tuple(
+        Membership(client, vhost.name)
+        for client in were
+        for vhost in content.vhosts
+        if client.is_on(vhost.name) and not (client.id in now and now[client.id].is_on(vhost.name))
+    )
+
+
+def with_kept(wanted: Content, kept: Iterable[Membership]) -> Content:
+    """Return `wanted` with each kept client put back on the vhost that it was to leave.
+
+    A client that `wanted` still lists keeps the receiving vhosts that `wanted` gives it.
+    """
+    clients = {client.id: client for client in wanted.clients}
+    for member in kept:
+        now = clients.setdefault(member.client.id, member.client)
+        if member.vhost not in now.vhosts:
+            clients[now.id] = replace(
+                now, vhosts=(member.vhost, *now.vhosts), receives=now.receives or now.vhosts
+            )
+    return replace(wanted, clients=tuple(clients.values()))
+
+
+def kept_clients(
+    api: Management, writer: Writer, going: Iterable[Membership], kinds: Sequence[str]
+) -> Iterable[KeptClient]:
+    """Yield the departing clients that must stay, because an inbox of `kinds` holds messages."""
+    for member in going:
+        counts = {
+            inbox: count_messages(api, writer, member.vhost, inbox)
+            for inbox in map(member.client.inbox, kinds)
+        }
+        if any(counts.values()):
+            reason = ", ".join(
+                f"{inbox} holds {count} messages" for inbox, count in counts.items() if count
+            )
+            yield KeptClient(member, reason)
+
+
+def count_messages(api: Management, writer: Writer, vhost: str, queue: str) -> int:
+    """Count a queue's messages, including unacknowledged ones.
+
+    Only the management API counts unacknowledged messages, and it is a few seconds late. So the API
+    is asked until it says 0, up to `DEPTH_READINGS` times. An unknown count is returned as 1.
+    """
+    counted: int | None = 0
+    for _ in range(DEPTH_READINGS):
+        now = writer.depth(vhost, queue)
+        if now is None or now.ready:
+            return now.ready if now else 0
+        counted = read_depth(api, vhost, queue)
+        if counted == 0:
+            return 0
+        time.sleep(1.0)
+    return counted or 1
+
+
+def send_back(writer: Writer, member: Membership, say: Callable[[str], None]) -> None:
+    """Reject the messages in a removed client's inboxes, so that their senders get error reports.
+
+    The client's own error reports stay in its `info` inbox, in case the client is added again.
+    """
+    for kind in (names.MESSAGE, names.ACK):
+        inbox = member.client.inbox(kind)
+        depth = writer.depth(member.vhost, inbox)
+        if depth is not None and depth.ready and (count := writer.reject_all(member.vhost, inbox)):
+            say(f"  [{member.vhost}] {count} messages of {inbox} go back to their senders")
+
+
+def expired_formers(
+    before: Version | None, wanted: Content, actual: Actual, now: datetime
+) -> tuple[Former, ...]:
+    """Return the former clients that the directory can forget.
+
+    A former client is forgotten once its retention time is over, its dispatch queue is empty, and
+    its old inboxes are empty and have no consumer.
+    """
+    idle = {
+        (vhost.name, queue.name)
+        for vhost in actual.vhosts.values()
+        for queue in vhost.queues
+        if queue.messages == 0 and queue.consumers == 0
+    }
+    existing = {
+        (vhost.name, queue.name) for vhost in actual.vhosts.values() for queue in vhost.queues
+    }
+    current = {
+        (vhost, inbox)
+        for vhost in actual.vhosts
+        for client in wanted.clients
+        if client.is_on(vhost)
+        for inbox in client.inboxes
+    }
+    undelivered = {
+        queue.name
+        for vhost in actual.vhosts.values()
+        for queue in vhost.queues
+        if queue.messages != 0
+    }
+
+    def can_be_forgotten(former: Former) -> bool:
+        inboxes = {(vhost, inbox) for vhost in actual.vhosts for inbox in former.client.inboxes}
+        obsolete_inboxes = inboxes & (existing - current)
+        return (
+            is_due(former, now)
+            and former.client.dispatch_queue not in undelivered
+            and obsolete_inboxes <= idle
+        )
+
+    return tuple(filter(can_be_forgotten, before.former if before else ()))
