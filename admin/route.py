@@ -32,7 +32,7 @@ class Answer(Struct, frozen=True):
 
 
 def publisher_of(rules: Rules, sender: str) -> Client | None:
-    """Return the client that publishes a sender's messages: the sender itself, or its partner hub."""
+    """Return the client that publishes a sender's messages: the sender, or its partner hub."""
     directory = rules.directory
     partner = directory.routes.partner_of(sender)
     return directory.by_id.get(sender if partner is None else partner.id)

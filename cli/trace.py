@@ -12,12 +12,12 @@ from admin.trace.live import Following, events_after
 from admin.trace.search import MOST_EVENTS, NOT_HEARING, by_filters, by_id, find_events
 from admin.trace.story import (
     TracedMessage,
+    client_status_text,
     describe_messages,
     list_text,
     message_text,
     stage_of,
     stage_text,
-    verdict_text,
 )
 from cli.parts.fail import fail, failing, tell
 from cli.parts.settings import ConfigFile, settings_of
@@ -117,7 +117,7 @@ def _list_late(settings: Config, json: bool) -> None:
         fail(f"{NOT_HEARING}: see `hubex health`")
     late = [verdict for verdict in summary.verdicts if verdict.waiting or verdict.overdue]
     for verdict in late:
-        say(msgspec.json.encode(verdict).decode() if json else verdict_text(verdict) + "\n")
+        say(msgspec.json.encode(verdict).decode() if json else client_status_text(verdict) + "\n")
     if not late:
         is_unknown = any(verdict.reason is Reason.UNKNOWN for verdict in summary.verdicts)
         tell(

@@ -1,5 +1,7 @@
-"""The functional acknowledgement: an RC-REF of kind Ack, from the recipient of a message to its
-sender (docs/protocol.md#acknowledgements).
+"""Builds the functional acknowledgement with which a recipient answers a message's sender.
+
+This is not an AMQP ack, but a message of its own: an RC-REF of kind Ack
+(docs/protocol.md#acknowledgements).
 """
 
 from datetime import datetime
@@ -16,10 +18,10 @@ _STATUSES: Final = ("Actual", "Exercise")
 
 
 def answer_to(received: Summary, own_id: str, pack: Pack, *, refused: bool = False) -> bytes:
-    """Build the "RECU" acknowledgement of a message, or its refusal; without the step if the pack's
-    RC-REF has none.
+    """Build the acknowledgement of a message, with the step "RECU" (received), or its refusal.
 
-    Raises ValueError if the message names no sender.
+    The step is left out if the model pack's RC-REF has no such field. Raises ValueError if the
+    message names no sender.
     """
     unique = str(uuid4())
     now = datetime.now().astimezone()
@@ -41,17 +43,17 @@ def acknowledgement(
     step: str = RECEIVED,
     refused: bool = False,
 ) -> tuple[str, bytes]:
-    """Build an acknowledgement; return its distributionID and JSON body.
+    """Build an acknowledgement, and return its distributionID and its JSON body.
 
-    An empty `step` is omitted, as packs before v3 require. `now` must have an offset, and `unique`
-    ends the new id. An exercise is acknowledged as an exercise. Raises ValueError if the message
-    has no sender or no id.
+    An empty `step` is omitted, as packs before v3 require. `now` must have a UTC offset, and
+    `unique` becomes the end of the new id. The acknowledgement of an exercise has the status
+    Exercise too. Raises ValueError if the message has no sender or no id.
     """
     if not received.sender or not received.distribution_id:
         raise ValueError("the message has no senderID or no distributionID to acknowledge")
     identifier = new_id(own_id, unique)
     status = received.status if received.status in _STATUSES else _DEFAULT_STATUS
-    said = {"distributionID": received.distribution_id, "refused": refused, "step": step}
-    reference = {name: value for name, value in said.items() if value}
+    fields = {"distributionID": received.distribution_id, "refused": refused, "step": step}
+    reference = {name: value for name, value in fields.items() if value}
     fresh = MessageIdentity(identifier, own_id, now)
     return identifier, new_message(fresh, received.sender, "Ack", status, {"reference": reference})

@@ -1,5 +1,6 @@
-"""Connecting to the hub's broker as a client. Every error of aiormq becomes a `BrokerRefusal` with
-one line for people.
+"""Opens connections to the hub's broker for clients and tools.
+
+Every error of aiormq becomes a `BrokerRefusal`, whose text is one line for the user.
 """
 
 import asyncio
@@ -64,8 +65,10 @@ class ClientError(Exception):
 
 
 class BrokerRefusal(ClientError):
-    """The broker cannot be reached, or refuses. `code` is AMQP's reply code, 0 where there is
-    none."""
+    """The broker cannot be reached, or has refused an operation.
+
+    `code` is the AMQP reply code, or 0 if there is none.
+    """
 
     def __init__(self, text: str, code: int = 0) -> None:
         super().__init__(text)
@@ -78,7 +81,7 @@ class BrokerRefusal(ClientError):
 
 
 class Login(Struct, frozen=True):
-    """The address of a connection and its user. `repr` does not show the password."""
+    """The address and credentials of a connection. `repr` does not show the password."""
 
     host: str
     port: int
@@ -89,8 +92,10 @@ class Login(Struct, frozen=True):
     name: str = "hubex"
     """The connection's name, as the broker's operators see it."""
     tls: TlsFiles | None = None
-    """If set, log in by certificate instead of password. The files are read again for each
-    connection."""
+    """The certificate files with which to log in, or None to use the password.
+
+    The files are read again for each connection.
+    """
 
     def __repr__(self) -> str:
         return f"Login({self.user} at {_place(self)}, vhost {self.vhost})"
@@ -120,8 +125,10 @@ async def directory_in_force(config: Config) -> Version:
 
 
 async def client_in(config: Config, client_id: str, vhost: str = "") -> tuple[Client, Directory]:
-    """Return the client, and the directory of `vhost`, or of the first vhost on which the client
-    receives. Raises ClientError, SettingsError.
+    """Look a client up in the directory, and return it with the directory of one of its vhosts.
+
+    That vhost is `vhost`, or by default the first vhost in which the client receives. Raises
+    ClientError or SettingsError.
     """
     directories = (await directory_in_force(config)).directories(config.hub.id)
     if vhost and vhost not in directories:
@@ -137,8 +144,10 @@ async def client_in(config: Config, client_id: str, vhost: str = "") -> tuple[Cl
 
 
 async def as_in_force(config: Config, client: Client) -> Client:
-    """Return a client as the directory has it now. A reader asks on each new connection, because
-    `test` may have changed meanwhile. Raises as `client_in`.
+    """Return a client's current entry in the directory. Raises the same errors as `client_in`.
+
+    A consumer calls this for each new connection, because the client's `test` flag may have
+    changed.
     """
     return (await client_in(config, client.id))[0]
 
@@ -174,7 +183,10 @@ def router_login(config: Config, vhost: str, name: str) -> Login:
 
 
 def watch_login(config: Config, tell: Tell = nobody) -> Login:
-    """Return the login of `hubex watch`. `tell` is that of `TlsFiles`. Raises SettingsError."""
+    """Return the login of `hubex watch`. Raises SettingsError.
+
+    `tell` is called with the reason when the certificate files become unusable (see `TlsFiles`).
+    """
     user = config.watch.user
     password = config.watch.secret()
     return _login(config, config.hub.vhost, user, password, "hubex watch", watch_tls(config, tell))
@@ -193,18 +205,18 @@ def _login(
 async def connected(
     login: Login, say: Callable[[str], None] = lambda _: None
 ) -> AsyncIterator[AbstractConnection]:
-    """Open a connection for the duration of the block. Raises BrokerRefusal if it cannot be opened.
+    """Open a connection for the duration of the block. Raises BrokerRefusal if that fails.
 
-    Get the properties of its messages with `router.broker.transport.raw_properties`. `say` gets a
-    line when an alarm of the broker blocks it.
+    Read the properties of messages received on it with `router.broker.transport.raw_properties`.
+    `say` is called with a line when a resource alarm of the broker blocks the connection.
     """
 
-    def tell_alarm(events: list[Event]) -> None:
+    def report_alarm(events: list[Event]) -> None:
         if Blocked(True) in events:
             say("the broker has an alarm and takes no message: waiting for its end")
 
     inbound = Inbound(OFFERED_FRAME_BYTES, 0)
-    transport = FrameTransport(inbound, tell_alarm, _ignore, _ignore)
+    transport = FrameTransport(inbound, report_alarm, _ignore, _ignore)
     connection = aiormq.Connection(
         login.url, transport_factory=transport, context=next_context(login.tls)
     )
@@ -212,8 +224,8 @@ async def connected(
         try:
             await connection.connect()
         except InvalidFrameError as error:
-            # aiormq expects a certain answer only to `connection.open`, which the broker refuses by
-            # closing.
+            # aiormq raises this error if `connection.open` is answered by a close, which is how the
+            # broker refuses access to a vhost.
             raise ConnectionNotAllowed(_NOT_ALLOWED, "") from error
     inbound.max_frame_bytes = connection.connection_tune.frame_max or OFFERED_FRAME_BYTES
     try:
@@ -228,10 +240,11 @@ def _ignore(_: object) -> None:
 
 @asynccontextmanager
 async def refusals(login: Login) -> AsyncIterator[None]:
-    """Turn aiormq's errors into BrokerRefusal.
+    """Turn aiormq's errors inside the block into BrokerRefusal.
 
-    aiormq cancels its own futures when a connection is lost: that becomes a BrokerRefusal too. A
-    cancel of the calling task passes, also one that a library lost.
+    aiormq cancels its own futures when a connection is lost; that becomes a BrokerRefusal too. If
+    the calling task itself was cancelled, CancelledError is raised, even if a library has swallowed
+    it.
     """
     try:
         yield
@@ -257,8 +270,10 @@ def _place(login: Login) -> str:
 
 
 def _explained(error: Exception, login: Login) -> tuple[str, int]:
-    """Return a one-line explanation and the reply code of an error, chosen by its type and code,
-    never its text."""
+    """Return a one-line explanation of an error, and its AMQP reply code.
+
+    The explanation is chosen by the error's type and code, never by its text.
+    """
     match error:
         case ProbableAuthenticationError():
             who = f"the broker at {_place(login)} refuses the login of {login.user!r}"
@@ -296,9 +311,8 @@ def _explained(error: Exception, login: Login) -> tuple[str, int]:
         case TimeoutError():
             return f"the broker at {_place(login)} does not answer", 0
         case AMQPConnectionError() if reason := tls_reason(error):
-            return f"no TLS with {_place(login)}: {reason}", 0 if isinstance(
-                error.__cause__, HUNG_UP
-            ) else _REFUSED
+            code = 0 if isinstance(error.__cause__, HUNG_UP) else _REFUSED
+            return f"no TLS with {_place(login)}: {reason}", code
         case AMQPConnectionError() | OSError():
             return f"no broker answers at {_place(login)}, or the connection to it was lost", 0
         case _:

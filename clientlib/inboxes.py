@@ -1,9 +1,11 @@
-"""Reading the three inboxes of a client.
+"""Consumes the three inboxes of a client: `message`, `ack` and `info`.
 
-It never reads beside another consumer. Quorum queues accept a second one in spite of `exclusive`
-(measured on 3.10.8), so their number is checked before subscribing, after it, and then every
-second; no message is returned before the second check. Only `done` acknowledges a message; all
-others are back in their queues after the close.
+Invariant: an inbox is never read alongside another consumer. Quorum queues accept a second consumer
+in spite of `exclusive` (measured on 3.10.8). So the consumers are counted before subscribing, after
+subscribing, and then every second, and no message is returned before the second count.
+
+Only `Inboxes.done` acknowledges a message. All other messages return to their queues when the
+channel closes.
 """
 
 import asyncio
@@ -35,18 +37,22 @@ from router.errors import MalformedProperties
 from router.settings.sections import host_and_port
 
 PREFETCH: Final = 1
-"""One, because each message that is requeued unread counts towards the inbox's delivery limit."""
+"""Fetch one message at a time: each message requeued unread counts towards its delivery limit."""
 GUARD_SECONDS: Final = 1.0
+"""How often to check that no other consumer has subscribed to the inboxes."""
 QUIET_SECONDS: Final = 600.0
-"""Subscribe again after this much silence: the broker can stop delivering without notice
-(docs/protocol.md#reading-your-inboxes)."""
+"""How long to wait for a message before subscribing again.
+
+The broker can stop delivering to a consumer without notice (docs/protocol.md#reading-your-inboxes).
+"""
 
 
 class Received(Struct, frozen=True):
-    """A received message that is not acknowledged yet.
+    """A received message that is not acknowledged to the broker yet.
 
-    `kind` is that of its inbox. `marked` means that it may be a duplicate. `publisher` is the
-    client that published it, or "" for the hub's own reports.
+    `kind` is the kind of its inbox, and `read` has the fields read from its body. `marked` is true
+    if it carries the duplicate flag. `publisher` is the client that published it, or "" for the
+    hub's own reports.
     """
 
     queue: str
@@ -57,28 +63,33 @@ class Received(Struct, frozen=True):
     redelivered: bool
     tag: int
     arrived_at: float = 0.0
-    """Epoch seconds."""
+    """When this process received the message, in seconds since the epoch."""
     publisher: str = ""
     is_notice: bool = False
-    """Whether it is a report about a message that may still arrive."""
+    """Whether this is an overdue notice: a report about a message that may still arrive."""
     first_seen_at: float = 0.0
-    """When the hub first had it, in epoch seconds."""
+    """When the hub first received the message, in seconds since the epoch."""
 
 
 class InboxInUse(ClientError):
-    """An inbox has another consumer. Soon after a lost connection it may be our own old one."""
+    """An inbox has another consumer.
+
+    Soon after a connection was lost, that may be this client's own previous consumer.
+    """
 
 
 class LongSilence(BrokerRefusal):
-    """Nothing has arrived for `QUIET_SECONDS`. Usually nothing is wrong; subscribe again to be
-    sure."""
+    """No message has arrived for `QUIET_SECONDS`.
+
+    Usually nothing is wrong, but the caller should subscribe again to be sure.
+    """
 
 
 class Inboxes:
     """Consumes a client's three inboxes. Use it with `async with`.
 
-    Entering raises ClientError if an inbox is missing or has another consumer, or if the client is
-    not marked `test = true`.
+    Entering raises ClientError if an inbox is missing or has another consumer, or if the client
+    does not have `test = true` in the directory.
     """
 
     def __init__(
@@ -117,7 +128,7 @@ class Inboxes:
 
     @property
     def arrived(self) -> int:
-        """The number of messages and errors that `next` has ready."""
+        """The number of messages and errors that `next` can return or raise without waiting."""
         return self._arrived.qsize()
 
     async def next(self) -> Received:
@@ -136,8 +147,10 @@ class Inboxes:
         return item
 
     async def done(self, received: Received) -> None:
-        """Acknowledge the message to the broker. Raises BrokerRefusal, in which case it will be
-        redelivered."""
+        """Acknowledge a message to the broker.
+
+        Raises BrokerRefusal, in which case the message will be redelivered.
+        """
         assert self._channel is not None
         async with refusals(self._login):
             await self._channel.basic_ack(received.tag)
@@ -146,56 +159,59 @@ class Inboxes:
 
     async def _open(self) -> None:
         async with refusals(self._login):
-            watch = await self._connection.channel(
+            count_channel = await self._connection.channel(
                 timeout=RPC_TIMEOUT_SECONDS, publisher_confirms=False
             )
-        await self._check(watch, allowed=0)
+        await self._check(count_channel, allowed=0)
         async with refusals(self._login):
             self._channel = channel = await self._connection.channel(
                 timeout=RPC_TIMEOUT_SECONDS, publisher_confirms=False
             )
             channel.on_consumer_cancel_callbacks.add(self._on_cancel)
             await channel.basic_qos(prefetch_count=self._prefetch, timeout=RPC_TIMEOUT_SECONDS)
-            held = asyncio.Event()
+            is_sole_consumer = asyncio.Event()
             for queue, kind in self._kinds.items():
                 await channel.basic_consume(
                     queue,
-                    self._consumer(queue, kind, held),
+                    self._consumer(queue, kind, is_sole_consumer),
                     exclusive=True,
                     timeout=RPC_TIMEOUT_SECONDS,
                 )
-        await self._check(watch, allowed=1)
-        held.set()
-        self._guard = asyncio.create_task(self._watch(watch))
+        await self._check(count_channel, allowed=1)
+        is_sole_consumer.set()
+        self._guard = asyncio.create_task(self._watch(count_channel))
         self._connection.closing.add_done_callback(self._on_closing)
 
     def _consumer(
-        self, queue: str, kind: str, held: asyncio.Event
+        self, queue: str, kind: str, is_sole_consumer: asyncio.Event
     ) -> Callable[[DeliveredMessage], Coroutine[Any, Any, None]]:
         async def consume(message: DeliveredMessage) -> None:
             arrived_at = time.time()
-            await held.wait()
+            await is_sole_consumer.wait()
             self._arrived.put_nowait(_received(message, queue, kind, arrived_at))
 
         return consume
 
-    async def _check(self, watch: AbstractChannel, allowed: int) -> None:
+    async def _check(self, count_channel: AbstractChannel, allowed: int) -> None:
         """Raise InboxInUse if an inbox has more than `allowed` consumers."""
         for queue in self._kinds:
             async with refusals(self._login):
-                found = await watch.queue_declare(queue, passive=True, timeout=RPC_TIMEOUT_SECONDS)
-            if (found.consumer_count or 0) > allowed:
+                declared = await count_channel.queue_declare(
+                    queue, passive=True, timeout=RPC_TIMEOUT_SECONDS
+                )
+            if (declared.consumer_count or 0) > allowed:
                 raise InboxInUse(
                     f"somebody else reads {queue}: "
                     "recv never reads beside another consumer (stop it, or use another"
                     " client)"
                 )
 
-    async def _watch(self, watch: AbstractChannel) -> None:
+    async def _watch(self, count_channel: AbstractChannel) -> None:
+        """Keep counting the consumers, and make `next` raise if another consumer appears."""
         try:
             while True:
                 await asyncio.sleep(GUARD_SECONDS)
-                await self._check(watch, allowed=1)
+                await self._check(count_channel, allowed=1)
         except ClientError as error:
             self._arrived.put_nowait(error)
 
@@ -209,8 +225,7 @@ class Inboxes:
         self._arrived.put_nowait(BrokerRefusal(f"the connection to {where} was lost"))
 
     async def _close(self) -> None:
-        """Close the channel without cancelling its consumers, so that unacknowledged messages keep
-        their order."""
+        """Close the channel without cancelling its consumers, to keep the messages' order."""
         if self._guard is not None:
             await cancel_all(self._guard)
         if self._channel is not None:

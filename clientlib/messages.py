@@ -1,6 +1,7 @@
-"""Message bodies as a client reads, changes and prints them. Pure, but for the sample's file.
+"""Reads, builds, readdresses and prints message bodies, in JSON or XML, for a client.
 
-Reading never fails: a field that cannot be read is empty. No entity of an XML body is expanded.
+Reading never fails: a field that cannot be read is empty. Entities in an XML body are never
+expanded. Only `sample_case` does I/O.
 """
 
 import codecs
@@ -47,8 +48,10 @@ USE_CASES: Final[Mapping[str, str]] = {
     "customContent": "customContent",
     "error": "RS-ERROR",
 }
-"""The root element of a use case -> its model, so that a client needs no schemas to name a
-message."""
+"""The model's name for each root element of a use case.
+
+With this table, a client can name a message's use case without loading the schemas.
+"""
 
 _RECIPIENT: Final = "descriptor/explicitAddress/explicitAddressValue"
 _XML_MESSAGE: Final = "content/contentObject/contentXML/embeddedXMLContent/message"
@@ -59,7 +62,7 @@ _ABOUT: Final = {
 
 
 class Summary(Struct, frozen=True):
-    """The fields of a message that a client needs; "" where there is none."""
+    """The fields of a message that a client needs. A missing field is ""."""
 
     content_type: str
     distribution_id: str = ""
@@ -69,22 +72,24 @@ class Summary(Struct, frozen=True):
     distribution_kind: str = ""
     use_case: str = ""
     about: str = ""
-    """For RC-REF and RS-ERROR: the step or the error code, and the distributionID that it refers
-    to."""
+    """What an RC-REF or RS-ERROR says: its step or error code, then the id that it refers to."""
 
     @property
     def kind(self) -> str | None:
-        """The kind of its routing key and inbox, or None if the body does not say."""
+        """The kind (`message`, `ack` or `info`) that selects the message's routing key and inbox.
+
+        It is None if the body has no known distributionKind.
+        """
         return KIND_OF_DISTRIBUTION.get(self.distribution_kind)
 
 
 class MessageIdentity(Struct, frozen=True):
-    """The identity of a new message."""
+    """The id, sender and time of sending to write into a new message."""
 
     distribution_id: str
     sender: str
     sent_at: datetime
-    """Must have a UTC offset."""
+    """When the message is sent. The value must have a UTC offset."""
 
 
 def strip_bom(body: bytes) -> bytes:
@@ -126,8 +131,10 @@ def use_case_of(envelope: dict[str, Any]) -> dict[str, Any]:
 
 
 def _readable_xml(body: bytes) -> etree._Element:
-    """Parse what can be read of an XML body, which may be sent to see the hub's refusal. Raises
-    ValueError."""
+    """Parse as much of an XML body as possible. Raises ValueError.
+
+    A user may send broken XML on purpose, to see how the hub refuses it.
+    """
     return _parse_xml(body.decode("utf-8", "replace").lstrip().encode(), recover=True)
 
 
@@ -182,12 +189,12 @@ def date_time(moment: datetime) -> str:
 
 
 def short_name(client_id: str) -> str:
-    """Return the name that an id gives a party: "SAMU 01" for fr.health.samu010, "SDIS 50" for
-    fr.fire.sdis-50.
+    """Return a party's display name, derived from its id.
 
-    A SAMU's code is its département and a third character, which is 0 if the département has one
-    SAMU. Only that 0 is dropped (docs/reference/national.md#names). An id of another form gives its
-    last part.
+    For example, fr.health.samu010 is "SAMU 01", and fr.fire.sdis-50 is "SDIS 50". A SAMU's code is
+    its département and a third character, which is 0 if the département has only one SAMU. Only
+    that 0 is dropped (docs/reference/national.md#names). For an id of another form, the name is the
+    id's last part.
     """
     last_part = client_id.rpartition(".")[2]
     robot = re.fullmatch(r"robot[-_]?(.*)", last_part, re.IGNORECASE)
@@ -196,18 +203,18 @@ def short_name(client_id: str) -> str:
             ".".join(client_id.split(".")[:2]), ""
         )
         return " ".join(filter(None, ("Robot", service, robot[1])))
-    room = re.fullmatch(r"(sdis|samu|codis)[-_]?(\d\w*)", last_part, re.IGNORECASE)
-    if room is None:
+    control_room = re.fullmatch(r"(sdis|samu|codis)[-_]?(\d\w*)", last_part, re.IGNORECASE)
+    if control_room is None:
         return last_part
-    service = room[1].upper()
-    code = room[2]
+    service = control_room[1].upper()
+    code = control_room[2]
     if service == "SAMU" and len(code) == 3:
         code = code.removesuffix("0")
     return f"{service} {code}"
 
 
 def party(client_id: str) -> dict[str, str]:
-    """Build a `sender` or `recipient` of the message's own header (RC-DE)."""
+    """Build the `sender` or `recipient` object for the header (RC-DE) inside a message."""
     return {"name": client_id.rpartition(".")[2], "URI": f"{ADDRESS_SCHEME}:{client_id}"}
 
 
@@ -220,8 +227,10 @@ def new_message(
     *,
     has_header: bool = True,
 ) -> bytes:
-    """Wrap a use case (`{"createCase": …}`) in a JSON envelope. Some models have no header
-    (RC-DE)."""
+    """Wrap a use case (`{"createCase": …}`) in a JSON envelope, and return the body.
+
+    `has_header` is false for the models that do not include the header RC-DE.
+    """
     sent = date_time(fresh.sent_at)
     header = {
         "messageId": fresh.distribution_id,
@@ -249,11 +258,11 @@ def new_message(
 
 
 def readdress(body: bytes, fresh: MessageIdentity | None, recipient: str) -> bytes:
-    """Return the body with a new identity (id, sender, dates) and recipient. None and "" keep the
-    old ones.
+    """Return the body with a new identity (id, sender, dates) and a new recipient.
 
-    In JSON the message's own header changes too, in XML only the envelope. Raises ValueError when
-    the body is neither a JSON object nor XML.
+    `fresh=None` keeps the identity, and `recipient=""` keeps the recipient. In JSON the header
+    inside the message changes too; in XML only the envelope does. Raises ValueError if the body is
+    neither a JSON object nor XML.
     """
     body = strip_bom(body)
     if body.lstrip()[:1] == b"<":
@@ -320,7 +329,7 @@ def sample_case() -> bytes:
 # ---- as text for a terminal ----------------------------------------------------------------------
 
 _CONTROL: Final = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069]")
-"""Characters that could move the cursor, or hide or forge a line."""
+"""Matches the characters that could move a terminal's cursor, or hide or forge a line."""
 _REPLACEMENT: Final = "\N{REPLACEMENT CHARACTER}"
 
 

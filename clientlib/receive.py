@@ -1,8 +1,10 @@
-"""Receiving as a client, over as many connections as it takes: show each message, acknowledge it,
-and if wanted answer its sender with a functional acknowledgement.
+"""Implements `hubex recv`: shows and acknowledges a client's messages, and reconnects as needed.
 
-A message is acknowledged to the broker only after it was shown and its answer was confirmed.
+On request, each message is also answered with a functional acknowledgement (RC-REF).
 Acknowledgements and error reports are never answered.
+
+Invariant: a message is acknowledged to the broker only after it was shown and its answer was
+confirmed.
 """
 
 import asyncio
@@ -49,12 +51,13 @@ async def receive(
     vhost: str = "",
     say: Callable[[str], None] = lambda _: None,
 ) -> int:
-    """Read the client's inboxes until `count` messages (0: no limit) or the timeout; return how
-    many were read.
+    """Read a client's inboxes until `count` messages (0: no limit) have come, or until the timeout.
 
-    `show` gets the text of each message, `say` a line for each lost connection. Raises
-    SettingsError, and ClientError when the broker refuses or there was no connection at all. After
-    a cancel, messages that were not acknowledged are back in their queues.
+    Returns the number of messages read. `show` is called with the text of each message, and `say`
+    with a line for each lost connection. After a cancel, messages that were not acknowledged are
+    back in their queues.
+
+    Raises SettingsError, and ClientError if the broker refuses or no connection was ever made.
     """
     retries = Retries(say, for_ever=True)
     deadline = (
@@ -70,7 +73,8 @@ async def receive(
         nonlocal settled
         async with (
             connected(login) as connection,
-            # Apart: under an alarm the broker no longer reads a connection that publishes.
+            # Publish on a separate connection: during a resource alarm, the broker stops reading
+            # from a connection that publishes.
             connected(login, say) if ack else nullcontext(connection) as answering,
             Inboxes(connection, login, await as_in_force(config, client)) as inboxes,
         ):

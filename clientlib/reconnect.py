@@ -1,8 +1,8 @@
-"""Decides whether a client reconnects after an error, and how long it waits.
+"""Decides whether a client reconnects after an error, and how long it waits first.
 
-A refusal of the broker (a missing right, an unknown vhost) ends the work at once. Other failures
-are transient: a node dies, a balancer is replaced. Each is followed by another connection, for as
-long as `Retries` allows.
+A refusal by the broker (a missing permission, an unknown vhost) ends the work at once. Other
+failures are transient, such as a node that dies or a load balancer that is replaced. After those
+the client connects again, for as long as `Retries` allows.
 """
 
 import asyncio
@@ -18,16 +18,19 @@ from router.broker.backoff import Backoff
 T = TypeVar("T")
 
 AGAIN_SECONDS: Final = 60.0
-"""As long as two confirm timeouts: by then a dead broker has been replaced, or a person must step
-in."""
+"""How long to keep retrying, which equals two confirm timeouts.
+
+By then a dead broker node has been replaced, or a person must step in.
+"""
 
 
 class Retries:
-    """Retries work after transient errors. `say` gets a line for each failure, and one when the
-    connection is back.
+    """Runs work again after transient errors, with a growing pause.
 
-    Retries go on for `AGAIN_SECONDS`; with `for_ever` they have no end once there was a connection.
-    `ghost_seconds`: for how long after a lost connection the broker may still count its consumers.
+    `say` is called with a line for each failure, and when the connection is back. Retries go on for
+    `AGAIN_SECONDS`; with `for_ever`, they never end once a connection has succeeded.
+    `ghost_seconds` is how long the broker may still count the consumers of a lost connection, so
+    that `InboxInUse` is transient during that time.
     """
 
     def __init__(
@@ -47,11 +50,10 @@ class Retries:
         self._lost_at: float | None = None
 
     async def run(self, work: Callable[[], Awaitable[T]], deadline: float | None = None) -> T:
-        """Return the result of `work`, retrying transient errors until `deadline` on the loop's
-        clock.
+        """Return the result of `work`, retrying after transient errors until `deadline`.
 
-        Raises the last error when it gives up, or TimeoutError if the deadline passes after a
-        successful connection.
+        `deadline` is a time on the event loop's clock. Raises the last error when it stops
+        retrying, or TimeoutError if the deadline passes after a connection has succeeded.
         """
         while True:
             try:
@@ -67,7 +69,7 @@ class Retries:
                     raise error from None
 
     def connected(self) -> None:
-        """Record that the connection is ready. `work` must call this."""
+        """Note that the connection is ready. The `work` passed to `run` must call this."""
         if self._lost_at is not None:
             self._say("connected again" if self._was_connected else "connected")
         self._was_connected = True
@@ -76,7 +78,7 @@ class Retries:
             self._until = math.inf
 
     def pause_after(self, error: ClientError) -> float:
-        """Return the seconds to wait before the next try, or raise `error` to give up."""
+        """Return the seconds to wait before the next attempt, or raise `error` to stop retrying."""
         now = self._clock()
         if isinstance(error, InboxInUse):
             lost_for = math.inf if self._lost_at is None else now - self._lost_at

@@ -1,5 +1,8 @@
-"""Sending as a client: with its own key, persistent, mandatory, confirmed
-(docs/protocol.md#publishing)."""
+"""Publishes messages as a client (docs/protocol.md#publishing).
+
+Each publish uses the client's own routing key, is persistent and mandatory, and waits for the
+broker's confirm.
+"""
 
 import asyncio
 import time
@@ -34,7 +37,7 @@ _ACCESS_REFUSED: Final = 403
 
 
 class Sent(Struct, frozen=True):
-    """A message that the broker has confirmed. `key` is what it was published with."""
+    """A message that the broker has confirmed. `key` is the routing key of its publish."""
 
     distribution_id: str
     recipient: str
@@ -52,10 +55,9 @@ def publish_key(client: Client, kind: str) -> str:
 def fresh_body(
     body: bytes, client_id: str, recipient: str = "", now: datetime | None = None
 ) -> bytes:
-    """Return the body as a new message from the client, with a new id and dates. An empty
-    `recipient` keeps the old one.
+    """Return the body as a new message from the client, with a new id and new dates.
 
-    Raises ClientError if the body has no envelope.
+    An empty `recipient` keeps the body's recipient. Raises ClientError if the body has no envelope.
     """
     sent_at = now or datetime.now().astimezone()
     return _readdressed(
@@ -78,7 +80,7 @@ def _readdressed(body: bytes, fresh: MessageIdentity | None, recipient: str) -> 
 
 
 def kind_of(read: Summary, asked: str = "") -> str:
-    """Return the kind to publish with: `asked`, or else the body's. Raises ClientError."""
+    """Return the kind of routing key to use: `asked`, or else the body's. Raises ClientError."""
     kind = asked or read.kind
     if kind is None:
         known = ", ".join(names.KIND_OF_DISTRIBUTION)
@@ -91,9 +93,10 @@ def kind_of(read: Summary, asked: str = "") -> str:
 async def publish(
     channel: AbstractChannel, login: Login, client: Client, kind: str, body: bytes
 ) -> Sent:
-    """Publish a message and wait for its confirm, for as long as the broker has an alarm.
+    """Publish a message, and wait for the broker's confirm.
 
-    Raises BrokerRefusal. Unless the refusal is final, the message may have been stored anyway.
+    While the broker has a resource alarm, the wait has no time limit. Raises BrokerRefusal; unless
+    the refusal is final, the message may have been stored anyway.
     """
     read = summary(body)
     key = publish_key(client, kind)
@@ -118,8 +121,10 @@ async def publish(
 
 
 async def _wait_for_confirm(confirm: asyncio.Task[Any], connection: AbstractConnection) -> None:
-    """Raise TimeoutError if the confirm is late, but not under an alarm: a new connection would be
-    blocked too."""
+    """Wait for a publisher confirm, and raise TimeoutError if it is late.
+
+    During a resource alarm, keep waiting: a new connection would be blocked too.
+    """
     try:
         while not confirm.done():
             await asyncio.wait({confirm}, timeout=CONFIRM_TIMEOUT_SECONDS)
@@ -132,7 +137,7 @@ async def _wait_for_confirm(confirm: asyncio.Task[Any], connection: AbstractConn
 
 async def _is_blocked(connection: AbstractConnection) -> bool:
     try:
-        async with asyncio.timeout(0):  # aiormq tells it only by making `ready` wait
+        async with asyncio.timeout(0):  # aiormq shows a block only by making `ready` wait
             await connection.ready()
     except TimeoutError:
         return not connection.is_closed
@@ -151,9 +156,9 @@ async def send(
 ) -> Sent:
     """Connect as the client, publish one message and disconnect.
 
-    A failed connection is tried again for `AGAIN_SECONDS`, and an unconfirmed message is sent again
-    with the same id, so that the hub marks it as a possible duplicate. `say` gets a line for each
-    failure. `kind` "" takes the kind from the body. Raises ClientError, SettingsError.
+    A failed connection is retried for `AGAIN_SECONDS`. An unconfirmed message is sent again with
+    the same id, so that the hub can set the duplicate flag. `say` is called with a line for each
+    failure. If `kind` is "", the kind is read from the body. Raises ClientError or SettingsError.
     """
     retries = Retries(say)
     client, directory = await retries.run(lambda: client_in(config, client_id, vhost))

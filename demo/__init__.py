@@ -1,2 +1,5 @@
-"""`hubex demo`: a private broker, a hub and two clients that play the ten steps of the 18-15
-exchange."""
+"""Implements `hubex demo`, which starts a private broker and hub, and sends messages through them.
+
+The demo plays the ten steps of an exchange between a fire service (SDIS, emergency number 18) and
+an emergency medical service (SAMU, emergency number 15).
+"""

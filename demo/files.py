@@ -1,5 +1,4 @@
-"""The files with which a local cluster can be tried at once: configuration, two clients, a
-message."""
+"""Defines the demo's vhosts and clients, and writes the files needed to try a local cluster."""
 
 import shutil
 from pathlib import Path
@@ -19,19 +18,20 @@ from router.settings.sections import MIB
 
 MESSAGE: Final = "message.json"
 DIRECTORY: Final = "clients.toml"
-"""The default of `directory.file`."""
+"""The name of the directory file, which is the default of the setting `directory.file`."""
 VHOSTS: Final = (Vhost("15-nexsis_v1.9", "v3", FIRE), Vhost("15-15", "v2", HEALTH))
-"""The vhost of SAMUs with fire services, which the demo plays, and that of SAMUs among themselves,
-each with the models that it uses in production.
+"""The vhost for exchanges between SAMUs and fire services, then the vhost for SAMUs only.
+
+Each has the models that it uses in production. The demo's ten steps run in the first.
 """
 _KEPT_FREE: Final = 256 * MIB
-"""The local broker's `disk_free_limit`."""
+"""The disk space that the local broker keeps free: its `disk_free_limit`."""
 
 
 def small_topology(folder: Path) -> dict[str, int]:
-    """Return the section `topology` for a broker with its data in `folder`."""
-    # The broker's own figure is missing when the path has a blank or an accent (RabbitMQ 3.10,
-    # measured).
+    """Return the configuration section `topology` for a small broker with its data in `folder`."""
+    # Measure the disk here: the broker reports no free space if its path has a blank or an accent
+    # (measured on RabbitMQ 3.10).
     budget = max(1, (shutil.disk_usage(folder).free - _KEPT_FREE) // 2)
     return {"inbox_max_bytes": 64 * MIB, "disk_budget_bytes": min(budget, 4096 * MIB)}
 
@@ -40,10 +40,12 @@ _BOTH: Final = tuple(vhost.name for vhost in VHOSTS)
 PAIR: Final = tuple(
     Client(each, "hubex demo", format=Format.JSON, test=True, vhosts=_BOTH) for each in (SDIS, SAMU)
 )
-"""SDIS 50 and SAMU 50, both for tests."""
+"""The two test clients that play the ten steps: SDIS 50 and SAMU 50."""
 SAMPLE_SAMU: Final = "fr.health.hub.samu050"
-"""The recipient of the sample message, and the SAMU of the documents' commands. Only a local hub
-has it."""
+"""The recipient of the sample message, and the SAMU in the documents' example commands.
+
+This client exists only on a local hub.
+"""
 STORY_VHOST: Final = Vhost("15-15_v3", "v3", HEALTH)
 CAST: Final = {
     Role.FIRE: Client(
@@ -54,10 +56,14 @@ CAST: Final = {
         "fr.health.samu610", "hubex demo", test=True, vhosts=(VHOSTS[1].name,)
     ),
 }
-"""The clients of the story. No two share a vhost, so the hub converts every message."""
+"""The clients that play the story (`story`). No two share a vhost, so every message is converted.
+"""
 _IN_V3: Final = (VHOSTS[0].name, STORY_VHOST.name)
 EDITOR: Final = Client("fr.health.samu940", "hubex demo", test=True, vhosts=_IN_V3)
-"""SAMU 94 speaks v3 everywhere, as our acceptance book does."""
+"""The client with which a software vendor tries the sandbox: SAMU 94.
+
+It uses the v3 models in every vhost, as the acceptance book does.
+"""
 ROBOTS: Final = tuple(
     Client(each, "hubex demo", format=form, test=True, vhosts=vhosts, notices=False)
     for each, form, vhosts in (
@@ -66,12 +72,14 @@ ROBOTS: Final = tuple(
         ("fr.health.robot-v2", None, (VHOSTS[1].name,)),
     )
 )
-"""A SAMU and an SDIS that answer. A client receives in one version of a perimeter, so v2 has a SAMU
-of its own."""
+"""The clients that answer automatically: a SAMU and an SDIS in v3, and a SAMU in v2.
+
+A client receives in one version of a perimeter, so v2 needs a separate robot.
+"""
 
 
 def write_message(folder: Path, recipient: str = SAMPLE_SAMU) -> Path:
-    """Write the RC-EDA that SDIS 50 sends, unless the file exists."""
+    """Write the sample case (RC-EDA) from SDIS 50 unless its file exists, and return the path."""
     file = folder / MESSAGE
     if not file.exists():
         file.write_bytes(
@@ -81,12 +89,13 @@ def write_message(folder: Path, recipient: str = SAMPLE_SAMU) -> Path:
 
 
 def furnish(cluster: LocalCluster) -> None:
-    """Write configuration, clients with their certificates and a message into the cluster's folder.
+    """Write a configuration, two clients, their certificates and a message into a cluster's folder.
+
     Existing files are kept.
     """
     config = cluster.folder / "hubex.toml"
     if not config.exists():
-        # A log file: `hubex trace` finds messages there.
+        # Log to a file, so that `hubex trace` can find messages there.
         cluster.write_config(
             config,
             ihm={"vhosts": _BOTH},

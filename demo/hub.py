@@ -1,7 +1,7 @@
-"""The demo's own hub: a private broker, its topology, a configuration and a router.
+"""Starts and stops the demo's own hub: a private broker, its topology and a router.
 
-It ends only what it started. Processes that a killed demo left behind have the demo's tag in their
-environment; the next demo ends them first.
+Invariant: the demo ends only processes that a demo has started. They have the demo's tag in their
+environment, so the next demo finds and ends those that a killed demo left behind.
 """
 
 import fcntl
@@ -46,13 +46,15 @@ ADDRESS: Final = "127.0.0.1"
 READY_SECONDS: Final = 60.0
 STOP_SECONDS: Final = 10.0
 WORDS: Final = ("ihm", "watch", "run")
-"""The commands of the demo's processes."""
+"""The `hubex` subcommands that the demo runs as child processes."""
 STOP_SIGNALS: Final = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 class Site(Struct, frozen=True):
-    """A demo hub: the name of its folder and broker, its id, and its clients. `workers` 0 means one
-    for each core."""
+    """The description of a demo hub.
+
+    `name` names its folder and its broker. `workers` 0 means one worker for each core.
+    """
 
     name: str = "demo"
     hub_id: str = DEFAULT_HUB_ID
@@ -62,11 +64,14 @@ class Site(Struct, frozen=True):
 
 
 ALONE: Final = Site()
+"""The hub of the ordinary demo, which has no partner hub."""
 
 
 class DemoHub:
-    """Use it inside `with`: it is set up at the beginning and ended at the end. Entering raises
-    ClientError, SettingsError, ManagementError, LocalClusterError, BrokerNotFound or OSError.
+    """A context manager that starts a demo hub on entry, and stops it on exit.
+
+    Entering raises ClientError, SettingsError, ManagementError, LocalClusterError, BrokerNotFound
+    or OSError.
     """
 
     def __init__(
@@ -78,8 +83,10 @@ class DemoHub:
         site: Site = ALONE,
         partner: "DemoHub | None" = None,
     ) -> None:
-        """Describe the hub. Without `tls`, logins use passwords. `partner` is a running demo hub to
-        link with."""
+        """Describe the hub without starting it.
+
+        Without `tls`, logins use passwords. `partner` is a running demo hub to link with.
+        """
         self.folder = root.resolve() / site.name
         self.config_path = self.folder / "hubex.toml"
         self.log_path = self.folder / "hub.log"
@@ -117,8 +124,9 @@ class DemoHub:
                 self._lock.close()
 
     def open_pages(self) -> None:
-        """Start `hubex watch` and `hubex ihm`, which know what happens from now on. Raises
-        LocalClusterError when one does not answer.
+        """Start `hubex watch` and the web pages (`hubex ihm`), which show events from now on.
+
+        Raises LocalClusterError if either process does not answer.
         """
         self._start("watch", self.config.watch.port, "/livez")
         self._start("ihm", self.config.ihm.port, "/livez")
@@ -131,6 +139,7 @@ class DemoHub:
     # ---- setting up ------------------------------------------------------------------------------
 
     def _only_one(self) -> None:
+        """Lock the demo's folder. Raises ClientError if another demo is running in it."""
         self._lock = (self.folder / "demo.lock").open("a")
         try:
             fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -178,9 +187,15 @@ class DemoHub:
 
     def _start(self, word: str, port: int, ready_page: str) -> None:
         command = (*HUBEX, word, "--config")
-        marks = {processes.TAG: self._tag(word)}
+        environment = {processes.TAG: self._tag(word)}
         started = HubexProcess(
-            self.config_path, self.folder, port, command, marks, name=word, ready_page=ready_page
+            self.config_path,
+            self.folder,
+            port,
+            command,
+            environment,
+            name=word,
+            ready_page=ready_page,
         )
         self._processes.append(started)
         started.wait_ready(READY_SECONDS)
@@ -189,8 +204,7 @@ class DemoHub:
         return f"{self.folder}/{word}"
 
     def _cluster(self) -> LocalCluster:
-        """Return the demo's broker, on the ports that it had, or on others when another program has
-        taken one."""
+        """Return the demo's broker on its previous ports, or on new ports if one is taken."""
         shape = Shape(tls=self._tls)
         cluster = LocalCluster.open(
             self._root, self._site.name, None if self._tls else shape, otherwise=shape
@@ -216,7 +230,7 @@ class DemoHub:
             workers={"count": self._site.workers, "drain_seconds": 5},
             topology=small_topology(self.folder),
         )
-        # Variables of the shell do not change the demo.
+        # Ignore the shell's environment variables, so that they cannot change the demo.
         self.config = load_config(self.config_path, {})
         path = self.config.directory.file
         kept = self._kept_clients()
@@ -228,7 +242,7 @@ class DemoHub:
         write_message(self.folder, SAMU)
 
     def link_for(self, hub_id: str) -> PartnerLink:
-        """Return the link with which the hub of this name connects to this one."""
+        """Return the link with which the hub `hub_id` connects to this hub."""
         certificates = self.cluster.certificates
         assert certificates is not None
         files = str(certificates.authority.bundle), str(certificates.client(hub_id))
@@ -241,8 +255,10 @@ class DemoHub:
         )
 
     def _kept_clients(self) -> tuple[Client, ...] | None:
-        """Return the file's clients, with those that people have added; None if it lacks what the
-        demo needs."""
+        """Return the clients in the directory file, including any that the user has added.
+
+        Returns None if the file is unreadable, or lacks a client or vhost that the demo needs.
+        """
         try:
             content = read_directory_file(self.config.directory.file, self.config.ids).content
         except SettingsError:
@@ -255,8 +271,10 @@ class DemoHub:
         return content.clients if is_whole else None
 
     def _end_processes(self) -> None:
-        """Send SIGTERM to all but the workers, which their supervisor drains. After 10 s, kill what
-        is left."""
+        """Send SIGTERM to each command's main process, and kill what is left after 10 s.
+
+        Workers get no SIGTERM from here, because their supervisor drains them.
+        """
         for tag in map(self._tag, WORDS):
             for oldest in processes.find(tag)[:1]:
                 processes.send(oldest, tag, signal.SIGTERM)
@@ -272,8 +290,10 @@ class DemoHub:
 
 @contextmanager
 def _uninterrupted() -> Iterator[None]:
-    """Ignore a second Ctrl-C, so that nothing is left running: ending takes seconds and has its own
-    deadlines."""
+    """Ignore stop signals inside the block, so that a second Ctrl-C leaves nothing running.
+
+    Stopping takes only seconds, and has its own deadlines.
+    """
     before = {number: signal.signal(number, signal.SIG_IGN) for number in STOP_SIGNALS}
     try:
         yield

@@ -1,4 +1,4 @@
-"""The hub's event log, read while it grows."""
+"""Follows the hub's event log as it grows, like `tail -f`."""
 
 import asyncio
 from pathlib import Path
@@ -10,7 +10,7 @@ POLL_SECONDS: Final = 0.01
 
 
 class LogTail:
-    """The lines that are written to `path` from now on. The file may not exist yet."""
+    """Reads the events that are appended to `path` from now on. The file need not exist yet."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -27,7 +27,7 @@ class LogTail:
             await asyncio.sleep(POLL_SECONDS)
 
     def _read(self) -> None:
-        """Read whole lines only: one that is being written is read the next time."""
+        """Read the new complete lines. A line that is still being written is left for later."""
         try:
             with self._path.open("rb") as file:
                 file.seek(self._offset)

@@ -1,5 +1,7 @@
-"""Two linked local hubs: a fire hub with SDIS 50 and a health hub with SAMU 50
-(docs/how-to/link-hubs.md)."""
+"""Demonstrates two linked local hubs: a fire hub with SDIS 50, and a health hub with SAMU 50.
+
+See docs/how-to/link-hubs.md.
+"""
 
 import asyncio
 import time
@@ -23,14 +25,20 @@ from router.settings.config import Config
 from router.settings.packs import pack_of
 
 LATE_SECONDS: Final = 20.0
-"""A link connects again within a second or two; the rest is a machine that is busy."""
+"""How long to wait for a message to cross the link.
+
+A link reconnects within a second or two; the rest of the time allows for a busy machine.
+"""
 NOBODY: Final = "fr.health.nobody"
 FIRE_HUB = "fr.fire.hub"
 HEALTH_HUB = "fr.health.hub"
 
 
 def _site(name: str, hub_id: str, client_id: str, partner: str, behind: str) -> Site:
-    """Describe a small hub with one worker, since two share the machine."""
+    """Describe a demo hub with one client and a partner hub.
+
+    It has only one worker, because two hubs share the machine.
+    """
     clients = (
         Client(client_id, format=Format.JSON, test=True, real_peers=(partner,)),
         Client(partner, format=Format.JSON, speaks_for=(behind,)),
@@ -44,7 +52,7 @@ HEALTH: Final = _site("demo-health", HEALTH_HUB, SAMU, FIRE_HUB, "fr.fire")
 
 @contextmanager
 def linked_hubs(root: Path, say: Callable[[str], None]) -> Iterator[tuple[DemoHub, DemoHub]]:
-    """Start the fire hub, and the health hub that connects to it. Raises as `DemoHub`."""
+    """Start the fire hub, then the health hub that links to it. Raises the errors of `DemoHub`."""
     with (
         DemoHub(root, say, site=FIRE) as fire,
         DemoHub(root, say, site=HEALTH, partner=fire) as health,
@@ -53,8 +61,11 @@ def linked_hubs(root: Path, say: Callable[[str], None]) -> Iterator[tuple[DemoHu
 
 
 async def play(fire: Config, health: Config, show: Callable[[str], None]) -> None:
-    """Play 18 to 15 with its acknowledgement, 15 to 18, and a refusal. Raises ClientError,
-    SettingsError."""
+    """Send messages across the link in both directions, and show each as it arrives.
+
+    The fire service sends a case, which the SAMU acknowledges. The SAMU sends a case back. Last,
+    the remote hub refuses a message to an unknown recipient. Raises ClientError or SettingsError.
+    """
     pack = pack_of(health, (await client_in(health, SAMU))[1])
     async with AsyncExitStack() as stack:
         sdis = await joined(stack, fire, SDIS)
@@ -69,18 +80,19 @@ async def play(fire: Config, health: Config, show: Callable[[str], None]) -> Non
 async def _passed(
     sender: Party, recipient: Party, kind: str, body: bytes, show: Callable[[str], None]
 ) -> Received:
+    """Publish a message, wait until the recipient has it, and show how long that took."""
     read = summary(body)
     started = time.perf_counter()
     await publish(sender.channel, sender.login, sender.client, kind, body)
     received = await _arrival(
         recipient, lambda found: found.read.distribution_id == read.distribution_id
     )
-    _tell(show, read.sender, read.recipient, read.use_case, started, read.distribution_id)
+    _show_delivery(show, read.sender, read.recipient, read.use_case, started, read.distribution_id)
     return received
 
 
 async def _refused(sender: Party, body: bytes, show: Callable[[str], None]) -> None:
-    """Send to a recipient that the far hub does not know, and wait for its report."""
+    """Send a message to a recipient that the remote hub does not know, and wait for the error."""
     read = summary(body)
     started = time.perf_counter()
     await publish(sender.channel, sender.login, sender.client, names.MESSAGE, body)
@@ -89,16 +101,18 @@ async def _refused(sender: Party, body: bytes, show: Callable[[str], None]) -> N
         raise ClientError(
             f"{report.read.sender} has refused it, not the far hub: {report.read.about}"
         )
-    _tell(show, report.read.sender, read.sender, report.read.use_case, started, report.read.about)
+    _show_delivery(
+        show, report.read.sender, read.sender, report.read.use_case, started, report.read.about
+    )
 
 
-async def _arrival(party: Party, is_it: Callable[[Received], bool]) -> Received:
+async def _arrival(party: Party, is_expected: Callable[[Received], bool]) -> Received:
     try:
         async with asyncio.timeout(LATE_SECONDS):
             while True:
                 received = await party.inboxes.next()
                 await party.inboxes.done(received)
-                if is_it(received):
+                if is_expected(received):
                     return received
     except TimeoutError:
         raise ClientError(
@@ -106,7 +120,7 @@ async def _arrival(party: Party, is_it: Callable[[Received], bool]) -> Received:
         ) from None
 
 
-def _tell(
+def _show_delivery(
     show: Callable[[str], None], sender: str, recipient: str, what: str, started: float, about: str
 ) -> None:
     milliseconds = (time.perf_counter() - started) * 1000

@@ -1,9 +1,8 @@
-"""The ten steps of an exchange between the fire service (18) and the medical service (15), shown as
-they happen.
+"""Plays the ten steps in which a fire service sends a case to a SAMU and gets its acknowledgement.
 
-Each step is shown only when there is evidence for it: for those of the clients (1, 5, 6, 10) an
-answer or a delivery of the broker, for those of the hub (2 to 4, 7 to 9) a line of its event log. A
-step without evidence 10 s after the publish is missing, and ends the demo.
+Invariant: a step is shown only when there is evidence for it. For the clients' steps (1, 5, 6, 10),
+that is a confirm or a delivery from the broker. For the hub's steps (2 to 4, 7 to 9), it is a line
+in the event log. A step without evidence 10 s after the publish ends the demo with an error.
 """
 
 import asyncio
@@ -73,7 +72,7 @@ def format_step(number: int, queue: str, latency: str) -> str:
 
 
 class Party(Struct, frozen=True):
-    """A client, connected."""
+    """A connected client, with a channel to publish on and its inboxes to read."""
 
     client: Client
     login: Login
@@ -84,11 +83,10 @@ class Party(Struct, frozen=True):
 async def play(
     config: Config, body: bytes, log: LogTail, show: Callable[[str], None]
 ) -> list[Received]:
-    """Play the exchange with an RC-EDA, which gets a new identity, and return it and its
-    acknowledgement.
+    """Play the ten steps with a case (RC-EDA), and return the case and its acknowledgement.
 
-    Older messages in the two clients' inboxes are shown and acknowledged. Raises StepMissing,
-    ClientError, SettingsError.
+    `body` is sent with a new id and new dates. Older messages in the two clients' inboxes are
+    mentioned and acknowledged. Raises StepMissing, ClientError or SettingsError.
     """
     _, directory = await client_in(config, SAMU)
     pack = pack_of(config, directory)
@@ -104,7 +102,10 @@ async def play(
 
 
 async def joined(stack: AsyncExitStack, config: Config, client_id: str) -> Party:
-    """Connect as a client until the stack ends. Raises ClientError, SettingsError."""
+    """Connect as a client, and stay connected until `stack` is closed.
+
+    Raises ClientError or SettingsError.
+    """
     client, directory = await client_in(config, client_id)
     login = client_login(config, client, directory.vhost)
     connection = await stack.enter_async_context(connected(login))
@@ -115,7 +116,7 @@ async def joined(stack: AsyncExitStack, config: Config, client_id: str) -> Party
 
 
 class _Leg:
-    """Five steps, from a publish to the recipient."""
+    """One direction of the exchange: the five steps from a publish to its arrival."""
 
     def __init__(
         self,
@@ -153,28 +154,29 @@ class _Leg:
             self._arrival(identifier),
         ) as (publishing, taking, forwarding, arriving):
             sent: Sent = await self._step(0, publishing, "the broker did not confirm the publish")
-            self._tell(0, sent.key, sent.latency_ms)
+            self._show_step(0, sent.key, sent.latency_ms)
             taken: MessageEvent = await self._step(1, taking, "the hub's log has no line about it")
             taken_ms = self._since(taken.at.timestamp())
-            # It was stored before the confirm and before the dispatcher took it.
-            self._tell(1, taken.queue, min(sent.latency_ms, taken_ms), "≤ ")
-            self._tell(2, taken.queue, taken_ms)
+            # The time at which the broker queued the message is unknown. It was before both the
+            # confirm and the router's receipt, so show the earlier of those as a bound.
+            self._show_step(1, taken.queue, min(sent.latency_ms, taken_ms), "≤ ")
+            self._show_step(2, taken.queue, taken_ms)
             forwarded: MessageEvent = await self._step(
                 3, forwarding, "the hub's log has no line `forwarded` for it"
             )
             if forwarded.action not in _FORWARDED:
-                why = (
+                reason = (
                     f"the hub has {forwarded.action} it ({forwarded.status_code or ''} "
                     f"{forwarded.reason})"
                 )
-                raise StepMissing(self._first + 3, why)
-            self._tell(3, forwarded.queue, taken_ms + forwarded.duration_ns / 1e6)
+                raise StepMissing(self._first + 3, reason)
+            self._show_step(3, forwarded.queue, taken_ms + forwarded.duration_ns / 1e6)
             received: Received = await self._step(4, arriving, f"nothing came out of {self._inbox}")
-            self._tell(4, received.queue, self._since(received.arrived_at))
+            self._show_step(4, received.queue, self._since(received.arrived_at))
             return received
 
     async def _arrival(self, identifier: str) -> Received:
-        """Take the message from the recipient's inbox."""
+        """Consume the recipient's inboxes until the message with this id arrives."""
         while True:
             received = await self._recipient.inboxes.next()
             await self._recipient.inboxes.done(received)
@@ -190,7 +192,7 @@ class _Leg:
         except TimeoutError:
             raise StepMissing(self._first + offset, f"{what} in {LATE_SECONDS:.0f} s") from None
 
-    def _tell(self, offset: int, queue: str, latency_ms: float, bound: str = "") -> None:
+    def _show_step(self, offset: int, queue: str, latency_ms: float, bound: str = "") -> None:
         self._show(format_step(self._first + offset, queue, f"{bound}{latency_ms:.1f} ms"))
 
     def _since(self, moment_seconds: float) -> float:
@@ -199,8 +201,10 @@ class _Leg:
 
 @asynccontextmanager
 async def _watched(*work: Coroutine[Any, Any, Any]) -> AsyncIterator[list[asyncio.Task[Any]]]:
-    """Start all tasks at once, so that no step waits for the display of another. Cancel them at the
-    end."""
+    """Run the coroutines as concurrent tasks, and cancel them at the end of the block.
+
+    All start at once, so that no step has to wait until another step has been shown.
+    """
     tasks = [asyncio.create_task(each) for each in work]
     try:
         yield tasks

@@ -1,8 +1,7 @@
-"""The messages of the story between a SAMU and a fire service, each as its sender's software would
-write it.
+"""The messages of the demo's story: a rescue handled by a SAMU and a fire service together.
 
-All people and places are invented. The messages are not made by the hub's conversions, which the
-story is to show.
+Each message is written by hand as its sender's software would write it, and not by the hub's
+conversions, which the story is meant to show. All people and places are invented.
 """
 
 from datetime import datetime, timedelta
@@ -16,7 +15,7 @@ from demo.language import translate
 
 Body = dict[str, Any]
 PATIENT_NAME: Final = "Dupont-Exemple"
-"""Only the two SAMUs may read it."""
+"""The patient's name, which must reach the two SAMUs and never the fire service."""
 _QUALIFICATION: Final = {
     "whatsHappen": {"code": "C02.00.00", "label": "Atteinte aux personnes"},
     "healthMotive": {"code": "M01.01", "label": "Arrêt cardiaque"},
@@ -25,13 +24,15 @@ _LOCATION: Final = {"name": "Gymnase des Essais", "city": {"name": "Bayeux", "in
 
 
 class Role(Enum):
+    """The three control rooms of the story."""
+
     FIRE = auto()
     SAMU = auto()
     SECOND_SAMU = auto()
 
 
 class Scene(Struct, frozen=True):
-    """One message, and the models of the messages that its recipient must get."""
+    """One message of the story. `arrives_as` names the models that the recipient must receive."""
 
     title: str
     sender: Role
@@ -42,7 +43,10 @@ class Scene(Struct, frozen=True):
 
 
 class Script(Struct, frozen=True):
-    """One case. `generation` is that of the first SAMU's models; the fire service speaks v3."""
+    """Writes the messages of one case.
+
+    `generation` is the generation of the first SAMU's models; the fire service uses v3.
+    """
 
     fire_id: str
     samu_id: str
@@ -52,8 +56,11 @@ class Script(Struct, frozen=True):
     opened_at: datetime
 
     def write_scenes(self) -> list[Scene]:
-        """Return the story: case, request, answer, vehicles, statuses, and the hand-over to a
-        second SAMU."""
+        """Return the story's messages in order.
+
+        They are the case, a request for assistance, its answer, the vehicles and their statuses,
+        and the hand-over to a second SAMU.
+        """
         fire = Role.FIRE
         samu = Role.SAMU
         opener, other = (fire, samu) if self.opened_by is fire else (samu, fire)

@@ -1,7 +1,7 @@
-"""Play the story of `script` across the perimeter, between real clients of a running hub.
+"""Plays the story of `script` between real clients of a running hub, which converts each message.
 
-A scene is shown only when its recipient has read valid messages of the expected models, and its
-sender has got an acknowledgement of each. Anything else ends the story with an error.
+Invariant: a scene is shown only when its recipient has read valid messages of the expected models,
+and its sender has received an acknowledgement of each. Anything else ends the story with an error.
 """
 
 import asyncio
@@ -40,7 +40,7 @@ _STORY_LASTS: Final = timedelta(minutes=15)
 
 
 class Handled(Struct, frozen=True):
-    """A body as the client `client_id` wrote or read it on `vhost`."""
+    """A message body exactly as the client `client_id` sent or received it in `vhost`."""
 
     client_id: str
     vhost: str
@@ -50,15 +50,17 @@ class Handled(Struct, frozen=True):
 
 
 class Actor(Struct, frozen=True):
-    """A control room. `party` is its own connection, or that of the partner hub that it is
-    behind."""
+    """A control room that takes part in the story.
+
+    `party` is its own connection, or the connection of the partner hub that serves it.
+    """
 
     id: str
     name: str
     party: Party
     pack: Pack
     handled: list[Handled] = []
-    """Each body that it has written or read, in order."""
+    """The list to which each body that the actor sends or receives is appended."""
 
     async def send(self, message: bytes) -> None:
         """Publish a JSON message in the client's format. Raises ClientError."""
@@ -72,8 +74,10 @@ class Actor(Struct, frozen=True):
         self.handled.append(Handled(self.id, party.login.vhost, self.pack, self.id, body))
 
     async def receive(self, is_expected: Callable[[Summary], bool]) -> bytes:
-        """Return the next expected message as JSON, and pass over those of earlier runs. Raises
-        ClientError."""
+        """Return the next expected message as JSON, skipping those left by earlier runs.
+
+        Raises ClientError.
+        """
         while True:
             received = await self.party.inboxes.next()
             await self.party.inboxes.done(received)
@@ -90,10 +94,9 @@ class Actor(Struct, frozen=True):
 
 
 async def play_demo_story(config: Config, show: Callable[[str], None]) -> list[Handled]:
-    """Introduce the demo's clients, play the story between them, and return what they wrote and
-    read, in order.
+    """Introduce the demo's clients, and play the story between them.
 
-    Raises ClientError, SettingsError.
+    Returns every body that they sent or received, in order. Raises ClientError or SettingsError.
     """
     show(
         translate(
@@ -124,8 +127,10 @@ async def play_demo_story(config: Config, show: Callable[[str], None]) -> list[H
 async def play_story(
     cast: Mapping[Role, Actor], opened_by: Role, show: Callable[[str], None]
 ) -> list[bytes]:
-    """Play a new case, and return the JSON of each message that a recipient read. Raises
-    ClientError."""
+    """Play the story with a new case, and return the JSON of each message that a recipient read.
+
+    Raises ClientError.
+    """
     samu = cast[Role.SAMU]
     opened_at = datetime.now().astimezone() - _STORY_LASTS
     number = f"EX{uuid4().hex[:8]}"
@@ -145,10 +150,10 @@ async def play_story(
             async with asyncio.timeout(LATE_SECONDS):
                 arrived += await _play_scene(scene, message, sender, recipient)
         except TimeoutError:
-            why = (
+            reason = (
                 f"{scene.title!r} did not arrive, or was not acknowledged, in {LATE_SECONDS:.0f} s"
             )
-            raise ClientError(f"{why}: run `hubex trace {fresh.distribution_id}`") from None
+            raise ClientError(f"{reason}: run `hubex trace {fresh.distribution_id}`") from None
         models = f"{summary(message).use_case} → {' + '.join(scene.arrives_as)}"
         milliseconds = (time.perf_counter() - started) * 1000
         show(

@@ -84,8 +84,10 @@ class Message:
         return self.all(f"content/{above}/message")
 
     def get(self, path):
-        """Rend un identifiant ou un code en texte, ou "". En XML, l'indentation n'en fait pas
-        partie."""
+        """Rend en texte l'identifiant ou le code qui a ce chemin, ou "" s'il est absent.
+
+        En XML, l'indentation ne fait pas partie de la valeur.
+        """
         for part in self.all(path):
             if self.is_xml:
                 return re.sub(r"[ \t\r\n]+", " ", part.node.text or "").strip(" ")
@@ -107,8 +109,10 @@ class Message:
 
 
 def with_plain_names(xml):
-    """Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse : <prix€>
-    devient <prix_x20ac_>."""
+    """Réécrit les noms qu'un contenu libre peut avoir et que le lecteur XML refuse.
+
+    Par exemple, <prix€> devient <prix_x20ac_>.
+    """
     texts = r"""<!\[CDATA\[.*?]](?=>)|<!--.*?--(?=>)|>[^<]*|"[^"]*"|'[^']*'"""
     rare = r"(?<=<\?).+?(?=\?>)|[^\x00-\xff]|_(?=x)"
     return re.sub(
@@ -117,8 +121,10 @@ def with_plain_names(xml):
 
 
 def parse(body, prepare_xml=str):
-    """Lit un corps en UTF-8, quoi que dise sa déclaration XML. Lève ValueError s'il est
-    illisible."""
+    """Lit un corps en UTF-8, quoi que dise sa déclaration XML.
+
+    Lève ValueError si le corps est illisible.
+    """
     text = body.decode("utf-8-sig").lstrip()
     try:
         return Message(
@@ -215,8 +221,11 @@ def show_acknowledgement(reference):
 
 
 def faults(error, headers):
-    """Rend une ligne par faute. Le hub écrit « français / anglais » ; le texte d'un autre client
-    reste entier."""
+    """Rend une ligne par faute d'un rapport d'erreur.
+
+    Le hub écrit « français / anglais », et seul le français est gardé. Le texte d'un autre client
+    reste entier.
+    """
     code = error.get("errorCode/statusCode")
     pieces = error.get("errorCause").split(" / ")
     cause = " / ".join(pieces if "x-hub-client" in headers else pieces[: (len(pieces) + 1) // 2])
@@ -224,8 +233,10 @@ def faults(error, headers):
 
 
 def show_error(error, headers):
-    """Règle 5 : montrez la cause à vos utilisateurs. Un message en retard peut encore arriver : il
-    reste attendu."""
+    """Règle 5 : montrez la cause de l'erreur à vos utilisateurs.
+
+    Un message en retard peut encore arriver : son acquittement reste attendu.
+    """
     about = error.get("referencedDistributionID").strip()
     awaited = UNACKNOWLEDGED / file_name(about)
     if not headers.get("x-hub-not-final"):
@@ -331,14 +342,15 @@ def publish_outbox(channel, vhost, end):
 
 
 def explain(error):
-    """Cite l'erreur de la bibliothèque telle quelle : documentation/premier-jour.md explique ces
-    textes."""
+    """Cite l'erreur de pika telle quelle : documentation/premier-jour.md explique ces textes."""
     return f"connexion impossible ou perdue, la bibliothèque dit « {error!r} »"
 
 
 def next_address(tried_at):
-    """Rend l'adresse du hub qui n'a pas servi depuis le plus longtemps : celle qui vient d'échouer
-    passe en dernier."""
+    """Rend l'adresse du hub qui n'a pas servi depuis le plus longtemps.
+
+    Ainsi, l'adresse qui vient d'échouer passe en dernier.
+    """
     addresses = [found[4][0] for found in socket.getaddrinfo(HOST, PORT, type=socket.SOCK_STREAM)]
     address = min(addresses, key=lambda each: tried_at.get(each, 0))
     tried_at[address] = time.monotonic()

@@ -1,2 +1,4 @@
-"""Takes over from the national hub: its files become the directory
-(docs/how-to/replace-the-national-hub.md)."""
+"""Imports the configuration files of the national hub, which hubex can replace, into the directory.
+
+See docs/how-to/replace-the-national-hub.md. Start reading at `importing.import_files`.
+"""

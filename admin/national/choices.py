@@ -1,4 +1,4 @@
-"""What the operator decides for an import, because the national files cannot say it."""
+"""The decisions that the operator makes for an import, which the national files leave open."""
 
 from msgspec import Struct
 
@@ -7,11 +7,11 @@ class Choices(Struct, frozen=True):
     """The options of `hubex clients import`."""
 
     vhosts: tuple[str, ...] = ()
-    """The vhosts for new clients of a file that names no versions."""
+    """The vhosts on which to put new clients whose file does not list their versions."""
     nexsis_pack: str = ""
-    """The model pack of the vhost on which NexSIS receives; "" leaves it as it is."""
+    """The model pack to give the vhost in which NexSIS receives; "" keeps its current pack."""
     adds_vehicles: bool = False
-    """Whether the vhosts of 15-nexsis carry RC-RI, even if `supported.messages.csv` lacks it."""
+    """Whether the 15-nexsis vhosts carry vehicles (RC-RI) even if the supported messages omit them.
+    """
     turns_on_notices: bool = False
-    """Whether the clients of the files get overdue notices, which the national hub does not
-    send."""
+    """Whether the imported clients get overdue notices, which the national hub does not send."""

@@ -1,6 +1,7 @@
-"""Reads a client's entry in a national file. YAML, Helm values and CSV have the same keys. Pure.
+"""Parses one client's entry in a national file. YAML, Helm values and CSV have the same keys.
 
-Each key is applied, named as harmless, or a fault: an unknown one may decide who gets what.
+Invariant: no key is ignored silently. Each is applied, reported as harmless, or reported as an
+error, because an unknown key might decide who receives which messages. This module does no I/O.
 """
 
 import re
@@ -14,7 +15,7 @@ from router.names import HEALTH_PREFIX
 from validators.java_classes import CLASSES
 
 Facts = dict[str, Any]
-"""What is said of one client: by the keys of `_READERS`, and its versions by `versions_key`."""
+"""The parsed values of one client, under the keys of `_READERS` and those from `versions_key`."""
 
 VERSIONS: Final = "versions of "
 _HARMLESS: Final = {
@@ -30,32 +31,35 @@ _HELM_VERSIONS: Final = re.compile(r"(.+)perimeterversions")
 
 
 class WrongValue(ValueError):
-    """A value cannot be used; a clause that reads on after its key."""
+    """A value cannot be used. The text continues a sentence that starts with the value's key."""
 
 
 def versions_key(perimeter: str) -> str:
+    """Return the key in `Facts` under which a client's versions of a perimeter are stored."""
     return VERSIONS + perimeter
 
 
 def plain(key: object) -> str:
-    """Return a key without what the national loader ignores: case, `_` and `-`."""
+    """Normalise a key as the national hub does: lower case, without `_` and `-`."""
     return re.sub(r"[_-]", "", str(key)).lower()
 
 
 def text(value: object) -> str:
+    """Return a value as a stripped string, and None as "". Raises WrongValue for other types."""
     if value is None or isinstance(value, str):
         return (value or "").strip()
     raise WrongValue("is not a text")
 
 
 def flag(value: object) -> bool:
+    """Parse a yes-or-no value; an empty value is false. Raises WrongValue."""
     if (found := _FLAGS.get(text(value).lower() or "false")) is None:
         raise WrongValue(f"is {value!r}, not true or false")
     return found
 
 
 def texts(value: object) -> tuple[str, ...]:
-    """Return the items of a list, or of a text with commas."""
+    """Return the items of a list, or of a comma-separated string. Raises WrongValue."""
     if isinstance(value, dict):
         raise WrongValue("is not a list")
     items = value if isinstance(value, list) else text(value).split(",")
@@ -63,7 +67,7 @@ def texts(value: object) -> tuple[str, ...]:
 
 
 def use_cases(value: object) -> tuple[str, ...]:
-    """Return the use cases of a list of Java classes."""
+    """Translate a list of the national hub's Java class names into names of use cases."""
     known = {name.lower(): cases for name, cases in CLASSES.items()}
     names = texts(value)
     if unknown := [
@@ -74,6 +78,7 @@ def use_cases(value: object) -> tuple[str, ...]:
 
 
 def suggestion(given: str, known: Mapping[str, object]) -> str:
+    """Return " (name?)" with the known name that is closest to a misspelt one, or ""."""
     return "".join(f" ({near}?)" for near in get_close_matches(given, known, n=1, cutoff=0.8))
 
 
@@ -81,7 +86,8 @@ def _versions(value: object) -> tuple[str, ...]:
     versions = texts(value)
     if wrong := [version for version in versions if not _VERSION.fullmatch(version)]:
         raise WrongValue(f"has {wrong[0]!r}, which is no version")
-    # The last one counts, also if it is there twice.
+    # A client receives in its last version by default, so keep the last occurrence of a version
+    # that is listed twice.
     return tuple(dict.fromkeys(reversed(versions)))[::-1]
 
 
@@ -100,7 +106,10 @@ def _perimeters(value: object) -> Iterator[tuple[str, tuple[str, ...]]]:
 
 
 def _annuaire(value: object) -> tuple[str, ...] | None:
-    """Return the perimeters for which a client is listed; None if it is not listed at all."""
+    """Return the perimeters for which the public list (annuaire) shows a client, or None.
+
+    None means that the client is not listed at all.
+    """
     if not isinstance(value, dict):
         if flag(value):
             raise WrongValue("is not a table")
@@ -112,7 +121,7 @@ def _annuaire(value: object) -> tuple[str, ...] | None:
 
 
 def full_id(client_id: str) -> str:
-    """Return an id with the prefix that the old topology values leave out."""
+    """Return a client id with the prefix that the national hub's older Helm values leave out."""
     return client_id if "." in client_id else HEALTH_PREFIX + client_id
 
 
@@ -134,12 +143,12 @@ _KEYS: Final = {plain(key): key for key in (*_READERS, *_HARMLESS, "perimeters")
 
 
 def absent(key: str) -> object:
-    """Return what a key means when an entry leaves it out."""
+    """Return the value that a key has when an entry leaves it out."""
     return _READERS.get(key, _versions)(None)
 
 
 def read_entry(entry: Mapping[Any, object], file: str, place: str, findings: Findings) -> Facts:
-    """Return what an entry says. A wrong value is a fault, and counts as not said."""
+    """Parse a client's entry. An invalid value is added to `findings` as an error and skipped."""
     facts: Facts = {}
     for written, value in entry.items():
         key = _KEYS.get(plain(written), str(written))
@@ -165,7 +174,7 @@ def read_entry(entry: Mapping[Any, object], file: str, place: str, findings: Fin
 
 
 def _facts_of(key: str, value: object) -> list[tuple[str, object]] | None:
-    """Return the facts in one key; None if it is unknown."""
+    """Return the (name, value) facts that one key of an entry gives; None for an unknown key."""
     if key in _READERS:
         return [(key, _READERS[key](value))]
     if key == "perimeters":

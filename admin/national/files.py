@@ -1,7 +1,7 @@
-"""Recognises the national hub's files by their content, and gathers what they say. Pure.
+"""Recognises the format of each national file by its content, and collects the files' data.
 
-A file speaks only of the keys that its form has. So one file never erases what only another form
-can say.
+Invariant: a file sets only the keys that its format has, so it never erases a value that only
+another format can express. This module does no I/O.
 """
 
 import re
@@ -27,21 +27,20 @@ from admin.national.published import GENERATION_NAMES, PERIMETERS
 from admin.national.syntax import Unreadable, parse_csv, parse_yaml
 
 COMMON: Final = "common"
-"""The line of `supported.messages.csv` that holds for all vhosts."""
+"""The name of the line in `supported.messages.csv` that applies to all vhosts."""
 GENERATIONS_KEY: Final = "majorModelVersionPerVhost"
 PARTNERS_KEY: Final = "vhostTargetPerHubexPartner"
 _TOP_KEYS: Final = {plain(key): key for key in ("clients", GENERATIONS_KEY, PARTNERS_KEY)}
 _CHARTS: Final = ("annuaire", "hubsantetopology")
-"""The tables under which Helm values have the clients."""
+"""The top-level keys under which a file of Helm values lists the clients."""
 _NARROW_COLUMNS: Final = ("client_id", "useXML", "directCISU", "editor")
 _CSV_START: Final = re.compile(r"\s*[^\s#{][^\n:]*;")
 _WHOLE_ENTRY: Final = ("useXML", "directCISU", "inhibitedUseCases", *map(versions_key, PERIMETERS))
 _HELM_ENTRY: Final = tuple(map(versions_key, ("15-15", "15-nexsis", "15-smur", "15-gps")))
 
 
-class Told:
-    """What all files of one import say together. Two files that contradict each other are a
-    fault."""
+class NationalFiles:
+    """The combined data of all files of one import. A contradiction between files is an error."""
 
     def __init__(self, findings: Findings) -> None:
         self._findings = findings
@@ -50,21 +49,20 @@ class Told:
         self.generations: dict[str, str] = {}
         self.partner_vhosts: dict[str, str] = {}
         self.use_cases: dict[str, tuple[str, ...]] = {}
-        """By vhost, and `COMMON`."""
+        """The supported use cases of each vhost, and under `COMMON` those of all vhosts."""
 
     def clients(self) -> dict[str, Facts]:
-        """Return the facts of each client. What one file says counts more than what another leaves
-        out."""
+        """Return each client's facts. A value in one file overrides another file's default."""
         return {
             client_id: self._left_out[client_id] | said for client_id, said in self._said.items()
         }
 
     def says(self, client_id: str, key: str) -> bool:
-        """Return whether a key is written in a client's entry."""
+        """Return whether any file explicitly sets this key in the client's entry."""
         return key in self._said.get(client_id, ())
 
     def read(self, file: str, content: str) -> None:
-        """Add what a file says, and its faults to the findings."""
+        """Parse one file and add its data. Errors are added to the findings, not raised."""
         try:
             if _CSV_START.match(content):
                 self._read_csv(file, parse_csv(content))
@@ -178,9 +176,12 @@ class Told:
     def _read_entries(
         self, file: str, entries: Mapping[str, Mapping[Any, object]], implied: Iterable[str]
     ) -> None:
-        """Add a file's clients. An entry that lacks a key of another entry, or one of `implied`,
-        says "none"."""
-        found: dict[str, Facts] = {}
+        """Add the clients of one file.
+
+        If an entry lacks a key that another entry of the file has, or a key in `implied`, that key
+        gets its empty value.
+        """
+        by_client: dict[str, Facts] = {}
         for place, entry in entries.items():
             client_id = next(
                 (value for key, value in entry.items() if plain(key) == "clientid"), None
@@ -195,24 +196,24 @@ class Told:
                     "An id of one word gets the prefix that its common_name has", client_id
                 )
                 client_id = full_id(client_id)
-            if found.setdefault(client_id, facts) is not facts:
+            if by_client.setdefault(client_id, facts) is not facts:
                 self._fault(file, "a client is listed twice", client_id)
-        keys = {*implied, *(key for facts in found.values() for key in facts)}
-        for client_id, facts in found.items():
-            # An entry that gives a login gives all its rights, or a right that was taken out would
-            # stay.
+        keys = {*implied, *(key for facts in by_client.values() for key in facts)}
+        for client_id, facts in by_client.items():
+            # An entry that names a login also defines all that login's additional permissions.
+            # Otherwise a permission that was deleted from the file would stay.
             own = keys | {"additional_permissions"} if "common_name" in facts else keys
             self._left_out.setdefault(client_id, {}).update(
                 {key: absent(key) for key in sorted(own)}
             )
-            said = self._said.setdefault(client_id, {})
+            explicit = self._said.setdefault(client_id, {})
             for key, value in facts.items():
                 if value != "":
-                    self._put(said, key, value, file, client_id)
+                    self._put(explicit, key, value, file, client_id)
 
 
 def _keys_of(top: object) -> Iterable[tuple[str, object]]:
-    """Yield the keys at the top of a file, with those of a chart's table in its place."""
+    """Yield a file's top-level keys and values, replacing a Helm chart's table by its content."""
     for key, value in top.items() if isinstance(top, dict) else ():
         if plain(key) in _CHARTS and isinstance(value, dict):
             yield from ((str(inner), each) for inner, each in value.items())
@@ -221,7 +222,7 @@ def _keys_of(top: object) -> Iterable[tuple[str, object]]:
 
 
 def versions_of(facts: Facts) -> dict[str, tuple[str, ...]]:
-    """Return a client's versions in each perimeter that the files speak of."""
+    """Return a client's versions for each perimeter that the files cover."""
     return {
         key.removeprefix(VERSIONS): value
         for key, value in facts.items()

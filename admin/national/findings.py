@@ -1,4 +1,4 @@
-"""Collects what an import has to say. Clients with the same finding share one line."""
+"""Collects the errors and remarks of an import. Clients with the same finding share one line."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -7,20 +7,24 @@ _NAMES_SHOWN: Final = 6
 
 
 class Lines:
-    """Sentences in the order in which they came up, each with the names that it holds for."""
+    """An ordered set of sentences, each with the names (of clients, say) to which it applies."""
 
     def __init__(self) -> None:
         self._names: dict[str, dict[str, None]] = {}
         self._in_full: set[str] = set()
 
     def add(self, sentence: str, *names: str, in_full: bool = False) -> None:
-        """Add a sentence. A long list of names is cut, unless the operator must look at each one
-        (`in_full`)."""
+        """Add a sentence, or add more names to a sentence that is there already.
+
+        A long list of names is shortened, unless `in_full` says that the operator must see them
+        all.
+        """
         self._names.setdefault(sentence, {}).update(dict.fromkeys(names))
         if in_full:
             self._in_full.add(sentence)
 
     def texts(self) -> list[str]:
+        """Return one line for each sentence, followed by its names."""
         return [
             f"{sentence}: {_listed([*names], sentence in self._in_full)}" if names else sentence
             for sentence, names in self._names.items()
@@ -34,12 +38,13 @@ def _listed(names: Sequence[str], in_full: bool) -> str:
 
 
 class Findings:
-    """With any of `faults`, the import writes nothing."""
+    """Everything that an import reports. If `faults` has any error, the import writes nothing."""
 
     def __init__(self) -> None:
         self.faults = Lines()
         self.rules = Lines()
-        """The national rules that were applied, and that no file states."""
+        """The national hub's implicit rules that the import applied; no file states them."""
         self.unapplied = Lines()
-        """Keys that change nobody's messages."""
+        """The keys that the import ignored, because they affect no client's messages."""
         self.to_check = Lines()
+        """Warnings that the operator should check before applying the directory."""

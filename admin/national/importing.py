@@ -1,5 +1,4 @@
-"""`hubex clients import`: reads national files, writes the directory's file, and says what
-changed."""
+"""Implements `hubex clients import`: merges national files into the directory file, and reports."""
 
 import json
 from collections.abc import Callable, Iterator, Sequence
@@ -10,7 +9,7 @@ from msgspec import Struct
 from msgspec.structs import fields, replace
 
 from admin.national.choices import Choices
-from admin.national.files import Told
+from admin.national.files import NationalFiles
 from admin.national.findings import Findings
 from admin.national.merge import merge
 from admin.national.summary import summary
@@ -33,17 +32,17 @@ _GIB: Final = 1024**3
 def import_files(
     config: Config, files: Sequence[Path], choices: Choices, say: Callable[[str], None]
 ) -> None:
-    """Merge national files into the directory's file, which may be missing.
+    """Merge national files into the directory file, which is created if it is missing.
 
-    Raises NotPossible with a line for each fault, DirectoryFileError and OSError. Then nothing was
-    written.
+    Raises NotPossible (with one line for each error), DirectoryFileError or OSError. Nothing is
+    written in those cases.
     """
     findings = Findings()
     path = config.directory.file
-    told = Told(findings)
+    national_files = NationalFiles(findings)
     for file in files:
         try:
-            told.read(str(file), file.read_bytes().decode("utf-8-sig"))
+            national_files.read(str(file), file.read_bytes().decode("utf-8-sig"))
         except UnicodeDecodeError:
             findings.faults.add(f"{file}: is not UTF-8")
         except OSError as error:
@@ -51,7 +50,7 @@ def import_files(
     with locked(path.parent):
         old = read_directory_file(path, None) if path.exists() else DirectoryFile()
         before = _with_vhosts_written(old.content)
-        after = merge(before, told, choices, _pack_generations(config), findings)
+        after = merge(before, national_files, choices, _pack_generations(config), findings)
         if faults := _faults(config, before, after, findings):
             raise NotPossible("\n  ".join(("nothing was imported:", *faults)))
         changes = dict(_changes(before, after))
@@ -70,8 +69,10 @@ def import_files(
 
 
 def _with_vhosts_written(content: Content) -> Content:
-    """Return the content with the only vhost named in each client, because the import may add a
-    second one."""
+    """Return the content with each client's vhosts listed explicitly.
+
+    A directory with a single vhost may leave them implicit, but the import may add a second vhost.
+    """
     pairs = zip(content.clients, completed(content, None).clients, strict=True)
     return replace(
         content, clients=tuple(replace(client, vhosts=whole.vhosts) for client, whole in pairs)
@@ -91,7 +92,7 @@ def _pack_generations(config: Config) -> dict[str, str]:
 def _faults(config: Config, before: Content, after: Content, findings: Findings) -> list[str]:
     faults = findings.faults.texts()
     if faults:
-        # A vhost that could not be made has its line already.
+        # Skip the clients whose vhost could not be created: that error is reported already.
         after = replace(after, clients=tuple(client for client in after.clients if client.vhosts))
     if after.vhosts or not faults:
         faults += map(str, directory_faults(config, completed(after, None), (), before))
@@ -99,17 +100,18 @@ def _faults(config: Config, before: Content, after: Content, findings: Findings)
 
 
 def _note_disk(config: Config, content: Content, findings: Findings) -> None:
+    """Warn the operator how much disk space the hub's queues need with the added vhosts."""
     needed = needed_bytes(config, content)
     budget = config.topology.disk_budget_bytes
     if not budget or needed > budget:
-        room = (
+        requirement = (
             "a larger topology.disk_budget_bytes"
             if budget
             else f"{2 * needed / _GIB:.0f} GiB free on each node"
         )
         findings.to_check.add(
             f"The hub's own queues need {needed / _GIB:.1f} GiB, "
-            f"so `hubex topology apply` wants {room}. "
+            f"so `hubex topology apply` wants {requirement}. "
             "With less, set topology.disk_budget_bytes to what the disks can hold"
         )
 
@@ -118,7 +120,7 @@ def _note_disk(config: Config, content: Content, findings: Findings) -> None:
 
 
 def _changes(before: Content, after: Content) -> Iterator[tuple[str, list[str]]]:
-    """Yield each entry that differs, with the old and new value of each key that does."""
+    """Yield a heading for each entry that differs, with a line for each of its changed keys."""
     was, now = (
         {name_of(each): each for each in (*one.tables, *one.clients)} for one in (before, after)
     )

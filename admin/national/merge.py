@@ -1,8 +1,8 @@
-"""Merges what national files say into the directory
-(docs/reference/national.md#what-the-import-does). Pure.
+"""Merges the data of national files into the directory's content. Does no I/O.
 
-The files decide what they speak of. All else stays as the operator wrote it, and no client is
-removed.
+Invariant: the files override only the settings that they cover. Everything else stays as the
+operator wrote it, and no client is removed. The rules are in
+docs/reference/national.md#what-the-import-does.
 """
 
 from collections import defaultdict
@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from admin.national.choices import Choices
 from admin.national.entries import Facts
-from admin.national.files import PARTNERS_KEY, Told, versions_of
+from admin.national.files import PARTNERS_KEY, NationalFiles, versions_of
 from admin.national.findings import Findings
 from admin.national.published import (
     ACTIVE_VHOST,
@@ -39,16 +39,18 @@ _DIRECT_CISU: Final = (
 
 def merge(
     before: Content,
-    told: Told,
+    national_files: NationalFiles,
     choices: Choices,
     pack_generations: Mapping[str, str],
     findings: Findings,
 ) -> Content:
-    """Return the directory with the files' vhosts, clients and listings. It is of no use if there
-    are faults."""
-    entries = told.clients()
-    vhosts = Vhosts(before, told, pack_generations, findings)
-    clients = _Clients(before, told, vhosts, findings)
+    """Return the directory's content with the files' vhosts, clients and listings merged in.
+
+    The result must not be used if `findings.faults` has errors afterwards.
+    """
+    entries = national_files.clients()
+    vhosts = Vhosts(before, national_files, pack_generations, findings)
+    clients = _Clients(before, national_files, vhosts, findings)
     clients.merge(entries, choices.vhosts)
     if choices.turns_on_notices:
         clients.turn_on_notices(entries)
@@ -79,8 +81,7 @@ def nexsis_vhost(clients: Iterable[Client]) -> str:
 def _explain_packs(
     clients: Collection[Client], vhosts: Mapping[str, Vhost], findings: Findings
 ) -> None:
-    """Name the other clients of 15-nexsis that are affected if a vhost there has a pack of its
-    own."""
+    """Warn about the other clients of 15-nexsis if a vhost there has a custom or different pack."""
     home = vhosts.get(nexsis_vhost(clients))
     if home is None:
         return
@@ -109,21 +110,24 @@ def _explain_packs(
 
 
 class _Clients:
-    """The directory's clients while they are merged."""
+    """The working copy of the directory's clients during a merge."""
 
-    def __init__(self, before: Content, told: Told, vhosts: Vhosts, findings: Findings) -> None:
+    def __init__(
+        self, before: Content, national_files: NationalFiles, vhosts: Vhosts, findings: Findings
+    ) -> None:
         self._before = {client.id: client for client in before.clients}
         self.by_id = dict(self._before)
-        self._told = told
+        self._files = national_files
         self._vhosts = vhosts
         self._findings = findings
         self._granted: defaultdict[str, list[str]] = defaultdict(list)
-        """The further logins that the files give to each client."""
+        """By client id, the additional logins that the files allow to act for the client."""
 
     def merge(self, entries: Mapping[str, Facts], given_vhosts: Sequence[str]) -> None:
+        """Merge all entries into `by_id`. `given_vhosts` are the values of `--vhost`."""
         entries = dict(entries)
         has_nexsis = (
-            NEXSIS.id in entries or NEXSIS.id in self.by_id or bool(self._told.partner_vhosts)
+            NEXSIS.id in entries or NEXSIS.id in self.by_id or bool(self._files.partner_vhosts)
         )
         if given_vhosts and all(map(versions_of, entries.values())):
             self._findings.faults.add(
@@ -137,10 +141,10 @@ class _Clients:
             if facts.get("isLinkedToNexsis") and _speaks_for(NEXSIS, client_id):
                 self._leave_to_nexsis(client_id, facts, has_nexsis)
                 continue
-            if self._told.says(client_id, "isLinkedToNexsis"):
+            if self._files.says(client_id, "isLinkedToNexsis"):
                 self._findings.unapplied.add("isLinkedToNexsis changes no route of", client_id)
             self._merge_entry(client_id, facts, given)
-        if NEXSIS.id in entries or self._told.partner_vhosts or sender is not None:
+        if NEXSIS.id in entries or self._files.partner_vhosts or sender is not None:
             self._merge_nexsis(entries.get(NEXSIS.id), sender)
         self._share_logins(entries)
         for client_id in self.by_id.keys() & {*entries, NEXSIS.id}:
@@ -148,7 +152,7 @@ class _Clients:
         self._explain(entries)
 
     def turn_on_notices(self, entries: Mapping[str, Facts]) -> None:
-        """Let the clients of the files get overdue notices, if they read reports at all."""
+        """Enable overdue notices for the imported clients that read error reports."""
         for client in tuple(self.by_id.values()):
             if client.id in entries and client.reports:
                 self.by_id[client.id] = replace(client, notices=True)
@@ -161,7 +165,7 @@ class _Clients:
     def _merge_entry(self, client_id: str, facts: Facts, given: Sequence[str]) -> None:
         known = self.by_id.get(client_id)
         versions = versions_of(facts)
-        # Its software was made for a hub that sends no overdue notices.
+        # A new client's software was written for the national hub, which sends no overdue notices.
         client = known or Client(client_id, naming=Naming.FLAT, notices=False)
         if any(versions.values()):
             client = self._on_versions(client, versions)
@@ -196,6 +200,7 @@ class _Clients:
         )
 
     def _listed(self, client_id: str, versions: Mapping[str, tuple[str, ...]]) -> list[str]:
+        """Return the vhosts for a client's versions, in the order of their perimeters."""
         names = (
             f"{perimeter}_v{version}"
             for perimeter, listed in versions.items()
@@ -208,8 +213,10 @@ class _Clients:
         )
 
     def _on_versions(self, client: Client, versions: Mapping[str, tuple[str, ...]]) -> Client:
-        """Return the client receiving on the listed vhosts. It keeps those of which the files
-        cannot speak."""
+        """Return the client, set to receive in the vhosts of its listed versions.
+
+        The client also keeps its vhosts in perimeters that the files do not cover.
+        """
         listed = self._listed(client.id, versions)
         kept = [name for name in client.vhosts if national_perimeter(name) not in versions]
         if kept:
@@ -225,6 +232,7 @@ class _Clients:
         return replace(client, vhosts=(*listed, *kept), receives=(*listed, *receives))
 
     def _on_given(self, client: Client, given: Sequence[str], is_direct: bool) -> Client:
+        """Return a new client on the vhosts of `--vhost`, and on 15-18 too if it has directCISU."""
         fire = [name for name in self._vhosts.by_name if self._perimeter(name) == FIRE]
         if is_direct and fire and FIRE not in map(self._perimeter, given):
             given = [
@@ -240,8 +248,10 @@ class _Clients:
         return replace(client, vhosts=tuple(given), receives=tuple(given))
 
     def _with_receives_written(self, client: Client) -> Client:
-        """Return the client with `receives` wherever `topology apply` would otherwise keep its
-        earlier routes."""
+        """Return the client with an explicit `receives`, where one is needed.
+
+        Without it, `topology apply` would keep the client's earlier routes.
+        """
         known = self._before.get(client.id)
         perimeters = {name: self._perimeter(name) for name in client.vhosts}
         if known is not None and {*known.vhosts} == {*client.vhosts}:
@@ -252,14 +262,16 @@ class _Clients:
         return replace(client, receives=client.receives if len(client.vhosts) > 1 else ())
 
     def _routes(self, client: Client) -> list[str]:
-        """Return where a client receives. Only the order within a perimeter counts."""
+        """Return a client's receiving vhosts for comparison: order matters only in a perimeter."""
         return sorted(client.receives or client.vhosts, key=self._perimeter)
 
     # ---- NexSIS ----------------------------------------------------------------------------------
 
     def _leave_to_nexsis(self, client_id: str, facts: Facts, has_nexsis: bool) -> None:
-        """Make no client of a fire service that uses NexSIS. As a client it would get an inbox that
-        nobody reads."""
+        """Report that a fire service which uses NexSIS does not become a client.
+
+        As a client, the fire service would get an inbox that nobody reads.
+        """
         findings = self._findings
         findings.rules.add(
             "A fire service with isLinkedToNexsis is no client. NexSIS sends and receives for",
@@ -279,11 +291,14 @@ class _Clients:
                 findings.unapplied.add(f"{key} of a fire service that NexSIS serves", client_id)
 
     def _merge_nexsis(self, facts: Facts | None, sender: Facts | None) -> None:
-        """Make `fr.health.fire` the fire service's hub. `sender` is the entry of its routing key,
-        if there is one."""
+        """Set up `fr.health.fire` (NexSIS) as the partner hub of the fire services.
+
+        `facts` is NexSIS' own entry, and `sender` is the entry named after its routing key. Either
+        is None if the files lack it.
+        """
         rules = self._findings.rules
         if NEXSIS.id not in self.by_id:
-            if facts is not None and not self._told.partner_vhosts:
+            if facts is not None and not self._files.partner_vhosts:
                 return
             self._findings.to_check.add(
                 f"{PARTNERS_KEY} names NexSIS' vhost, but no file lists {NEXSIS.id}. "
@@ -322,22 +337,24 @@ class _Clients:
             "receives in XML for "
             f"{' and '.join(self.by_id[NEXSIS.id].speaks_for)}, and gets no error reports"
         )
-        if facts is not None and self._told.says(NEXSIS.id, "useXML") and not facts["useXML"]:
+        if facts is not None and self._files.says(NEXSIS.id, "useXML") and not facts["useXML"]:
             self._findings.unapplied.add(
                 f"useXML of {NEXSIS.id}: fire services that are not listed always get XML"
             )
 
     def _nexsis_vhost(self, client: Client) -> str | None:
-        """Return where NexSIS receives, and say why. Add a fault and return None if that is
-        nowhere."""
+        """Choose the vhost in which NexSIS receives, and add the reason to the findings.
+
+        If no vhost fits, add an error and return None.
+        """
         listed = [name for name in client.vhosts if self._perimeter(name) == FIRE]
         known = self._before.get(NEXSIS.id, NEXSIS)
-        now = [
+        current = [
             name
             for name in known.receives or known.vhosts
             if known.speaks_for and self._perimeter(name) == FIRE
         ]
-        if named := self._told.partner_vhosts.get("fire"):
+        if named := self._files.partner_vhosts.get("fire"):
             if (vhost := self._vhosts.get(named, PARTNERS_KEY)) is None:
                 return None
             if vhost.perimeter != FIRE:
@@ -346,27 +363,29 @@ class _Clients:
                 )
                 return None
             target = vhost.name
-            why = f"as {PARTNERS_KEY} says"
-        elif now and (now[-1] in listed or ACTIVE_VHOST not in listed):
-            target = now[-1]
-            why = f"as before, since no file has {PARTNERS_KEY}"
+            reason = f"as {PARTNERS_KEY} says"
+        elif current and (current[-1] in listed or ACTIVE_VHOST not in listed):
+            target = current[-1]
+            reason = f"as before, since no file has {PARTNERS_KEY}"
         elif listed:
             target = ACTIVE_VHOST if ACTIVE_VHOST in listed else listed[-1]
             which = "its own vhost" if target == ACTIVE_VHOST else "the last one that it lists"
-            why = f"{which}, since no file has {PARTNERS_KEY}"
+            reason = f"{which}, since no file has {PARTNERS_KEY}"
         else:
             self._findings.faults.add(
                 f"{NEXSIS.id} is NexSIS: it needs a version of 15-nexsis, or {PARTNERS_KEY}"
             )
             return None
-        self._findings.rules.add(f"NexSIS receives on {target}, {why}")
+        self._findings.rules.add(f"NexSIS receives on {target}, {reason}")
         return target
 
     # ---- one login for several ids ---------------------------------------------------------------
 
     def _share_logins(self, entries: Mapping[str, Facts]) -> None:
-        """Apply `additional_permissions`. A client's first login is its own; the others are those
-        of other clients."""
+        """Apply `additional_permissions`, which lets one client's login act for other clients.
+
+        A client's first login is its own; its further logins belong to other clients.
+        """
         spoken_of: set[str] = set()
         for client_id, facts in entries.items():
             if _GRANTS in facts and (client := self.by_id.get(client_id)):
@@ -403,17 +422,20 @@ class _Clients:
     # ---- what the operator should know -----------------------------------------------------------
 
     def _explain(self, entries: Mapping[str, Facts]) -> None:
+        """Add to the findings the rules that were applied, and what the operator should check."""
         rules = self._findings.rules
         to_check = self._findings.to_check
         nexsis = self.by_id.get(NEXSIS.id)
         self._explain_authorized(entries)
         if any(
-            versions_of(facts) and self._told.says(each, "directCISU")
-            for each, facts in entries.items()
+            versions_of(facts) and self._files.says(client_id, "directCISU")
+            for client_id, facts in entries.items()
         ):
             rules.add(_DIRECT_CISU)
         for client in (
-            self.by_id[each] for each in entries if each in self.by_id and each != NEXSIS.id
+            self.by_id[client_id]
+            for client_id in entries
+            if client_id in self.by_id and client_id != NEXSIS.id
         ):
             facts = entries[client.id]
             perimeters = [*map(self._perimeter, client.receives or client.vhosts)]
@@ -445,8 +467,8 @@ class _Clients:
                     "The files have no inhibitedUseCases, so `declines` stays for", client.id
                 )
         if any(map(versions_of, entries.values())):
-            listed = {*entries, NEXSIS.id} if self._told.partner_vhosts else entries
-            if gone := [each for each in self._before if each not in listed]:
+            listed = {*entries, NEXSIS.id} if self._files.partner_vhosts else entries
+            if gone := [client_id for client_id in self._before if client_id not in listed]:
                 advice = (
                     "In the directory but not in the files; they stay until `hubex clients remove`"
                 )
@@ -459,13 +481,13 @@ class _Clients:
                 )
 
     def _explain_authorized(self, entries: Mapping[str, Facts]) -> None:
-        said = [client_id for client_id in entries if self._told.says(client_id, "authorized")]
-        if said:
+        with_key = [client_id for client_id in entries if self._files.says(client_id, "authorized")]
+        if with_key:
             self._findings.unapplied.add(
                 "authorized: no public national code reads this key, so it blocks nobody"
             )
         if denied := [
-            each for each in said if each in self.by_id and not entries[each]["authorized"]
+            each for each in with_key if each in self.by_id and not entries[each]["authorized"]
         ]:
             advice = (
                 "If `authorized: false` means that a client may not connect, "
@@ -505,8 +527,10 @@ def _with_users(client: Client, users: Iterable[str]) -> Client:
 def _listings(
     before: Sequence[Listing], entries: Mapping[str, Facts], findings: Findings
 ) -> tuple[Listing, ...]:
-    """Return the public list. As on the national hub, it has only entries with a table
-    `annuaire`."""
+    """Return the entries of the public list of clients.
+
+    As on the national hub, a client is listed only if its entry has a table `annuaire`.
+    """
     listings = {listing.id: listing for listing in before}
     for client_id, facts in entries.items():
         name = facts.get("client_name", "")

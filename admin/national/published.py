@@ -1,4 +1,4 @@
-"""What the national hub's public sources say and its files do not: perimeters, vhosts, NexSIS."""
+"""Facts about the national hub that are in its public sources, but not in the imported files."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -14,7 +14,10 @@ PERIMETERS: Final[Mapping[str, str]] = {
     "15-gps": "15-GPS",
     "15-sas": "15-SAS",
 }
-"""hubex's perimeter for each national one. A national vhost is named `<perimeter>_v<version>`."""
+"""The name that hubex uses for each national perimeter.
+
+A national vhost is named `<perimeter>_v<version>`.
+"""
 
 SHORT_NAMES: Final[Mapping[str, ListedPerimeter]] = {
     "lrm": "15-15",
@@ -25,8 +28,10 @@ SHORT_NAMES: Final[Mapping[str, ListedPerimeter]] = {
     "smur": "15-smur",
     "gps": "15-gps",
 }
-"""The perimeters as Helm values call them: in the table `annuaire`, and before
-`PerimeterVersions`."""
+"""The perimeter for each short name in Helm values.
+
+The short names appear in the table `annuaire`, and in keys that end in `PerimeterVersions`.
+"""
 
 ACTIVE_VHOST: Final = "15-nexsis_vactive"
 VHOST_GENERATIONS: Final[Mapping[str, str]] = {
@@ -41,13 +46,16 @@ VHOST_GENERATIONS: Final[Mapping[str, str]] = {
     "15-gps_v1.3": "v3",
     "15-sas_v1.0": "v3",
 }
+"""The generation of the message models that each published national vhost uses."""
 GENERATION_NAMES: Final[Mapping[str, str]] = {"v1": "v1", "v2": "v2", "v3": "v3", "vactive": "v3"}
-"""hubex's generation for each value of `majorModelVersionPerVhost`."""
+"""The model generation in hubex for each value of `majorModelVersionPerVhost`."""
 
 SHIPPED_RELEASE: Final = "3.4.0"
+"""The release of the national models whose vehicle message (RC-RI) is in the shipped pack v3."""
 NEWEST_RELEASE: Final = "3.4.1"
-"""The releases of the national models whose RC-RI the shipped pack v3 has, and that NexSIS may run.
-Their lists of vehicle types differ.
+"""The newest release of the national models, which NexSIS may run.
+
+Its list of vehicle types differs from that of `SHIPPED_RELEASE`.
 """
 
 NEXSIS: Final = Client(
@@ -60,6 +68,7 @@ NEXSIS: Final = Client(
     force="fr.fire",
     reports=False,
 )
+"""NexSIS, the fire services' national system, as a client of the hub."""
 
 
 def national_perimeter(vhost: str) -> str:

@@ -1,4 +1,4 @@
-"""Writes the summary with which an import ends, for the team that signs it off. Pure."""
+"""Formats the summary that ends an import's report, for the team that approves the migration."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -10,8 +10,7 @@ from router.core.directory.version import Content
 
 
 def summary(content: Content, findings: Findings) -> Iterator[str]:
-    """Yield the lines that say what the directory now has, what was assumed, and what will differ
-    from today."""
+    """Yield lines on what the directory now has, what was assumed, and what will differ."""
     sections = {
         "Made": _made(content),
         "Assumed": _assumed(content, findings),

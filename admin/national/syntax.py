@@ -1,4 +1,4 @@
-"""Parses YAML and CSV so that every value stays the text that was written. Pure."""
+"""Parses YAML and CSV, keeping every value as the string that was written."""
 
 import csv
 import io
@@ -12,12 +12,15 @@ _KEPT_TAGS: Final = (_MERGE, "tag:yaml.org,2002:null")
 
 
 class Unreadable(ValueError):
-    """The text is not YAML, or not CSV; one line."""
+    """The text is not valid YAML or CSV. The error's message is one line."""
 
 
 class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
-    """Reads no numbers, because version 1.10 is not 1.1. Refuses a repeated key, where YAML drops
-    the first value."""
+    """A YAML loader that keeps numbers as strings, and refuses a repeated key.
+
+    As a number, version 1.10 would equal 1.1. A standard loader silently drops the first value of a
+    repeated key.
+    """
 
     yaml_implicit_resolvers = {
         first: [(tag, pattern) for tag, pattern in resolvers if tag in _KEPT_TAGS]
@@ -38,7 +41,7 @@ class _TextLoader(yaml.SafeLoader):  # type: ignore[misc]
 
 
 def parse_yaml(text: str) -> object:
-    """Return tables, lists, texts and None. Raises Unreadable."""
+    """Parse YAML, keeping every scalar except null as a string. Raises Unreadable."""
     try:
         return yaml.load(text, _TextLoader)  # noqa: S506 (a SafeLoader)
     except yaml.MarkedYAMLError as error:
@@ -47,7 +50,7 @@ def parse_yaml(text: str) -> object:
     except Unreadable:
         raise
     except (yaml.YAMLError, RecursionError, ValueError, KeyError):
-        # The last two: a value against its `!!tag`.
+        # ValueError and KeyError come from a value that does not fit its explicit `!!tag`.
         raise Unreadable("is not YAML") from None
 
 

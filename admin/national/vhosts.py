@@ -1,12 +1,14 @@
-"""Finds or makes the vhosts that national files name. Pure. A vhost's generation is never
-guessed."""
+"""Finds or adds the directory's entries for the vhosts that national files name. Does no I/O.
+
+Invariant: the generation of a vhost's message models is never guessed.
+"""
 
 from collections.abc import Mapping
 from typing import Final
 
 from msgspec.structs import replace
 
-from admin.national.files import COMMON, GENERATIONS_KEY, Told
+from admin.national.files import COMMON, GENERATIONS_KEY, NationalFiles
 from admin.national.findings import Findings
 from admin.national.published import PERIMETERS, VHOST_GENERATIONS, national_perimeter
 from router.core.directory.version import Content
@@ -19,21 +21,27 @@ _LACKS_VEHICLES: Final = (
 
 
 class Vhosts:
-    """The directory's vhosts, and those that the import adds. `pack_generations` has the generation
-    of each pack."""
+    """The directory's vhosts, including those that the import adds.
+
+    `pack_generations` maps each model pack on this machine to its generation.
+    """
 
     def __init__(
-        self, before: Content, told: Told, pack_generations: Mapping[str, str], findings: Findings
+        self,
+        before: Content,
+        national_files: NationalFiles,
+        pack_generations: Mapping[str, str],
+        findings: Findings,
     ) -> None:
         self.by_name = {vhost.name: vhost for vhost in before.vhosts}
-        self._told = told
+        self._files = national_files
         self._findings = findings
         self._pack_generations = pack_generations
         self._perimeters = {
             **{each.name.lower(): each.name for each in before.perimeters},
             **PERIMETERS,
         }
-        for name, generation in told.generations.items():
+        for name, generation in national_files.generations.items():
             vhost = self._known(name)
             if vhost is not None and (has := pack_generations.get(vhost.pack)) != generation:
                 pack = f"its pack {vhost.pack} is " + (
@@ -49,12 +57,14 @@ class Vhosts:
         return self.by_name.get(name) or next(alike, None)
 
     def get(self, name: str, *needed_by: str) -> Vhost | None:
-        """Return a vhost, which is made if it is new. Add a fault and return None if it cannot be
-        made."""
+        """Return the vhost of this name, adding it if it is new.
+
+        If the vhost cannot be added, report an error that names `needed_by`, and return None.
+        """
         if vhost := self._known(name):
             return vhost
         perimeter = self._perimeters.get(national_perimeter(name))
-        generation = self._told.generations.get(name) or VHOST_GENERATIONS.get(name)
+        generation = self._files.generations.get(name) or VHOST_GENERATIONS.get(name)
         if perimeter is None or generation is None:
             lacks = (
                 "is of no known perimeter"
@@ -64,7 +74,7 @@ class Vhosts:
             advice = "give it a [[vhost]] table in the directory's file"
             self._findings.faults.add(f"unknown vhost {name!r} {lacks}; {advice}", *needed_by)
             return None
-        if name not in self._told.generations:
+        if name not in self._files.generations:
             rule = (
                 f"Without a line in {GENERATIONS_KEY}, "
                 "a published national vhost has its published generation"
@@ -74,8 +84,7 @@ class Vhosts:
         return self.by_name[name]
 
     def give_pack(self, name: str, pack: str) -> None:
-        """Let a vhost use another model pack. Add a fault if that is missing, or of another
-        generation."""
+        """Set a vhost's model pack; report an error if it is missing or of another generation."""
         vhost = self.by_name[name]
         generation = self._pack_generations.get(pack)
         wanted = self._pack_generations.get(vhost.pack)
@@ -91,9 +100,11 @@ class Vhosts:
             self.by_name[name] = replace(vhost, pack=pack)
 
     def restrict_use_cases(self, adds_vehicles: bool) -> None:
-        """Give the vhosts the use cases of `supported.messages.csv`. `adds_vehicles` adds RC-RI for
-        NexSIS."""
-        lines = dict(self._told.use_cases)
+        """Limit each vhost to its use cases in `supported.messages.csv`.
+
+        `adds_vehicles` also allows the vehicle message (RC-RI) in the fire services' vhosts.
+        """
+        lines = dict(self._files.use_cases)
         findings = self._findings
         if not lines:
             return
@@ -115,7 +126,7 @@ class Vhosts:
                     if case not in IN_ALL_PERIMETERS
                 )
                 if vhost.perimeter == FIRE and _VEHICLES not in cases:
-                    # A correction that an earlier import has made stays.
+                    # Keep RC-RI if an earlier import has added it.
                     if adds_vehicles or _VEHICLES in vhost.use_cases:
                         cases += (_VEHICLES,)
                         findings.rules.add(

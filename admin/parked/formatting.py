@@ -1,4 +1,4 @@
-"""Parked messages as text for people. Pure; no payload."""
+"""Formats parked messages for the operator. The text never contains a message's payload."""
 
 from datetime import UTC, datetime
 
@@ -9,7 +9,7 @@ HEADING = ("ID", "PARKED (UTC)", "REASON", "CLIENT", "BYTES", "DISTRIBUTION ID")
 
 
 def row(parked: Parked) -> tuple[str, ...]:
-    """Return the cells under `HEADING`."""
+    """Return a parked message as one table row, with the columns of `HEADING`."""
     cells = (
         parked.id,
         moment(parked.parked_at_ms),
@@ -22,7 +22,7 @@ def row(parked: Parked) -> tuple[str, ...]:
 
 
 def details(parked: Parked) -> str:
-    """Format everything but the payload, one fact a line."""
+    """Format everything known about a parked message except its payload, one fact on a line."""
     facts = (
         ("id", parked.id),
         ("vhost", parked.vhost),
@@ -44,7 +44,7 @@ def details(parked: Parked) -> str:
 
 
 def history(text: str) -> str:
-    """Make the times in a history (`<ms> <what>;…`) readable, leaving other text as it is."""
+    """Replace the timestamps in a history header (`<ms> <what>;…`) by dates, and keep the rest."""
     steps = []
     for step in text.split(";"):
         at, blank, what = step.strip().partition(" ")
@@ -54,7 +54,7 @@ def history(text: str) -> str:
 
 
 def moment(ms: int) -> str:
-    """Format epoch milliseconds as `2026-01-31 12:00:00Z`, or "?" if they are no valid date."""
+    """Format epoch milliseconds as `2026-01-31 12:00:00Z`, or as "?" if the value is invalid."""
     try:
         return f"{datetime.fromtimestamp(ms / 1000, UTC):%Y-%m-%d %H:%M:%S}Z" if ms > 0 else "?"
     except (ValueError, OverflowError, OSError):

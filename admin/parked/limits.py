@@ -1,8 +1,10 @@
-"""Finds the delivery limit under which a reading of the parked messages could lose one.
+"""Checks that reading the parking queue cannot make the broker drop a parked message.
 
-Law (docs/how-to/replay-parked-messages.md): a quorum queue counts each reading as a delivery, and
-tells a message's count only when it is too late. So nobody reads unless the limit is one that is
-never reached.
+A quorum queue counts each read as a delivery, drops a message that exceeds the delivery limit, and
+shows a message's count only once it has been delivered.
+
+Invariant (docs/how-to/replay-parked-messages.md): the queue is read only if its delivery limit is
+too high ever to be reached.
 """
 
 from collections.abc import Mapping, Sequence
@@ -16,7 +18,10 @@ from router.names import PARKED
 
 
 def read_danger(api: Management, vhost: str) -> str:
-    """Ask the broker for what `explain_danger` needs. Raises ManagementError."""
+    """Ask the broker whether reading the parking queue could lose a message.
+
+    Returns the text of `explain_danger`, which is "" if reading is safe. Raises ManagementError.
+    """
     # The statistics of a queue name its policies too, but as they were up to 5 s ago.
     queue = api.get("queues", vhost, PARKED, disable_stats="true")
     return explain_danger(
@@ -27,9 +32,9 @@ def read_danger(api: Management, vhost: str) -> str:
 def explain_danger(
     queue: Mapping[str, Any], policies: Sequence[Policy], operators: Sequence[Policy]
 ) -> str:
-    """Say which limit could lose a message, and how to lift it; return "" if there is none."""
+    """Return which delivery limit could lose a parked message and how to lift it; "" if none."""
     limit = queue["arguments"].get("x-delivery-limit", NO_DELIVERY_LIMIT)
-    if limit < NO_DELIVERY_LIMIT:  # RabbitMQ 3 takes -1 for 0 here
+    if limit < NO_DELIVERY_LIMIT:  # RabbitMQ 3 treats -1 as 0 here
         return (
             f"the queue was declared with x-delivery-limit={limit}. "
             "Move its messages to another queue with a shovel,"
@@ -59,25 +64,27 @@ def explain_danger(
                 else "Run `hubex topology apply`"
             )
             return f"policy {policy.name!r} sets {sets}. {advice}"
+    if ruling:
+        return ""
     return (
-        ""
-        if ruling
-        else (
-            "the hub's policy is missing, so the broker's own limit holds. "
-            "Run `hubex topology apply`"
-        )
+        "the hub's policy is missing, so the broker's own limit holds. Run `hubex topology apply`"
     )
 
 
 def _find_ruling(queue: Mapping[str, Any], field: str, policies: Sequence[Policy]) -> list[Policy]:
-    """Return the policy that the broker names for the queue. An older broker names none without
-    statistics."""
+    """Return the policy that the broker has applied to the parking queue.
+
+    An older broker does not name that policy without statistics. Then return the matching policies
+    with the highest priority.
+    """
     if field in queue:
         return [policy for policy in policies if policy.name == queue[field]]
     return find_strongest(policies, PARKED)
 
 
 def _is_low(limit: str | int) -> bool:
-    """Return whether readings can reach a policy's limit. Only RabbitMQ 4 takes a negative one,
-    which means none."""
+    """Return whether a policy's delivery limit is low enough to be reached by repeated reads.
+
+    A negative value means no limit; only RabbitMQ 4 accepts it.
+    """
     return 0 <= int(limit) < NO_DELIVERY_LIMIT

@@ -1,7 +1,7 @@
-"""Describes a parked message and builds its replay. Pure.
+"""Describes a parked message, and builds the publish that replays it. Does no I/O.
 
 A replay keeps the body, the client's ids and headers, the publisher, the first-seen time and the
-history. It is marked as a replay and as a possible duplicate.
+history. Its headers say that it is a replay, and it carries the duplicate flag.
 """
 
 from hashlib import sha256
@@ -21,7 +21,10 @@ ID_CHARACTERS: Final = 12
 
 
 class Parked(Struct, frozen=True):
-    """A parked message without its payload. Times are ms since the epoch, 0 where unknown."""
+    """The facts about a parked message, without its payload.
+
+    Times are in milliseconds since the epoch, and 0 where unknown.
+    """
 
     id: str
     vhost: str
@@ -34,22 +37,21 @@ class Parked(Struct, frozen=True):
     first_seen_ms: int
     attempt: int
     expires_at_ms: int
-    """When the broker deletes it; 0: after 24 h, by the queue's policy."""
+    """When the broker deletes the message. If 0, the queue's policy deletes it after 24 h."""
     content_type: str
     body_bytes: int
     body_sha256: str
 
 
 def parked_id(body: bytes, parked_at_ms: int, client_id: str) -> str:
-    """Derive a short id from a message's body, its client and the millisecond in which it was
-    parked."""
+    """Derive a short id from a message's body, its client and the time at which it was parked."""
     text = f"|{parked_at_ms}|{client_id}".encode("utf-8", "surrogateescape")
     return sha256(body + text).hexdigest()[:ID_CHARACTERS]
 
 
 def as_delivery(tag: int, redelivered: bool, raw_properties: bytes, body: bytes) -> Delivery:
     """Wrap the answer to `basic.get` in a `Delivery`."""
-    # The role has no effect here: it tells a worker how to decide.
+    # The role is arbitrary here: only a router's worker reads it.
     return Delivery(
         names.PARKED,
         Role.DEAD_PARKED,
@@ -115,7 +117,7 @@ def replay_of(delivery: Delivery, directory: Directory) -> Output | str:
         return "its properties cannot be read"
     client_id = delivery.publisher
     if delivery.died_in_inbox:
-        queue = names.DEAD_INBOX  # its recipient has had it, so only its report is due
+        queue = names.DEAD_INBOX  # it has been in its inbox, so only its error report is due
     elif (owner := directory.owners.get(client_id)) is None:
         return f"{client_id} is no client of the hub: `hubex clients add`, then replay"
     else:

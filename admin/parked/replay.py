@@ -1,8 +1,8 @@
-"""Replay: publish a parked message to its client's dispatch queue again, so that the hub decides on
-it anew.
+"""Replays parked messages: publishes each to its dispatch queue again, to be routed anew.
 
-The parked message is deleted only after its publish was confirmed (docs/delivery.md#parking). After
-a crash in between there are two, and the replayed one is marked as a possible duplicate.
+Invariant: a parked message is deleted only after the broker has confirmed its replay
+(docs/delivery.md#parking). A crash between the two steps leaves two copies, and the replayed copy
+carries the duplicate flag.
 """
 
 import asyncio
@@ -30,8 +30,11 @@ _NO_ANSWER = (Outcome.SILENT, Outcome.FAILED)
 
 
 class Replayed(Struct, frozen=True):
-    """What became of one message. `queue` is its dispatch queue; `why` says why it was not
-    replayed, "" if it was."""
+    """The result of trying to replay one message.
+
+    `queue` is the queue to which it was published. `why` is the reason why it was not replayed, or
+    "" on success.
+    """
 
     parked: Parked
     queue: str
@@ -44,10 +47,10 @@ async def replay(
     wanted: Callable[[Parked], bool],
     tell: Tell = nobody,
 ) -> AsyncGenerator[Replayed, None]:
-    """Replay the wanted messages one at a time, oldest first. One that cannot be replayed stays
-    parked.
+    """Replay the parked messages that `wanted` selects, one at a time and oldest first.
 
-    Ends early when the broker does not answer. Raises like `opened`.
+    A message that cannot be replayed stays parked. The replay ends early if the broker does not
+    answer. Raises the same errors as `opened`.
     """
     login = router_login(config, directory.vhost, "hubex parked replay")
     publisher = ProbeLink(
@@ -74,9 +77,10 @@ async def replay(
 
 
 async def _attempt(publisher: ProbeLink, queue: ParkedQueue, held: Held, output: Output) -> Outcome:
+    """Publish one replay, and delete the parked original if the broker confirms it."""
     outcome = await publisher.attempt(output)
     if outcome is Outcome.CONFIRMED:
-        # The message is stored now: a cancel before the parked one is deleted would make a
-        # duplicate.
+        # The replay is stored now. Shield the deletion of the original, because cancelling it would
+        # leave a duplicate.
         await asyncio.shield(queue.settle(held))
     return outcome

@@ -1,11 +1,11 @@
-"""Reading the queue of parked messages, by `basic.get`, and deleting from it.
+"""Reads the parking queue with `basic.get`, and deletes messages from it.
 
-Messages that were read and not settled return to their places when the channel closes, also after a
-crash. A reading ends after as many messages as there were at its start, so it does not meet those
-that are parked again during a replay.
+Messages that were read and not acknowledged return to their positions when the channel closes, also
+after a crash. A pass over the queue ends after as many messages as the queue had at its start, so
+it does not see messages that are parked again during a replay.
 
-Each return counts as a delivery, so the queue is neither read nor given back under a limit that
-`limits` finds.
+Each return counts as a delivery. So while `limits` finds a dangerous delivery limit, no pass is
+started, and messages that were already read are not returned.
 """
 
 import asyncio
@@ -36,11 +36,14 @@ from router.settings.config import Config
 from router.settings.tls import Tell, nobody
 
 ASK_AGAIN_SECONDS: Final = 1.0
+"""How often to check whether a dangerous delivery limit has been lifted."""
 
 
 class Held:
-    """A message that was read and is not settled. Nobody else can read it before the queue is
-    closed."""
+    """A parked message that was fetched and is not acknowledged.
+
+    No other consumer can get the message until the channel closes.
+    """
 
     __slots__ = ("delivery", "parked")
 
@@ -50,7 +53,7 @@ class Held:
 
 
 class ParkedQueue:
-    """A channel on the queue of parked messages. Get one from `opened`."""
+    """An open channel on the parking queue. Create it with `opened`."""
 
     def __init__(self, login: Login, channel: AbstractChannel) -> None:
         self._login = login
@@ -76,48 +79,53 @@ class ParkedQueue:
             yield Held(delivery, describe(delivery, self._login.vhost))
 
     async def settle(self, held: Held) -> None:
-        """Delete a message and wait until the broker has done so. Raises BrokerRefusal, in which
-        case it may remain."""
+        """Delete a message, and wait until the broker has done so.
+
+        Raises BrokerRefusal, in which case the message may still be in the queue.
+        """
         async with refusals(self._login):
             await self._channel.basic_ack(held.delivery.tag)
-            # An acknowledgement has no answer. A channel works in order, so the answer to a later
-            # call serves.
+            # The broker does not answer an ack. A channel works in order, so the answer to the next
+            # call proves that the ack was processed.
             await self._channel.basic_qos(prefetch_count=0, timeout=RPC_TIMEOUT_SECONDS)
         self._unsettled -= 1
 
     async def hold_while(self, danger: Callable[[], str], tell: Tell) -> None:
-        """Keep the unsettled messages for as long as a limit that came during the reading could
-        lose one."""
-        why = ""
+        """Keep the fetched messages unacknowledged while returning them could lose a message.
+
+        That happens if a delivery limit was set during the pass. `danger` returns the reason, or ""
+        if returning is safe; `tell` is called with each new reason.
+        """
+        reason = ""
         while self._unsettled and not self._channel.is_closed:
-            before = why
-            with suppress(ManagementError):  # the last answer stands
-                why = await asyncio.to_thread(danger)
-            if not why:
+            previous_reason = reason
+            with suppress(ManagementError):  # keep the previous answer
+                reason = await asyncio.to_thread(danger)
+            if not reason:
                 return
-            if why != before:
-                tell(f"waiting to put the messages back, as that could now lose one: {why}")
+            if reason != previous_reason:
+                tell(f"waiting to put the messages back, as that could now lose one: {reason}")
             await asyncio.sleep(ASK_AGAIN_SECONDS)
 
 
 @asynccontextmanager
 async def opened(config: Config, vhost: str, tell: Tell = nobody) -> AsyncIterator[ParkedQueue]:
-    """Open a vhost's parking queue as the router's user, on a new connection. `tell` says why
-    closing has to wait.
+    """Open a vhost's parking queue as the router's user, on a new connection.
 
-    Raises SettingsError, BrokerRefusal, or ClientError if a reading could lose a message.
+    `tell` is called with the reason if closing has to wait. Raises SettingsError, BrokerRefusal, or
+    ClientError if reading the queue could lose a message.
     """
     login = router_login(config, vhost, "hubex parked")
     danger = partial(read_danger, monitor_api(config) or management_of(config), vhost)
     async with connected(login) as connection:
         try:
-            why = await asyncio.to_thread(danger)
+            reason = await asyncio.to_thread(danger)
         except ManagementError as error:
-            why = f"its delivery limit is unknown, because {error}"
-        if why:
+            reason = f"its delivery limit is unknown, because {error}"
+        if reason:
             raise ClientError(
                 f"{names.PARKED} of vhost {vhost!r} was not read, as that could lose a message: "
-                f"{why}"
+                f"{reason}"
             )
         async with refusals(login):
             channel = await connection.channel(
@@ -134,7 +142,10 @@ async def opened(config: Config, vhost: str, tell: Tell = nobody) -> AsyncIterat
 async def drop(
     config: Config, vhost: str, wanted: Callable[[Parked], bool], tell: Tell = nobody
 ) -> AsyncGenerator[Parked, None]:
-    """Delete the wanted messages, yielding each after it is gone. Raises like `opened`."""
+    """Delete the parked messages that `wanted` selects, and yield each once it is deleted.
+
+    Raises the same errors as `opened`.
+    """
     async with opened(config, vhost, tell) as queue:
         async for held in queue.look():
             if wanted(held.parked):

@@ -169,7 +169,7 @@ class DeleteExchange(_Delete, frozen=True):
 
 
 class DeleteSharedQueue(_Delete, frozen=True):
-    """Deletes a drained dispatch queue of release 2.0, even if old routers still consume from it."""
+    """Deletes a drained dispatch queue of release 2.0, even if old routers still consume it."""
 
     kind = "queue"
     paths = ("queues",)

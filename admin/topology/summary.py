@@ -1,4 +1,7 @@
-"""Formats a plan for the operator, and shortens a long plan by counting similar operations."""
+"""Formats a plan for the operator, and shortens a long plan by counting similar operations.
+
+The deletion of a client's queue or user is always listed by name. This module does no I/O.
+"""
 
 from collections import Counter
 from collections.abc import Sequence

@@ -27,7 +27,7 @@ from router.core.directory.version import Version
 def undrained_queues(
     before: Version | None, actual: Actual, now: datetime
 ) -> Mapping[str, tuple[str, ...]]:
-    """Return, by vhost, the shared queues that routers must empty before the clients' own queues."""
+    """Return, by vhost, the shared queues that routers must empty before the clients' queues."""
     by_vhost = {name: _shared_queues(vhost) for name, vhost in actual.vhosts.items()}
     return {
         name: queues

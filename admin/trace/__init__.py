@@ -1,1 +1,4 @@
-"""Finds a message's events, in `hubex watch` or in log files, and says what became of it."""
+"""The work behind `hubex trace`: find a message's events, and say what happened to the message.
+
+The events come from `hubex watch`, or from log files.
+"""

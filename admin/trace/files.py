@@ -1,7 +1,8 @@
-"""Searches the log and its rotated files, plain or gzip.
+"""Searches the hub's event log and its rotated files, plain or gzip, for the events of a message.
 
-The bytes are searched for the ids, and only lines with one of them are decoded, so that the disk
-sets the speed. No line is missed or read twice when files are rotated or compressed meanwhile.
+The raw bytes are searched for the ids, and only matching lines are decoded, so the search is as
+fast as the disk. Invariant: no line is missed or returned twice, even if files are rotated or
+compressed during the search.
 """
 
 import gzip
@@ -18,37 +19,42 @@ from watch.api import EventsError
 
 PACKED: Final = ".gz"
 CHUNK_BYTES: Final = 4 * 1024 * 1024
-"""Read at once. A search needs the memory of two."""
+"""How many bytes are read from a file at once. A search needs memory for two such chunks."""
 
 
 def files_of(log: Path) -> list[Path]:
     """Return the log and its rotated files (`log.1`, `log-20260102`, `log.2.gz`), oldest first.
 
-    While a file is compressed it exists twice; then the plain one counts."""
-    found = [
+    A file that is being compressed exists in both forms; only the plain form is returned.
+    """
+    candidates = [
         path
         for path in log.parent.glob(f"{log.name}*")
         if path == log or path.name[len(log.name)] in ".-"
     ]
-    plain = {path for path in found if path != log}
-    once = [path for path in found if path.suffix != PACKED or path.with_suffix("") not in plain]
+    plain = {path for path in candidates if path != log}
+    unique = [
+        path for path in candidates if path.suffix != PACKED or path.with_suffix("") not in plain
+    ]
     return sorted(
-        (path for path in once if path.is_file()), key=lambda path: path.stat().st_mtime_ns
+        (path for path in unique if path.is_file()), key=lambda path: path.stat().st_mtime_ns
     )
 
 
 class LocalLogs:
-    """A log file and its rotated files."""
+    """Searches one log file and its rotated files on this machine."""
 
     def __init__(self, log: Path, tell: Callable[[str], None] = lambda _: None) -> None:
-        """Report each damaged file to `tell`, and read it as far as possible."""
+        """Remember the log's path. A damaged file is reported to `tell`, and read in part."""
         self._log = log
         self._tell = tell
         self._damaged: set[Path] = set()
 
     def find(self, ids: Collection[str]) -> list[MessageEvent]:
-        """Return every event that has or references one of `ids`. Raises EventsError when there is
-        no log."""
+        """Return every event that has or references one of `ids`.
+
+        Raises EventsError if the log is missing or cannot be read.
+        """
         wanted = needles(ids)
         try:
             with ExitStack() as stack:
@@ -60,13 +66,12 @@ class LocalLogs:
                 ]
         except OSError as error:
             raise EventsError(f"{self._log}: {error.strerror or error}") from None
-        # A copy of the log beside it has the same lines.
+        # Drop repeated lines: a backup copy of the log in the same folder has the same lines.
         events = map(read_line, dict.fromkeys(texts))
         return [event for event in events if event is not None and not event.ids.isdisjoint(ids)]
 
     def _open_all(self, stack: ExitStack) -> list[tuple[Path, IO[bytes]]]:
-        """Open all files at once, so that one which is then compressed and removed can still be
-        read."""
+        """Open all files now, so that each stays readable even if log rotation removes it."""
         while True:
             try:
                 return [
@@ -87,7 +92,7 @@ class LocalLogs:
 
 
 def needles(ids: Collection[str]) -> list[bytes]:
-    """Return the ids as they stand in a line, as the value of a field."""
+    """Return the byte strings to search for: each id as it appears as a JSON field's value."""
     return [b":" + msgspec.json.encode(identifier) for identifier in ids if identifier]
 
 

@@ -1,5 +1,4 @@
-"""Finds messages for `hubex trace` and for the operators' page: by any id, or by parties, state and
-time."""
+"""Finds messages for `hubex trace` and the operators' page, by id or by parties, state and time."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -17,7 +16,7 @@ from watch.api import IDS_MAX, OVERDUE, EventsError, Query, WatchClient
 from watch.state import STATE_AFTER, State, statuses
 
 MOST_EVENTS: Final = 5000
-"""The most events that a search by parties returns. Most messages have one."""
+"""The maximum number of events that a search by parties returns. Most messages have one event."""
 NOT_IN_WATCH: Final = "`hubex watch` has no event of it, and keeps none for more than 24 hours"
 NOT_HEARING: Final = "`hubex watch` runs, but is not up to date"
 _BY_STATE: Final[dict[str, dict[str, Any]]] = {
@@ -26,7 +25,7 @@ _BY_STATE: Final[dict[str, dict[str, Any]]] = {
     Action.UNREPORTED: {"outcome": Action.UNREPORTED},
     **{state: {"state": str(state)} for state in (OVERDUE, State.FAILED)},
 }
-"""The filter by which the watch finds the messages that may be in a state."""
+"""For each state, the query filter with which the watch finds messages that may be in it."""
 
 
 def by_id(
@@ -37,19 +36,18 @@ def by_id(
 
 
 def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[TracedMessage], str]:
-    """Return the messages that match the query's filters, oldest first, and a warning if there are
-    more.
+    """Return the messages that match the query, oldest first, and a warning if the list was cut.
 
-    `state` is a `State`, `OVERDUE`, "unreported" for those with a recorded report, or "" for any.
-    Raises EventsError.
+    `state` is a `State`, `OVERDUE`, "unreported" for messages whose error report was logged as
+    undeliverable, or "" for any state. Raises EventsError.
     """
     watch = WatchClient(settings.watch)
     events = [
         each.event for each in watch.events(replace(query, **_BY_STATE.get(state, {}))).events
     ]
     ids = {event.distribution_id for event in events} - {""}
-    # Ask again by id, because answers go the other way. A message that the hub could not read may
-    # have none.
+    # Ask again by id, because the filters miss the answers, whose sender and recipient are swapped.
+    # A message that the hub could not read may have no id.
     found = describe_messages(watch.find({*ids, *map(own_id, ids)}))
     nameless = [
         describe_messages([event])[0]
@@ -71,10 +69,11 @@ def by_filters(settings: Config, query: Query, state: str = "") -> tuple[list[Tr
 def find_events(
     settings: Config, identifier: str, tell: Callable[[str], None], log: Path | None = None
 ) -> list[MessageEvent]:
-    """Return the events related to an id: from `log` if given, else from the watch, else from this
-    machine's log.
+    """Return the events related to an id, from the best available source.
 
-    `tell` gets a line for whatever limits the answer. Raises EventsError if no source can be read.
+    The source is `log` if it is given, else the watch, else this machine's log. `tell` is called
+    with a warning whenever the answer may be incomplete. Raises EventsError if no source can be
+    read.
     """
     if log is not None:
         return find_related_events(LocalLogs(log.absolute(), tell).find, identifier)
@@ -93,7 +92,7 @@ def find_events(
     else:
         has_log = target != STDOUT_TARGET and Path(target).exists()
         if has_log and any(status.state is State.SENT for status in statuses(events)):
-            # A killed worker may have logged a record, but not sent it to the watch
+            # A killed worker may have written an event to the log without sending it to the watch
             # (docs/reference/logs.md#events).
             return events + find_related_events(LocalLogs(Path(target), tell).find, identifier)
         if events:

@@ -1,5 +1,7 @@
-"""Describes messages for people: their state in words, and what happened to them, where and when.
-Pure."""
+"""Turns a message's events into text: the message's state, and what happened where and when.
+
+This module does no I/O.
+"""
 
 import textwrap
 from collections.abc import Callable, Collection, Iterable
@@ -19,7 +21,7 @@ from watch.api import ClientStatus
 from watch.state import State, Status, statuses
 
 IN_INBOX: Final = "put into its inbox; no acknowledgement"
-VERDICTS: Final[dict[str, str]] = {
+CLIENT_STATUS_TEXTS: Final[dict[str, str]] = {
     Reason.SERVED: "is served",
     Reason.BLOCKED: "is blocked by an operator",
     Reason.NOT_CONNECTED: "is not connected",
@@ -28,8 +30,9 @@ VERDICTS: Final[dict[str, str]] = {
     Reason.NOT_ACKNOWLEDGING: "does not acknowledge",
     Reason.UNKNOWN: "cause unknown, the broker cannot be asked",
 }
+"""The English words for each client status that the watch reports."""
 _WITH_CAUSE: Final = (State.REFUSED, State.PARKED, State.LOST)
-WHY_UNTOLD: Final[dict[str, str]] = {
+UNDELIVERABLE_TEXTS: Final[dict[str, str]] = {
     UndeliverableReason.INBOX_FULL: "its info inbox was full",
     UndeliverableReason.READS_NO_REPORTS: "it reads no reports",
     UndeliverableReason.NO_INBOX: "its info inbox was missing",
@@ -37,11 +40,15 @@ WHY_UNTOLD: Final[dict[str, str]] = {
     UndeliverableReason.NOBODY: "nobody gets a report about such a message",
     UndeliverableReason.BUG: "the hub failed to make the report",
 }
+"""The English words for each reason why an error report could not be delivered."""
 
 
 class Stage(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One thing that happened. `replica` is host/worker; `duration_ms` runs from the delivery to
-    the last confirm."""
+    """One step in the history of a message.
+
+    `replica` is the host and worker that handled the step. `duration_ms` is the time from the
+    broker's delivery to the worker until the last publisher confirm.
+    """
 
     at: datetime
     what: str
@@ -52,23 +59,28 @@ class Stage(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """One message. `state` is in words, `outcome` for programs; `about` is the id that an
-    acknowledgement or an error refers to.
+    """Everything that a trace shows about one message.
+
+    `state` is the message's state in words, and `outcome` is the same for programs. In an
+    acknowledgement or an error, `about` is the id of the message that it answers.
     """
 
     distribution_id: str
     state: str
     outcome: State
     cause: str = ""
-    """Why it was refused, or what a recorded report says: French, then English after " / "."""
+    """Why the message was refused, or the text of a report that was logged as undeliverable.
+
+    The text is in French, then in English after " / ".
+    """
     unreported: str = ""
-    """Who did not get the last error report about it, and why."""
+    """Which client did not get the last error report about this message, and why."""
     vhost: str = ""
     inbox_vhost: str = ""
-    """Its recipient's, if that is another one."""
+    """The vhost of the recipient's inbox, if it differs from `vhost`."""
     sender: str = ""
     client: str = ""
-    """Its publisher, if the hub could not read a sender."""
+    """The client that published the message; set only if the hub could not read the sender."""
     recipient: str = ""
     kind: str = ""
     use_case: str = ""
@@ -79,26 +91,28 @@ class TracedMessage(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 def logged_forms(identifier: str) -> set[str]:
-    """Return the forms that an id may have in an event: as it is, or redacted if it does not look
-    like an id."""
+    """Return the forms in which an id may appear in events: unchanged, and redacted.
+
+    The hub redacts an id that looks like free text.
+    """
     return {identifier, redact(identifier)}
 
 
 def find_related_events(
     find: Callable[[Collection[str]], list[MessageEvent]], identifier: str
 ) -> list[MessageEvent]:
-    """Return the events of the messages with this id, of their answers, and of the messages that
-    they answer."""
+    """Return the events of the messages with this id, of their answers, and of what they answer."""
     asked = logged_forms(identifier)
     events = find(asked)
     ids = {event.distribution_id for event in events} - {""}
-    # A distributionID: its answers name it, so only a message that it answers is missing.
+    # If the id is a distributionID, its answers were found too, because they reference it. Only a
+    # message that it answers is still missing.
     if asked & ids:
         own = (event for event in events if event.distribution_id in asked)
         missing = {each.references for event in own for each in event.per_reference()} - {""}
-    else:  # a messageId or caseId: answers and undecoded copies do not have it
+    else:  # the id is a messageId or caseId, which answers and undecoded copies lack
         missing = {*ids}
-    # An answer to a part of a converted message names the whole.
+    # An answer to one part of a converted message references the id of the whole message.
     missing |= {*map(own_id, ids)} - ids
     if not missing:
         return events
@@ -111,21 +125,25 @@ def describe_messages(events: Iterable[MessageEvent]) -> list[TracedMessage]:
 
 
 def describe(status: Status) -> TracedMessage:
+    """Build the description of one message from its status, which has all its events."""
     subject = status.subject
     last = status.last
     since_last = (*status.events[status.events.index(last) :], status.answer or last)
-    recorded = next((event for event in reversed(since_last) if event.unreported), None)
-    # Another copy may be acknowledged.
+    undeliverable = next((event for event in reversed(since_last) if event.unreported), None)
+    # Look at the last event, not at the state: another copy of the message may be acknowledged.
     is_refused = last.action == Action.REFUSED and not last.dead_in
     has_cause = (
-        recorded or is_refused or last.action == Action.FORWARDED or status.state in _WITH_CAUSE
+        undeliverable
+        or is_refused
+        or last.action == Action.FORWARDED
+        or status.state in _WITH_CAUSE
     )
     return TracedMessage(
         distribution_id=subject.distribution_id,
         state=_state_text(status),
         outcome=status.state,
-        cause=(recorded or last).cause if has_cause else "",
-        unreported=_untold(recorded) if recorded else "",
+        cause=(undeliverable or last).cause if has_cause else "",
+        unreported=_undeliverable_text(undeliverable) if undeliverable else "",
         vhost=subject.vhost,
         inbox_vhost=subject.inbox_vhost,
         sender=subject.sender,
@@ -141,6 +159,7 @@ def describe(status: Status) -> TracedMessage:
 
 
 def _state_text(status: Status) -> str:
+    """Return the state of a message as a phrase for the operator."""
     last = status.last
     if status.answer is not None:
         other = (
@@ -150,14 +169,14 @@ def _state_text(status: Status) -> str:
         )
         return f"{_answered(status.answer)} ({status.answer.distribution_id}){other}"
     if status.state is State.LOST:
-        told = "was not told" if last.unreported else "was told to send it again (500)"
-        return f"no acknowledgement, and the broker has lost data: its sender {told}"
+        notification = "was not told" if last.unreported else "was told to send it again (500)"
+        return f"no acknowledgement, and the broker has lost data: its sender {notification}"
     if last.dead_in:
-        told = "was told (500)" if last.queue else "was not told"
-        return f"not delivered: {last.reason} in {last.dead_in}, its sender {told}"
+        notification = "was told (500)" if last.queue else "was not told"
+        return f"not delivered: {last.reason} in {last.dead_in}, its sender {notification}"
     return {
         State.SENT: "in the router's hands",
-        # Nobody answers an answer.
+        # An acknowledgement or an error is never acknowledged, so do not say that none has come.
         State.DELIVERED: "put into its inbox" if status.subject.references else IN_INBOX,
         State.REFUSED: f"refused {last.status_code} {last.reason}",
         State.RETRIED: f"waits for another try ({last.reason})",
@@ -172,20 +191,20 @@ def _state_text(status: Status) -> str:
     )
 
 
-def _untold(event: MessageEvent) -> str:
-    what = {Action.UNREPORTED: " that it is overdue", Action.FORWARDED: " what was left out"}.get(
-        event.action, ""
-    )
+def _undeliverable_text(event: MessageEvent) -> str:
+    """Say which client did not get the error report of this event, and why."""
+    subjects = {Action.UNREPORTED: " that it is overdue", Action.FORWARDED: " what was left out"}
+    what = subjects.get(event.action, "")
     code = f" ({event.status_code})" if event.status_code else ""
     return (
         f"{event.unreported_to} was not told{what}{code}: "
-        f"{WHY_UNTOLD.get(event.unreported, event.unreported)}"
+        f"{UNDELIVERABLE_TEXTS.get(event.unreported, event.unreported)}"
     )
 
 
 def _answered(answer: MessageEvent) -> str:
     if answer.kind != "Ack":
-        # Which proves no reception: a partner hub may have written it.
+        # An error does not prove that the message was received: a partner hub may have written it.
         return "answered with an error"
     if answer.ack_refused:
         return "delivered and refused by its recipient"
@@ -200,6 +219,7 @@ _FROM: Final = {
     names.DEAD_PARKED: "came to the end of its parking",
     names.UNKNOWN_QUEUE: "received with a key of no client",
 }
+"""The words for a message's arrival from each queue other than a client's dispatch queue."""
 _BECAME: Final = {
     "forwarded": "forwarded and confirmed",
     "refused": "refused, report confirmed",
@@ -211,11 +231,17 @@ _BECAME: Final = {
     "noticed": "overdue, sender told",
     "lost": "broker lost data, sender told",
 }
-_UNTOLD: Final = {"lost": "broker lost data, sender not told", "discarded": "only recorded"}
+"""The words for each action of the router."""
+_BECAME_WITHOUT_REPORT: Final = {
+    "lost": "broker lost data, sender not told",
+    "discarded": "only recorded",
+}
+"""The words that replace those of `_BECAME` if the error report could not be delivered."""
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
 
 
 def stage_of(event: MessageEvent) -> Stage:
+    """Describe one event as a step in its message's history."""
     replica = f"{event.host}/worker-{event.worker}" if event.worker is not None else event.host
     if event.action == Action.RECEIVED:
         return Stage(
@@ -226,14 +252,15 @@ def stage_of(event: MessageEvent) -> Stage:
             detail=_received_how(event),
         )
     at = event.at + timedelta(microseconds=event.duration_ns // 1000)
-    what = (_UNTOLD.get(event.action) if event.unreported else None) or _BECAME.get(
-        event.action, event.action
-    )
+    if event.action == Action.REFUSED and not event.queue:
+        what = "refused, sender not told"
+    elif event.unreported and event.action in _BECAME_WITHOUT_REPORT:
+        what = _BECAME_WITHOUT_REPORT[event.action]
+    else:
+        what = _BECAME.get(event.action, event.action)
     return Stage(
         at=at,
-        what="refused, sender not told"
-        if event.action == Action.REFUSED and not event.queue
-        else what,
+        what=what,
         queue=event.queue,
         replica=replica,
         duration_ms=event.duration_ns / 1e6 if event.duration_ns else None,
@@ -262,30 +289,46 @@ def _received_how(event: MessageEvent) -> str:
 
 
 def _how(event: MessageEvent) -> str:
+    """Return the details of an outcome: its code and reason, conversions, and flags."""
     code = str(event.status_code or "")
-    is_said = (
+    is_reason_implied = (
         event.action in (*_NOTICES, Action.LOST) or event.reason == names.REASON_READS_NO_REPORTS
     )
-    said = (code, "" if is_said else event.reason, f"in {event.dead_in}" if event.dead_in else "")
-    has_verdict = event.action in _NOTICES and event.reason in VERDICTS.keys() - {
+    code_and_reason = (
+        code,
+        "" if is_reason_implied else event.reason,
+        f"in {event.dead_in}" if event.dead_in else "",
+    )
+    has_client_status = event.action in _NOTICES and event.reason in CLIENT_STATUS_TEXTS.keys() - {
         Reason.UNKNOWN,
         Reason.SERVED,
     }
-    verdict = f"its recipient {VERDICTS[event.reason]}" if has_verdict else ""
+    client_status = (
+        f"its recipient {CLIENT_STATUS_TEXTS[event.reason]}" if has_client_status else ""
+    )
     if event.action in _NOTICES and event.reason == Reason.ACK_REFUSED:
-        verdict = "the hub refused its recipient's acknowledgement"
+        client_status = "the hub refused its recipient's acknowledgement"
     changes = (("converted to", event.converted), ("lost:", event.lost), ("filled:", event.filled))
-    marks = [f"{label} {text}" for label, text in changes if text]
-    says = (
+    conversion_notes = [f"{label} {text}" for label, text in changes if text]
+    ack_notes = (
         "says refused" if event.ack_refused else "",
         f"says {event.ack_step}" if event.ack_step else "",
     )
-    marked = ("marked possible duplicate" if event.possible_duplicate else "",)
-    recorded = f"report only recorded ({event.unreported})" if event.unreported else ""
+    duplicate_note = ("marked possible duplicate" if event.possible_duplicate else "",)
+    undeliverable_note = f"report only recorded ({event.unreported})" if event.unreported else ""
     quota = "over quota: its recipient does not read" if event.over_quota else ""
     return ", ".join(
         filter(
-            None, (" ".join(filter(None, said)), verdict, quota, *marks, *says, *marked, recorded)
+            None,
+            (
+                " ".join(filter(None, code_and_reason)),
+                client_status,
+                quota,
+                *conversion_notes,
+                *ack_notes,
+                *duplicate_note,
+                undeliverable_note,
+            ),
         )
     )
 
@@ -296,8 +339,9 @@ LIST_COLUMNS: Final = 80
 
 
 def message_text(message: TracedMessage) -> str:
-    """Format a message: its state, the cause of a report, its parties, then its stages. Only a long
-    id exceeds 80 columns.
+    """Format a message in full: its state, the cause of any error, its parties and its stages.
+
+    Lines fit in 80 columns unless an id is longer.
     """
     heading = [
         printable(message.distribution_id) or "(no distributionID)",
@@ -320,11 +364,13 @@ def message_text(message: TracedMessage) -> str:
 
 
 def list_text(message: TracedMessage) -> str:
-    """Format a message for a list: its time and id, then its parties and state. Only a long id
-    exceeds 80 columns."""
+    """Format a message as a list entry: its time and id, then its parties and state.
+
+    Lines fit in 80 columns unless an id is longer.
+    """
     state = message.state.partition(" (")[0]
     about = f"{message.sender} → {message.recipient}  {message.use_case or message.kind}: {state}"
-    # It was refused undecoded, so only its cause says something.
+    # The message was refused before it was decoded, so only the cause says anything about it.
     if not (message.sender or message.recipient):
         about = f"{state}: {message.cause.partition(' / ')[2]}".removesuffix(": ")
     heading = f"{message.stages[0].at:%d %H:%M:%S}  {printable(message.distribution_id)}"
@@ -342,8 +388,7 @@ def _indented(text: str) -> list[str]:
 
 
 def _filled(pieces: Iterable[str], gap: str, indent: str) -> list[str]:
-    """Fill indented lines with pieces, none of which is broken: an id must stay whole, to be
-    copied."""
+    """Join pieces into indented lines. No piece is broken, so that an id can be copied whole."""
     lines: list[str] = []
     for piece in map(printable, filter(None, pieces)):
         if lines and len(lines[-1] + gap + piece) <= LIST_COLUMNS:
@@ -354,7 +399,7 @@ def _filled(pieces: Iterable[str], gap: str, indent: str) -> list[str]:
 
 
 def stage_text(stage: Stage) -> str:
-    """Format a stage: when (UTC) and what, then where, then how."""
+    """Format a stage: its time (UTC) and action, then its queue and worker, then its details."""
     at = f"{stage.at:%Y-%m-%d %H:%M:%S}.{stage.at.microsecond // 1000:03d}Z"
     took = f"{stage.duration_ms:.1f} ms" if stage.duration_ms is not None else ""
     where = _filled((stage.queue, stage.replica), "  ", " " * 6)
@@ -362,23 +407,24 @@ def stage_text(stage: Stage) -> str:
     return "\n".join([*_filled((at, stage.what, took), "  ", "  "), *where, *how])
 
 
-def verdict_text(verdict: ClientStatus) -> str:
-    """Format a verdict: who and why, where and since when, what waits, and whom to call."""
-    who = (f"{verdict.client}{' (test client)' * verdict.is_test}:", VERDICTS[verdict.reason])
-    since = (
-        verdict.since
-        and f"at least since {datetime.fromtimestamp(verdict.since, UTC):%Y-%m-%d %H:%M:%S}Z"
+def client_status_text(status: ClientStatus) -> str:
+    """Format a client's status: what is wrong, where and since when, its backlog, whom to call."""
+    who = (
+        f"{status.client}{' (test client)' * status.is_test}:",
+        CLIENT_STATUS_TEXTS[status.reason],
     )
-    where = (*(f"vhost {vhost}" for vhost in verdict.vhosts), since or "")
+    since = (
+        status.since
+        and f"at least since {datetime.fromtimestamp(status.since, UTC):%Y-%m-%d %H:%M:%S}Z"
+    )
+    where = (*(f"vhost {vhost}" for vhost in status.vhosts), since or "")
     counts = (
-        (verdict.overdue, "{} message{} overdue"),
-        (verdict.cases, "{} case{} not acknowledged"),
-        (verdict.messages, "{} message{} in its inbox"),
+        (status.overdue, "{} message{} overdue"),
+        (status.cases, "{} case{} not acknowledged"),
+        (status.messages, "{} message{} in its inbox"),
     )
     waits = ", ".join(words.format(count, "s" * (count > 1)) for count, words in counts if count)
-    phone = (
-        f"telephone {verdict.phone}" if verdict.phone else "no telephone number in the directory"
-    )
+    phone = f"telephone {status.phone}" if status.phone else "no telephone number in the directory"
     return "\n".join(
         [*_filled(who, " ", ""), *_filled(where, "  ", "  "), *_indented(waits), *_indented(phone)]
     )

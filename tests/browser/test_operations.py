@@ -33,10 +33,10 @@ SAID = {
 }
 """What `hubex trace` says, and the pages in French."""
 ALL = (
-    *(*story._FROM.values(), *story._BECAME.values(), *story._UNTOLD.values()),
+    *(*story._FROM.values(), *story._BECAME.values(), *story._BECAME_WITHOUT_REPORT.values()),
     *(
         f"its recipient {words}"
-        for why, words in story.VERDICTS.items()
+        for why, words in story.CLIENT_STATUS_TEXTS.items()
         if why not in (Reason.SERVED, Reason.UNKNOWN)
     ),
     "only recorded, put into no inbox",

@@ -6,7 +6,7 @@ from router.broker.connection import cancel_all
 
 
 async def deaf(cancels: int) -> None:
-    """Ignores so many cancels."""
+    """Ignore a given number of cancellations before stopping."""
     for _ in range(cancels):
         try:
             await asyncio.sleep(60)

@@ -1,4 +1,4 @@
-"""When a client connects again: each kind of error, before and after it was connected."""
+"""Tests after which errors a client reconnects, before and after its first connection."""
 
 import asyncio
 
@@ -37,11 +37,13 @@ def test_a_client_reconnects_indefinitely_after_a_lost_connection_and_reports_ea
 
 
 @pytest.mark.parametrize(("for_ever", "worked"), ((True, False), (False, False), (False, True)))
-def test_a_client_that_never_connected_gives_up_after_the_retry_period(
+def test_a_client_that_never_connected_stops_retrying_after_the_retry_period(
     for_ever: bool, worked: bool
 ) -> None:
-    """The first connection may meet a balancer that is being replaced; the last try is when the
-    time is up."""
+    """Even a first connection is retried, because a load balancer may be being replaced.
+
+    The last attempt is made when the retry period ends.
+    """
     said: list[str] = []
     clock = Clock()
     retries = Retries(said.append, for_ever, clock=clock)
@@ -87,7 +89,7 @@ def test_a_setup_step_before_connecting_is_retried_and_does_not_count_as_connect
 
 
 def test_retries_of_a_setup_step_stop_at_the_deadline() -> None:
-    """`recv --timeout` with a broker that is away."""
+    """This is the case of `hubex recv --timeout` while the broker is unreachable."""
 
     async def work() -> None:
         raise LOST

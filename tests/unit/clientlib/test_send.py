@@ -57,7 +57,10 @@ def test_send_cannot_readdress_a_body_without_an_envelope() -> None:
 
 
 class Broker:
-    """Lets everybody in after `closed`; answers publishes with `answers`, then confirms."""
+    """A fake broker that accepts connections after the failures in `closed`.
+
+    It answers the first publishes with `answers`, and confirms the later ones.
+    """
 
     def __init__(self, *answers: BrokerRefusal, closed: tuple[BrokerRefusal, ...] = ()) -> None:
         self.closed, self.answers, self.bodies = list(closed), list(answers), list[bytes]()
@@ -105,7 +108,7 @@ def test_send_republishes_an_unconfirmed_message_unchanged(
 def test_send_retries_a_failed_first_connection(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It may meet a balancer that is being started again."""
+    """The first connection may hit a load balancer that is restarting."""
     broker, said = Broker(closed=(BrokerRefusal("refused"), BrokerRefusal("reset"))), list[str]()
     assert sent_to(broker, tmp_path, monkeypatch, said).distribution_id == "id"
     assert [text.partition(";")[0] for text in said] == ["refused", "reset", "connected"]
@@ -113,7 +116,7 @@ def test_send_retries_a_failed_first_connection(
         sent_to(Broker(closed=(BrokerRefusal("no", 403),)), tmp_path, monkeypatch, said)
 
 
-def test_send_gives_up_on_a_permanent_refusal_or_after_the_retry_period(
+def test_send_stops_retrying_on_a_permanent_refusal_or_after_the_retry_period(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with pytest.raises(BrokerRefusal, match="no"):

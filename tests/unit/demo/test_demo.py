@@ -42,7 +42,9 @@ def test_the_demo_log_reader_ignores_lines_written_before_it_started(tmp_path: P
     assert found(log, "a") == "new"
 
 
-def test_the_demo_log_reader_finds_the_reception_in_a_lone_forwarded_line(tmp_path: Path) -> None:
+def test_the_demo_log_reader_derives_the_received_step_from_a_single_forwarded_event(
+    tmp_path: Path,
+) -> None:
     path = tmp_path / "log"
     log = LogTail(path)
     facts = {"hubex.client": SDIS, "hubex.body_sha256": "0" * 64}

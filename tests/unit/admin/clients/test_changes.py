@@ -1,4 +1,4 @@
-"""What `add` and `remove` make of the directory."""
+"""Tests how `hubex clients add` and `hubex clients remove` change the directory's content."""
 
 import pytest
 from msgspec.structs import replace

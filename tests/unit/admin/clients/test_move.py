@@ -1,4 +1,4 @@
-"""Where a client receives after `hubex clients move`."""
+"""Tests in which vhosts a client receives after `hubex clients move`."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What an editor is told, and that the sample is a message that the hub forwards."""
+"""Tests the text of a client's connection sheet, and that the hub forwards its sample message."""
 
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The broker's lists of connections and queues, read as the clients' state."""
+"""Tests how the broker's lists of connections and queues become the rows of the client list."""
 
 from datetime import UTC, datetime
 from typing import Any
@@ -57,7 +57,7 @@ def test_the_client_list_shows_a_disconnected_client_and_leaves_an_unknown_depth
 
 
 def test_the_client_list_shows_who_is_connected_even_without_broker_statistics() -> None:
-    """All that the broker lists then, of a connection and of a queue."""
+    """The input has only the fields that the broker lists when its statistics are disabled."""
     connection = {
         "name": "10.0.0.7:4711 -> 10.0.0.1:5671",
         "vhost": "v",

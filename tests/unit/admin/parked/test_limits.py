@@ -1,5 +1,7 @@
-"""Which limit rules on a broker that does not name a queue's policies. `tests/broker/` has the
-brokers that do."""
+"""Tests which delivery limit is assumed if the broker does not name a queue's policies.
+
+Brokers that do name them are tested in `tests/broker/`.
+"""
 
 import pytest
 

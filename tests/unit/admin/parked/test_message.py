@@ -29,7 +29,7 @@ HUB = {
 
 
 def held(headers: dict[str, Any], body: bytes = b"{}", **properties: Any) -> Delivery:
-    """As the hub parks it: persistent, whatever it was."""
+    """Build a message as the hub parks it: persistent, even if the original was not."""
     properties = {"delivery_mode": 2, **properties}
     header = ContentHeader(
         properties=Basic.Properties(headers=headers, **properties), body_size=len(body)
@@ -142,7 +142,7 @@ def test_a_replay_keeps_client_properties_and_drops_those_that_the_broker_acts_o
     assert {name: properties.headers[name] for name in mine} == mine
 
 
-def test_a_replay_remembers_that_the_original_had_a_cc_header() -> None:
+def test_a_replay_keeps_the_information_that_the_original_had_a_cc_header() -> None:
     properties = properties_of(replayed(held(HUB | {"x-hub-published": "copies"})))
     assert properties.headers is not None and properties.headers["x-hub-published"] == "copies"
 
@@ -153,7 +153,7 @@ def test_a_parked_message_of_an_unknown_client_is_not_replayed() -> None:
 
 
 def test_a_parked_dead_letter_is_replayed_to_the_dead_letter_queue() -> None:
-    """Its sender need not be a client of this vhost."""
+    """The sender of a dead letter need not be a client of this vhost."""
     said = {
         "x-hub-client": "fr.health.z",
         "x-hub-vhost": "w",

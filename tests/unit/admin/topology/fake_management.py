@@ -1,5 +1,6 @@
-"""A management API in memory: enough of RabbitMQ's answers to read what is there and to lock users
-out, and faults to order.
+"""An in-memory fake of RabbitMQ's management API, into which tests can inject failures.
+
+It answers enough requests to read the broker's state and to lock users out.
 """
 
 from collections.abc import Callable
@@ -11,8 +12,10 @@ GIB = 1 << 30
 
 
 class FakeManagement(Management):
-    """`calls` has every request but GET; `on_request` may raise, or return True to skip the request
-    quietly."""
+    """A fake management API that lists every request except GET in `calls`.
+
+    The hook `on_request` may raise, or return True to make the fake ignore the request silently.
+    """
 
     def __init__(self) -> None:
         super().__init__("http://fake", "hubex-admin", "")
@@ -151,7 +154,7 @@ class FakeManagement(Management):
 
 
 def failing_at(part: str, times: int = 1) -> Callable[[str], object]:
-    """Raises Unreachable at the first requests with this in it."""
+    """Return a request hook that raises Unreachable for the first requests that match."""
     left = [None] * times
 
     def check(call: str) -> None:

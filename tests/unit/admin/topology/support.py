@@ -18,13 +18,13 @@ AT: Final = datetime(2026, 12, 1, 12, tzinfo=UTC)
 
 
 def config_in(**topology: Any) -> Config:
-    """The defaults, with these keys of `topology`."""
+    """Return the default configuration, with these keys set in the section `topology`."""
     config = load_config(None, {})
     return replace(config, topology=replace(config.topology, **topology))
 
 
 def content(*clients: Client, vhosts: Sequence[str] = (VHOST,), **others: Any) -> Content:
-    """A directory whose vhosts are all of one perimeter. A client that names none is on all."""
+    """Build a directory's content in one perimeter. A client without vhosts is put on all."""
     listed = tuple(
         client if client.vhosts else replace(client, vhosts=tuple(vhosts)) for client in clients
     )
@@ -34,7 +34,7 @@ def content(*clients: Client, vhosts: Sequence[str] = (VHOST,), **others: Any) -
 def version(
     *clients: Client, after: Version | None = None, hours: float = 0, **others: Any
 ) -> Version:
-    """The version with these clients that follows `after`, written so many hours after noon."""
+    """Build the directory version that follows `after`, dated a given time after noon."""
     return next_version(
         after, content(*clients, **others), by="somebody@here", at=AT + timedelta(hours=hours)
     )

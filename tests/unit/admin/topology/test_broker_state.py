@@ -1,4 +1,4 @@
-"""Reading what is there: answers of brokers from 3.10 on."""
+"""Tests reading the broker's state from the API's answers, for RabbitMQ 3.10 and later."""
 
 from typing import Any
 

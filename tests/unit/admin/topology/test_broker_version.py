@@ -1,4 +1,4 @@
-"""Which brokers the hub refuses."""
+"""Tests which versions of RabbitMQ the hub refuses."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What the broker should have (docs/delivery.md#queue-limits), held object by object."""
+"""Tests each kind of object that the broker should have (docs/delivery.md#queue-limits)."""
 
 import re
 
@@ -40,7 +40,7 @@ def policy_of(desired: DesiredVhost, queue: str) -> Policy:
 
 
 def queues_of(desired: DesiredVhost) -> list[Queue]:
-    """All that messages lie in."""
+    """Return the queues that can hold messages."""
     return [queue for queue in desired.queues if not queue.stream_max_bytes]
 
 
@@ -116,7 +116,7 @@ def test_every_queue_with_a_dead_letter_exchange_uses_the_at_least_once_strategy
 
 
 def test_every_dead_letter_exchange_has_a_bound_queue(desired: DesiredVhost) -> None:
-    """A dead letter that no queue takes stays in its queue for ever (at-least-once)."""
+    """With at-least-once dead-lettering, an unroutable dead letter stays in its queue for ever."""
     fanouts = {exchange.name for exchange in desired.exchanges if exchange.type == "fanout"}
     bound = {binding.source for binding in desired.bindings}
     assert fanouts <= bound
@@ -337,7 +337,9 @@ def test_a_partner_hub_gets_a_larger_dispatch_queue_that_also_rejects_publishes_
     }
 
 
-def test_the_router_may_measure_every_inbox_and_read_none(desired: DesiredVhost) -> None:
+def test_router_permissions_allow_querying_inbox_depths_but_not_reading_inboxes(
+    desired: DesiredVhost,
+) -> None:
     (rights,) = (rights for rights in desired.rights if rights.user == "hubex-router")
     for inbox in (inbox for client in (A, B, ODD) for inbox in client.inboxes):
         assert re.search(rights.write, inbox) and not re.search(rights.read, inbox)

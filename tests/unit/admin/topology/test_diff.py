@@ -1,5 +1,4 @@
-"""The difference: nothing missing, nothing more, in an order that is safe; and the reasons to
-refuse."""
+"""Tests that a plan has exactly the needed operations in a safe order, and when it is refused."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -51,7 +50,7 @@ def changed(actual: Actual, **parts: Any) -> Actual:
 
 
 def planned(config: Config, now: Version, *clients: Client, hours: float = 0) -> Plan:
-    """From a broker where `now` is applied to these clients."""
+    """Return the plan that takes a broker on which `now` is applied to these clients."""
     vhosts = [vhost.name for vhost in now.content.vhosts]
     return plan(
         config, version(*clients, after=now, hours=hours, vhosts=vhosts), now, applied(config, now)
@@ -59,7 +58,7 @@ def planned(config: Config, now: Version, *clients: Client, hours: float = 0) ->
 
 
 def repaired(config: Config, actual: Actual, *clients: Client) -> Plan:
-    """What puts right a broker where these clients should be."""
+    """Return the operations that repair a broker which should have these clients."""
     now = version(*clients)
     return plan(config, now, now, actual)
 
@@ -116,7 +115,7 @@ def test_the_topology_plan_for_a_new_client_touches_only_that_client(config: Con
 
 
 def with_own(config: Config, *queues: ActualQueue, **parts: Any) -> Actual:
-    """Return an applied broker whose own vhost has these queues, beside or in place of its own."""
+    """Return an up-to-date broker with these queues added to, or replaced in, its own vhost."""
     actual = applied(config, version(A))
     own = actual.vhosts[config.hub.vhost]
     there = tuple({queue.name: queue for queue in (*own.queues, *queues)}.values())

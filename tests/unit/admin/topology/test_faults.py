@@ -1,4 +1,4 @@
-"""The sum of the limits and the disk."""
+"""Tests that the sum of the queues' size limits must fit into the disk budget."""
 
 import pytest
 
@@ -44,7 +44,7 @@ def test_bytes_already_stored_in_hub_queues_count_as_available_disk() -> None:
     assert refusals(config, 2 * WHOLE - 100 * MIB, inbox, ActualQueue("hub.probe")) == ["topology"]
 
 
-def test_the_disk_budget_must_have_room_for_one_full_inbox() -> None:
+def test_the_disk_budget_must_be_large_enough_for_one_full_inbox() -> None:
     config = config_in(inbox_max_bytes=8000 * MIB)
     assert refusals(config, 16000 * MIB) == []
     assert refusals(config, 15999 * MIB) == ["topology.inbox_max_bytes"]

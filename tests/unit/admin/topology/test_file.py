@@ -1,5 +1,4 @@
-"""The clients directory's file beside the directory in force: what is refused, taken, replaced; and
-who follows."""
+"""Tests when the directory file is refused, merged or forced, and how commands update it."""
 
 import re
 from pathlib import Path
@@ -37,7 +36,7 @@ def config(tmp_path: Path) -> Config:
 
 @pytest.fixture(autouse=True)
 def stream(monkeypatch: pytest.MonkeyPatch) -> dict[int, Version]:
-    """The earlier versions that the broker has, by number."""
+    """Fake the broker's stream of earlier directory versions, as a mapping by version number."""
     versions = {1: FIRST}
     monkeypatch.setattr("admin.topology.file._earlier", lambda _, number, __: versions.get(number))
     return versions
@@ -259,7 +258,7 @@ def test_the_first_directory_change_writes_its_version_number_into_the_file(conf
 
 
 def test_rerunning_an_interrupted_command_updates_the_directory_file(config: Config) -> None:
-    """The second time there is no new version."""
+    """The second run writes no new version, but must still update the file."""
     written(config, 1, A, B)
     done = done_from(ADDED.version, ADDED.version)
     assert followed(config, done, C.id) == (file_of(2, A, B, C), [])

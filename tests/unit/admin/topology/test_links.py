@@ -1,5 +1,4 @@
-"""The shovels of a link: made once, with a client's rights on both sides, and gone with the
-link."""
+"""Tests that a link's shovels are created once, log in as clients, and are deleted with it."""
 
 from urllib.parse import parse_qs, urlsplit
 
@@ -149,7 +148,10 @@ def test_removing_a_link_or_blocking_its_partner_deletes_its_shovels(
 
 
 def test_inboxes_of_partner_hubs_have_no_delivery_limit(config: Config) -> None:
-    """Whoever connects: a shovel gives back in a moment what the far hub has no room for."""
+    """A shovel at once requeues what a full remote hub refuses, which would exhaust any limit.
+
+    This holds whichever of the two hubs runs the shovel.
+    """
     policy, *others = desired_vhost(config, VHOST, linked(A, FIRE)).policies
     assert policy.definition["delivery-limit"] == NO_DELIVERY_LIMIT and policy.priority > PRIORITY
     inbox = next(each for each in others if each.name == "hub-inbox")

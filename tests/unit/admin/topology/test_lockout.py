@@ -1,4 +1,4 @@
-"""Shutting a user out: what is taken, in which order, and when it ends."""
+"""Tests what locking a user out revokes and closes, in which order, and when it is complete."""
 
 import pytest
 

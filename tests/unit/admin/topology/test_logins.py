@@ -1,5 +1,4 @@
-"""Logins other than the id, and logins that act for several clients: their rights, and the plans
-that change them."""
+"""Tests the permissions and plans for logins that are shared, or differ from the client's id."""
 
 import re
 
@@ -140,7 +139,7 @@ def test_a_login_gets_permissions_for_a_new_client_only_after_the_routers_know_i
 
 
 def test_a_login_may_use_a_new_routing_key_only_after_the_routers_know_it() -> None:
-    """A message with a key that they do not know is parked, and its sender is not told."""
+    """A message with a key that the routers do not know is parked, and its sender gets no report."""
     result = planned(version(A, B), replace(A, key="fr.health.new"), B)
     assert not result.lock_out and not result.make
     assert isinstance(result.let_in[-1], SetTopicRights)

@@ -1,4 +1,4 @@
-"""`topology apply` asks the nodes for the members that they lack, and waits for them."""
+"""Tests that `topology apply` asks the nodes to create missing queue replicas, and waits."""
 
 import json
 from pathlib import Path
@@ -14,8 +14,10 @@ from router.settings.config import Config, load_config
 
 
 class Api(Management):
-    """One node lacks members, and makes them when asked if it `is_able`. Another is in
-    maintenance."""
+    """A fake cluster in which one node lacks replicas, and another node is in maintenance.
+
+    The first node creates its replicas on request if `is_able` is set.
+    """
 
     def __init__(self, *, is_able: bool) -> None:
         self.is_able, self.asked = is_able, list[tuple[str, ...]]()

@@ -1,5 +1,4 @@
-"""What `topology plan` shows: short for a new broker, whole where a change is small, and its
-sum."""
+"""Tests that `topology plan` lists a small plan in full, and summarises a large plan."""
 
 from admin.topology.operations import Bind, CreateQueue, DeleteQueue, LockOut, Operation, SetRights
 from admin.topology.summary import SCREEN_LINES, format_operations, listed_clients, total

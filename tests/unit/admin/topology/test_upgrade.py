@@ -78,7 +78,7 @@ def after(vhost: ActualVhost, operation: operations.Operation) -> ActualVhost:
 
 
 class Hub:
-    """A hub of release 2.0 whose shared queues hold so many messages each."""
+    """A model of a release 2.0 hub, with a given number of messages in each shared queue."""
 
     def __init__(self, messages: int | None = 0) -> None:
         self.now = AT
@@ -154,8 +154,7 @@ class Hub:
             )
 
     def is_upgraded(self) -> bool:
-        """Return whether the vhost is as in a new hub, apart from the way back for retries of
-        release 2.0."""
+        """Return whether the vhost equals a new hub's, except for the bindings for old retries."""
         new = self._applied.vhosts[VHOST]
         retries = {
             Binding(names.SHARD_EXCHANGE, names.UNKNOWN_QUEUE, queue) for queue in SHARED_QUEUES
@@ -170,7 +169,7 @@ class Hub:
 
 
 @pytest.mark.parametrize("interrupted_run", (0, 1))
-def test_an_upgrade_that_dies_after_any_step_leaves_one_queue_for_each_key_and_the_next_one_finishes(
+def test_an_interrupted_upgrade_routes_each_key_to_one_queue_and_is_finished_by_the_next_run(
     interrupted_run: int,
 ) -> None:
     whole = Hub()
@@ -186,7 +185,7 @@ def test_an_upgrade_that_dies_after_any_step_leaves_one_queue_for_each_key_and_t
         assert hub.is_upgraded(), f"after {done} steps"
 
 
-def test_a_key_that_has_moved_to_its_own_queue_never_returns_to_a_shared_one() -> None:
+def test_an_upgrade_never_routes_a_moved_routing_key_back_to_a_shared_queue() -> None:
     hub, keys = Hub(), [key for client in CLIENTS for key in client.publish_keys]
     moved: set[str] = set()
     for _ in hub.steps():
@@ -212,7 +211,7 @@ def test_shared_queues_stay_in_the_directory_and_on_the_broker_until_they_are_em
     assert hub.is_upgraded()
 
 
-def test_a_count_from_before_the_switch_does_not_prove_that_a_shared_queue_is_empty() -> None:
+def test_an_upgrade_does_not_trust_a_queue_depth_measured_before_clients_were_rebound() -> None:
     hub = Hub()
     list(hub.steps())
     hub.now += timedelta(seconds=COUNT_DELAY_SECONDS - 1)

@@ -1,4 +1,4 @@
-"""Log lines as the router writes them, without a router."""
+"""Builds log lines as the router writes them, for tests that run no router."""
 
 from collections.abc import Collection, Iterable
 from datetime import UTC, datetime, timedelta
@@ -20,7 +20,7 @@ def at(seconds: float) -> datetime:
 
 
 def write(path: Path, events: Iterable[Event], worker: int = 0) -> None:
-    """Appends the lines of a worker."""
+    """Append events to a log file, as a worker does."""
     log = EventLog(str(path), worker=worker)
     for number, event in enumerate(events, 1):
         log.event(event)
@@ -39,7 +39,10 @@ def common(
 
 
 def passed(identifier: str, seconds: float = 0.0, **more: Any) -> list[MessageEvent]:
-    """A message that went to its inbox in 2.5 ms; the last line bears its batch's time."""
+    """Build the events of a message that reached its inbox in 2.5 ms.
+
+    The last event has the time of its batch.
+    """
     facts = common(identifier, **more)
     inbox = f"{facts['recipient']}.in.{'ack' if facts['kind'] == 'Ack' else 'message'}"
     return [
@@ -63,7 +66,7 @@ def passed(identifier: str, seconds: float = 0.0, **more: Any) -> list[MessageEv
 
 
 def acknowledged(identifier: str, seconds: float = 1.0) -> list[MessageEvent]:
-    """Its recipient's acknowledgement, on its way back."""
+    """Build the events of the acknowledgement that a message's recipient sends back."""
     return passed(
         f"ack-of-{identifier}",
         seconds,
@@ -75,7 +78,7 @@ def acknowledged(identifier: str, seconds: float = 1.0) -> list[MessageEvent]:
 
 
 class Remembered:
-    """Log lines in memory; counts the searches."""
+    """An in-memory log that counts how often it is searched."""
 
     def __init__(self, *events: MessageEvent) -> None:
         self._lines = [msgspec.structs.replace(event, host="hub-1") for event in events]

@@ -1,4 +1,4 @@
-"""Lines found in the log's files: all of them, once, whichever file they are in, and fast."""
+"""Tests that a log search quickly finds each matching line once, in whichever file it is."""
 
 import gzip
 import os
@@ -74,7 +74,7 @@ def test_log_search_returns_no_duplicates_from_a_copied_log_file(tmp_path: Path)
 def test_log_search_finds_events_in_a_file_that_logrotate_replaces_meanwhile(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """logrotate ends a compression: just before the file is opened, and just after."""
+    """Let logrotate finish compressing a file just before, or just after, the search opens it."""
     log, old = tmp_path / "hub.log", tmp_path / "hub.log.1"
     write(old, passed("a_1"))
     packed = gzip.compress(old.read_bytes())

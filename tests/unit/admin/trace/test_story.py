@@ -1,4 +1,4 @@
-"""What lines tell: the stages of a message, and how far it is."""
+"""Tests how a message's events are turned into its stages and its current state."""
 
 from pathlib import Path
 from typing import Any
@@ -8,13 +8,13 @@ import pytest
 
 from admin.trace.live import Following
 from admin.trace.story import (
-    WHY_UNTOLD,
+    UNDELIVERABLE_TEXTS,
     TracedMessage,
+    client_status_text,
     describe_messages,
     find_related_events,
     list_text,
     message_text,
-    verdict_text,
 )
 from router.core.protocol.message_ids import redact as as_told
 from router.core.protocol.overdue import Reason
@@ -69,7 +69,9 @@ def test_trace_does_not_call_an_unacknowledged_message_delivered() -> None:
     )
 
 
-def test_trace_tells_the_same_of_one_event_as_of_the_two_events_of_release_2_0() -> None:
+def test_trace_shows_the_same_stages_for_a_combined_event_as_for_two_events_of_release_2_0() -> (
+    None
+):
     taken, forwarded = passed("a_1")
     taken = msgspec.structs.replace(taken, queue=f"dispatch.{SDIS}")
     alone = msgspec.structs.replace(forwarded, body_sha256=taken.body_sha256)
@@ -115,7 +117,7 @@ def test_trace_shows_the_acknowledgement_or_error_that_the_recipient_sent() -> N
 def test_trace_shows_a_negative_acknowledgement_even_among_positive_ones(
     says: dict[str, Any], state: str, detail: str
 ) -> None:
-    """Whatever else its recipient said before or afterwards."""
+    """A negative acknowledgement is shown whatever the recipient sent before or after it."""
     taken, refusal = acknowledged("a_1", 2.0)
     for event in (taken, refusal):
         event.distribution_id = "no"
@@ -142,7 +144,7 @@ def test_trace_ignores_refused_acknowledgements_and_those_of_third_parties() -> 
 
 
 def test_trace_accepts_acknowledgements_exchanged_through_a_partner_hub() -> None:
-    """It answers in the name of one, and is answered what another one asked."""
+    """A partner hub sends and receives acknowledgements on behalf of the parties behind it."""
     hub, behind = "fr.fire.nexsis", "fr.fire.sdis33"
     asked = passed("a_1", sender=SAMU, recipient=hub, client=SAMU)
     answer = passed(
@@ -431,12 +433,12 @@ def test_the_status_text_of_an_overdue_client_fits_80_columns(reason: Reason) ->
         True,
     )
     assert max(
-        map(len, verdict_text(verdict).splitlines())
-    ) <= 80 and "(test client)" in verdict_text(verdict)
+        map(len, client_status_text(verdict).splitlines())
+    ) <= 80 and "(test client)" in client_status_text(verdict)
 
 
 def test_the_status_text_of_an_overdue_client_gives_reason_vhost_backlog_and_phone_number() -> None:
-    assert verdict_text(
+    assert client_status_text(
         ClientStatus(SAMU, Reason.NOT_READING, ("v",), 90, 3, 2, 1, "02 33 00 00 15")
     ).splitlines() == [
         f"{SAMU}: is connected and does not read",
@@ -461,7 +463,9 @@ def test_trace_shows_an_undelivered_overdue_notice_without_hiding_a_later_acknow
 
 def test_each_reason_for_an_undelivered_report_has_an_english_and_a_french_text() -> None:
     french = (Path(__file__).parents[4] / "web" / "pages" / "hub.js").read_text()
-    assert [why for why in UndeliverableReason if f"[/^{WHY_UNTOLD[why]}$/, " not in french] == []
+    assert [
+        why for why in UndeliverableReason if f"[/^{UNDELIVERABLE_TEXTS[why]}$/, " not in french
+    ] == []
 
 
 def test_the_trace_list_shows_the_refusal_cause_when_sender_and_recipient_are_unknown() -> None:
