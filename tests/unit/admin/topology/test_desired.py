@@ -40,7 +40,7 @@ def policy_of(desired: DesiredVhost, queue: str) -> Policy:
 
 
 def queues_of(desired: DesiredVhost) -> list[Queue]:
-    """Return the queues that can hold messages."""
+    """Return the queues of a vhost, without its streams."""
     return [queue for queue in desired.queues if not queue.stream_max_bytes]
 
 

@@ -139,7 +139,7 @@ def test_a_login_gets_permissions_for_a_new_client_only_after_the_routers_know_i
 
 
 def test_a_login_may_use_a_new_routing_key_only_after_the_routers_know_it() -> None:
-    """A message with a key that the routers do not know is parked, and its sender gets no report."""
+    """A message with a key unknown to the routers is parked, and its sender gets no report."""
     result = planned(version(A, B), replace(A, key="fr.health.new"), B)
     assert not result.lock_out and not result.make
     assert isinstance(result.let_in[-1], SetTopicRights)
