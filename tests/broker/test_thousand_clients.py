@@ -20,9 +20,9 @@ from admin.topology.desired import ROUTER_WRITE
 from deploy.local import Shape, state_root, temporary_cluster
 from router import names
 from router.core.directory.clients import Client, Ordering
-from tests.broker.loss.test_strict import limit
 from tests.support.crowd import Crowd
 from tests.support.hub import Hub
+from tests.support.loss import make_inbox_small
 from tests.support.messages import encoded, inner
 from tests.support.monitoring import monitoring
 from tests.support.needs import RABBITMQ_4
@@ -143,7 +143,7 @@ def cause_one_fault_for_each_alert(hub: Hub) -> None:
     deaf.send(deaf.message("fr.health.nobody"))
 
     # In strict order, what waits behind a full inbox is parked after a minute.
-    limit(hub, FULL.inbox(names.MESSAGE))
+    make_inbox_small(hub, FULL.inbox(names.MESSAGE))
     strict = hub.party(STRICT.id)
     for _ in range(2 * hub.bench.config.workers.prefetch):
         strict.send(strict.message(FULL.id))

@@ -1,9 +1,11 @@
 """The faults that the loss tests inflict on a hub, and how they see its state."""
 
 import os
+import re
 import signal
 import time
 from collections import Counter
+from collections.abc import Callable
 
 from bench.procstat import tree
 from deploy.local.hubex_process import HubexProcess
@@ -13,6 +15,19 @@ from tests.support.pages import page
 from tests.support.waiting import PATIENCE_SECONDS, wait_until
 
 CONFIRM_TIMEOUT_SECONDS = 5
+SMALL_INBOX_MESSAGES = 5
+
+
+def make_inbox_small(hub: Hub, queue: str) -> Callable[[], None]:
+    """Limit an inbox to a few messages, and return a function that removes the limit."""
+    api, vhost = hub.bench.api, hub.vhost
+    definition = api.get("policies", vhost, "hub-inbox")["definition"] | {
+        "max-length": SMALL_INBOX_MESSAGES
+    }
+    pattern = f"^{re.escape(queue)}$"
+    body = {"pattern": pattern, "apply-to": "queues", "priority": 1000, "definition": definition}
+    api.put("policies", vhost, "test-full", body=body)
+    return lambda: api.delete("policies", vhost, "test-full")
 
 
 def impatient(hub: Hub) -> Hub:

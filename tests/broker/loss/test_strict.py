@@ -15,30 +15,19 @@ from router.core.assignment import NOBODY
 from router.core.directory.clients import Client, Format, Ordering
 from tests.support.hub import A2, FENCE, TWIN, A, Hub, S
 from tests.support.log_lines import plain
-from tests.support.loss import kill9, workers_of
+from tests.support.loss import SMALL_INBOX_MESSAGES, kill9, make_inbox_small, workers_of
 from tests.support.needs import RABBITMQ_4
 from tests.support.scale import Scale
 from tests.support.waiting import wait_until
 
 OTHERS = 19
 RATE = 200.0
-ROOM = 5
 
 
 def held(router: HubexProcess) -> float:
     """Messages in strict order that wait in their dispatch queues, as the metrics say."""
     found = re.findall(rb"^hubex_held_messages\{[^}]*\} (\S+)$", router.metrics(), re.MULTILINE)
     return sum(map(float, found))
-
-
-def limit(hub: Hub, queue: str) -> Callable[[], None]:
-    """Give an inbox room for a few messages; how to take the limit away again."""
-    api, vhost = hub.bench.api, hub.vhost
-    definition = api.get("policies", vhost, "hub-inbox")["definition"] | {"max-length": ROOM}
-    pattern = f"^{re.escape(queue)}$"
-    body = {"pattern": pattern, "apply-to": "queues", "priority": 1000, "definition": definition}
-    api.put("policies", vhost, "test-full", body=body)
-    return lambda: api.delete("policies", vhost, "test-full")
 
 
 def forwarded(hub: Hub, sender: Client) -> int:
@@ -75,17 +64,17 @@ def test_strict_order_is_kept_with_a_full_inbox_and_a_killed_worker(
         router.wait_ready()
         beside.start()
         beside.wait_more(200)
-        unlimited = limit(hub, recipient.inbox("message"))
+        unlimited = make_inbox_small(hub, recipient.inbox("message"))
         load.start()
         wait_until("messages are held before the full inbox", lambda: held(router) > 1)
         before = forwarded(hub, sender)
         kill9(workers_of(router)[owner_index(hub, sender)])
         wait_until("the next worker holds them", lambda: held(router) > 1)
         beside.wait_more(scale(1000, 24_000))
-        assert forwarded(hub, sender) - before <= ROOM, "its inbox is full"
+        assert forwarded(hub, sender) - before <= SMALL_INBOX_MESSAGES, "its inbox is full"
         unlimited()
         wait_until("what was held has gone", lambda: held(router) == 0)
-        load.wait_confirmed(load.progress().confirmed + 2 * ROOM)
+        load.wait_confirmed(load.progress().confirmed + 2 * SMALL_INBOX_MESSAGES)
         assert load.stop_sending()
         verdicts = beside.finish(hub.idle), load.finish()
         assert router.stop() == 0
@@ -110,11 +99,11 @@ def test_a_held_strict_order_message_does_not_block_other_clients_after_a_worker
     def subscribed() -> frozenset[str]:
         return hub.subscriptions().get(queue, NOBODY).workers
 
-    limit(hub, full.inbox("message"))
+    make_inbox_small(hub, full.inbox("message"))
     with hub.run() as router:
         router.wait_ready()
         wait_until("the stand-by has subscribed", lambda: len(subscribed()) == 2)
-        for _ in range(3 * ROOM):
+        for _ in range(3 * SMALL_INBOX_MESSAGES):
             sender.send(sender.message(full))
         wait_until("messages are held", lambda: held(router) > 1)
         owner = owner_index(hub, sender.client)
