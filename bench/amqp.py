@@ -1,7 +1,8 @@
-"""The load's connections: a client that publishes with confirms, or one that reads its inboxes.
+"""The AMQP connections of the load generator: a publisher with confirms, and a consumer.
 
-They use the hub's own AMQP reader and writer, because a slower load would measure itself. What a
-confirm or a delivery means is decided here and in `reading`.
+They use the hub's own AMQP reader and writer, because with a slower library the load generator
+would be the bottleneck. The meaning of a confirm or a delivery is decided here and in `reading`,
+not by the router's code.
 """
 
 import time
@@ -26,8 +27,10 @@ Note = TypeVar("Note")
 
 
 class Address(Struct, frozen=True):
-    """Where a load connects. With TLS `certificates` is a folder of `<user>.pem`, read at each
-    connection."""
+    """The broker address that the load generator connects to.
+
+    With TLS, `certificates` is a folder of `<user>.pem` files, which are read at each connection.
+    """
 
     host: str
     port: int
@@ -36,6 +39,7 @@ class Address(Struct, frozen=True):
     certificates: str = ""
 
     def url(self, user: str, password: str) -> URL:
+        """Return the AMQP URL that logs in as this user."""
         url = amqp_url(
             self.host,
             self.port,
@@ -68,8 +72,10 @@ def properties(content_type: str, delivery_mode: int, message_id: str) -> bytes:
 
 
 class _Connection:
-    """A connection of the load. `on_lost` is called once with the reason, unless we close it
-    ourselves."""
+    """One connection of the load generator.
+
+    `on_lost` is called once with the reason if the connection ends other than by `close`.
+    """
 
     def __init__(self, url: URL, on_lost: Callable[[str], None]) -> None:
         self._link = Link(url, MAX_BODY_BYTES, self._events, self._set_writable, self._lost)
@@ -83,14 +89,14 @@ class _Connection:
     def _set_writable(self, writable: bool) -> None:
         self.writable = writable
 
-    def _lost(self, why: str) -> None:
+    def _lost(self, reason: str) -> None:
         on_lost = self._on_lost
         self._on_lost = _ignore
-        on_lost(why)
+        on_lost(reason)
 
-    def cut(self, why: str) -> None:
+    def cut(self, reason: str) -> None:
         """Abort the connection and report it as lost."""
-        self._lost(why)
+        self._lost(reason)
         self._link.abort()
 
     async def close(self) -> None:
@@ -99,8 +105,10 @@ class _Connection:
 
 
 class Publisher(_Connection, Generic[Note]):
-    """A connection in confirm mode. `on_confirm(note, stored)` is called once for each publish that
-    the broker answers.
+    """A connection that publishes in confirm mode.
+
+    `on_confirm(note, stored)` is called once for each publish that the broker confirms or nacks.
+    `note` is the value that the caller passed to `publish`.
     """
 
     def __init__(
@@ -116,7 +124,9 @@ class Publisher(_Connection, Generic[Note]):
         self._confirmed_up_to = 0
         self._heard_at = 0.0
         self.returned: set[str] = set()
-        """Routing keys that led to no queue; known before the publish is confirmed."""
+        """The routing keys of returned messages. The broker returns a message before it confirms
+        it.
+        """
 
     async def open(self) -> None:
         """Connect and be ready to publish. Raises BrokerError."""
@@ -155,6 +165,7 @@ class Publisher(_Connection, Generic[Note]):
 
     @property
     def unconfirmed(self) -> list[Note]:
+        """The notes of the publishes that the broker has not answered yet, oldest first."""
         return list(self._notes.values())
 
     @property
@@ -163,7 +174,7 @@ class Publisher(_Connection, Generic[Note]):
 
     @property
     def silent_seconds(self) -> float:
-        """How long the broker has not answered although publishes are unconfirmed."""
+        """The seconds since the broker's last confirm, or 0 if no publish is unconfirmed."""
         return time.monotonic() - self._heard_at if self._notes else 0.0
 
     def _events(self, events: list[Event]) -> None:
@@ -182,12 +193,11 @@ class Publisher(_Connection, Generic[Note]):
 
 
 Taken = Callable[[str, bytes, bytes, bool], None]
-"""Receives `(queue, raw properties, body, redelivered)` of each delivery, in the queue's order."""
+"""A callback for each delivery, in queue order: `(queue, raw properties, body, redelivered)`."""
 
 
 class Reader(_Connection):
-    """Consumes queues, with a channel for each, and acknowledges what it has handed to
-    `on_delivery`."""
+    """Consumes queues, one channel for each, and acknowledges deliveries after `on_delivery`."""
 
     def __init__(self, url: URL, on_delivery: Taken, on_lost: Callable[[str], None]) -> None:
         super().__init__(url, on_lost)
@@ -226,21 +236,23 @@ class Reader(_Connection):
 
 
 async def peek(url: URL, queue: str, limit: int) -> list[bytes]:
-    """Return the first bodies of a small queue and requeue them, raising their delivery count.
-    Raises BrokerError."""
-    found: list[bytes] = []
+    """Return up to `limit` bodies from the front of a queue, and requeue the messages.
+
+    This raises their delivery count. Raises BrokerError.
+    """
+    bodies: list[bytes] = []
     async with broker_errors():
         connection = await aiormq.connect(url)
         try:
             channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS)
-            while len(found) < limit:
+            while len(bodies) < limit:
                 message = await channel.basic_get(queue, no_ack=False, timeout=RPC_TIMEOUT_SECONDS)
                 if isinstance(message.delivery, Basic.GetEmpty):
                     break
-                found.append(message.body)
+                bodies.append(message.body)
         finally:
             await connection.close()
-    return found
+    return bodies
 
 
 def _ignore(_: object) -> None: ...

@@ -1,4 +1,4 @@
-"""The messages of a load: thousands of different valid bodies, and invalid ones in ten named ways.
+"""Generates the messages of a load: thousands of valid bodies, and ten kinds of invalid ones.
 
 The distributionID of a message is `<senderID>_<number>`. The same seed, times, client and number
 always give the same message.
@@ -29,18 +29,18 @@ XML_TYPE = "application/xml"
 PACK: Final = shipped_packs() / "v3"
 """The model pack of all samples."""
 NOBODY: Final = "fr.health.bench.nobody"
-"""A recipient without inbox; never in a directory."""
+"""The id of a recipient that has no inbox and is in no directory."""
 
 HEADLINE: Final[Mapping[str, float]] = {"rc-eda-road": 1.0, "rc-eda-fire": 1.0, "rc-eda-faint": 1.0}
-"""RC-EDA of 3.3 KB on average."""
+"""The default mix, with the weight of each sample: cases (RC-EDA) of 3.3 KB on average."""
 FIRST_PACK: Final[Mapping[str, float]] = {**HEADLINE, "rc-ref": 1.5, "rs-error": 0.5}
-"""The use cases of the first model pack."""
+"""A mix of cases, acknowledgements and error reports: the use cases of the first model pack."""
 MIXES: Final[Mapping[str, Mapping[str, float]]] = {
     "rc-eda": HEADLINE,
     "first": FIRST_PACK,
     "all": {},
 }
-"""Named mixes: sample -> weight; empty means every sample with the same weight."""
+"""The weight of each sample, by the mix's name. An empty mix uses all samples equally."""
 
 INVALID: Final[Mapping[str, int]] = {
     "content_type": 101,
@@ -54,23 +54,24 @@ INVALID: Final[Mapping[str, int]] = {
     "expired": 400,
     "no_inbox": 501,
 }
-"""Way of being invalid -> the status code of the refusal."""
+"""The status code with which the hub must refuse each kind of invalid message."""
 _WAYS: Final = tuple(INVALID)
 
 _ID = "@ID@"
 _FROM = "@FROM@"
 _TO = "@TO@"
-"""Placeholders in a template."""
+"""`_ID`, `_FROM` and `_TO` stand for the id, the sender and the recipient in a template."""
 _ESCAPED_SHARE: Final = 1 / 8
-"""Share of bodies with blanks after separators and escaped non-ASCII letters, as many JSON
-libraries write them."""
+"""The share of bodies written with spaces and escaped non-ASCII letters, as many libraries do."""
 _TAIL_BYTES: Final = 7
-"""`}}}}}]}` ends every body: use case, message, three wrappers, content, envelope."""
+"""The length of `}}}}}]}`, which ends every body by closing the use case and its wrappers."""
 
 
 class LoadMessage(Struct, frozen=True):
-    """A message to publish. `kind` selects its key and inbox; `refusal` is the expected status
-    code, 0 if it is valid.
+    """A message for the load generator to publish.
+
+    `kind` selects its routing key and inbox. `refusal` is the status code with which the hub must
+    refuse it, or 0 if the message is valid.
     """
 
     body: bytes
@@ -81,8 +82,10 @@ class LoadMessage(Struct, frozen=True):
 
 
 class Template(Struct, frozen=True):
-    """A body with placeholders for the id, the sender and the recipient. Its dates are
-    `offset_hours` ahead of UTC."""
+    """A message body with placeholders for the id, the sender and the recipient.
+
+    Its dates are written in a time zone that is `offset_hours` ahead of UTC.
+    """
 
     model: str
     kind: str
@@ -90,6 +93,7 @@ class Template(Struct, frozen=True):
     offset_hours: int
 
     def filled(self, sender: str, recipient: str, number: int) -> bytes:
+        """Return the body with its placeholders replaced."""
         body = self.body.replace(_ID.encode(), f"{sender}_{number}".encode())
         return body.replace(_FROM.encode(), sender.encode()).replace(
             _TO.encode(), recipient.encode()
@@ -97,11 +101,11 @@ class Template(Struct, frozen=True):
 
 
 class Bodies:
-    """The messages of a run. `started` (epoch seconds) is the dateTimeSent of those that get no
-    other.
+    """Generates the messages of a run from a fixed set of templates.
 
-    Smaller bodies grow to `size_bytes` in a free text, if they have one. With `xml` each message
-    can be had as XML too. Raises ValueError for a mix with an unknown sample.
+    `started` (epoch seconds) is the default dateTimeSent. A body smaller than `size_bytes` is
+    padded in a free-text field, if it has one. With `xml`, each message is also available as XML.
+    Raises ValueError for a mix with an unknown sample.
     """
 
     def __init__(
@@ -133,20 +137,20 @@ class Bodies:
         xml: bool = False,
         sent_at: float | None = None,
     ) -> LoadMessage:
-        """Return message `number` of the client with index `client`. For a resend, `like` is the
-        original's number.
+        """Return message `number` of the client with index `client`.
 
-        `sent_at` is its dateTimeSent, in epoch seconds. Invalid messages are always JSON.
+        For a resend, `like` is the original's number. `sent_at` is the dateTimeSent, in epoch
+        seconds. Invalid messages are always JSON.
         """
         original = number if like is None else like
         # A prime step visits all bodies before it repeats one, and clients start far apart.
-        at = (original * 7919 + client * 104_729) % len(self.templates)
-        # Never spoil an error report: nobody is told when one is refused, so the ledger would count
-        # it as lost.
-        way = "" if self.templates[at].kind == INFO else self._way(client, original)
-        in_xml = xml and not way
-        template = (self._as_xml if in_xml else self.templates)[at]
-        body = template.filled(sender, NOBODY if way == "no_inbox" else recipient, number)
+        index = (original * 7919 + client * 104_729) % len(self.templates)
+        # Never make an error report invalid: the hub notifies nobody when it refuses one, so the
+        # ledger would count it as lost.
+        defect = "" if self.templates[index].kind == INFO else self._way(client, original)
+        in_xml = xml and not defect
+        template = (self._as_xml if in_xml else self.templates)[index]
+        body = template.filled(sender, NOBODY if defect == "no_inbox" else recipient, number)
         if sent_at is not None:
             hours = template.offset_hours
             # The envelope's dateTimeSent, and the header's sentAt if it has one.
@@ -154,11 +158,13 @@ class Bodies:
                 _date(self._started, hours).encode(), _date(int(sent_at), hours).encode(), 2
             )
         message = LoadMessage(body, template.kind, XML_TYPE if in_xml else JSON_TYPE, 2, 0)
-        return spoil(message, way) if way else message
+        return spoil(message, defect) if defect else message
 
     def _way(self, client: int, number: int) -> str:
-        """Return the way in which this message is invalid, or "". A hash spreads the invalid ones
-        evenly."""
+        """Return the message's defect (a key of `INVALID`), or "" if it is valid.
+
+        A hash spreads the invalid messages evenly.
+        """
         mixed = crc32(f"{self._seed} {client} {number}".encode())
         is_invalid = (mixed & 0xFFFF) / 0x10000 < self._invalid_share
         return _WAYS[(mixed >> 16) % len(_WAYS)] if is_invalid else ""
@@ -236,30 +242,30 @@ def _write(document: dict[str, Any], chance: Random) -> bytes:
     return orjson.dumps(document)
 
 
-def spoil(message: LoadMessage, way: str) -> LoadMessage:
-    """Make a valid message invalid in one of the ways of `INVALID`. Its id stays readable."""
+def spoil(message: LoadMessage, defect: str) -> LoadMessage:
+    """Give a valid message one of the defects in `INVALID`, and leave its id readable."""
     body = message.body
     content_type = message.content_type
     mode = message.delivery_mode
-    if way == "content_type":
+    if defect == "content_type":
         content_type = "application/octet-stream"
-    elif way == "truncated":
+    elif defect == "truncated":
         body = body[: len(body) * 2 // 3]
-    elif way == "not_utf8":
+    elif defect == "not_utf8":
         body = body.replace(b'"fr-FR"', b'"fr-\xff"', 1)
-    elif way == "missing_field":
+    elif defect == "missing_field":
         body = re.sub(rb'"dateTimeSent": ?"[^"]*", ?', b"", body, count=1)
-    elif way == "unknown_field":
+    elif defect == "unknown_field":
         body = body[:-_TAIL_BYTES] + b',"surplus":1' + body[-_TAIL_BYTES:]
-    elif way == "wrong_type":
+    elif defect == "wrong_type":
         body = body.replace(b'"fr-FR"', b"33", 1)
-    elif way == "wrong_sender":
+    elif defect == "wrong_sender":
         body = re.sub(rb'"senderID": ?"[^"]*"', b'"senderID":"%s"' % NOBODY.encode(), body, count=1)
-    elif way == "not_persistent":
+    elif defect == "not_persistent":
         mode = 1
-    elif way == "expired":
+    elif defect == "expired":
         body = re.sub(rb'("dateTimeExpires": ?")20..', rb"\g<1>2020", body, count=1)
-    return LoadMessage(body, message.kind, content_type, mode, INVALID[way])
+    return LoadMessage(body, message.kind, content_type, mode, INVALID[defect])
 
 
 def parse_mix(text: str) -> Mapping[str, float]:

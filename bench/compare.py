@@ -25,7 +25,10 @@ LABELS: Final = {ROUTER: "hubex", FASTSTREAM: "FastStream", NULL: "the limit"}
 
 
 class Comparison(NamedTuple):
-    """The forwarders on one kind of traffic. `drains` gives the throughput, `load` the latency."""
+    """The results of all forwarders for one kind of traffic.
+
+    `drains` measures throughput by draining a backlog, and `load` measures latency at a fixed rate.
+    """
 
     traffic: str
     drains: Result
@@ -40,7 +43,8 @@ def as_load(options: Options, rate: float, seconds: float) -> Options:
 def markdown(comparisons: Sequence[Comparison]) -> Iterable[str]:
     """Return the lines of a table with a row for each kind of traffic and forwarder.
 
-    Throughput and CPU time are medians of the drains. Faults are sums over the drains and the load.
+    Throughput and CPU time are medians over the drains. Lost and reordered messages are summed over
+    the drains and the load.
     """
     rows = [
         _cells(comparison, forwarder)
@@ -56,7 +60,7 @@ def _cells(comparison: Comparison, forwarder: str) -> tuple[str, ...]:
     cpu_us = drains.spread(forwarder, lambda each: each.cpu_us).median
     latencies = [latency for each in load.of(forwarder) for latency in each.latencies.values()]
     percentiles_ms = summarize(merged(latencies)).percentiles_ms
-    verdicts = [each.verdict for each in (*drains.of(forwarder), *load.of(forwarder))]
+    ledger_results = [each.verdict for each in (*drains.of(forwarder), *load.of(forwarder))]
     return (
         str(drains.options.nodes),
         traffic,
@@ -64,8 +68,8 @@ def _cells(comparison: Comparison, forwarder: str) -> tuple[str, ...]:
         _grouped(rate),
         _grouped(cpu_us) if cpu_us else "-",
         f"{percentiles_ms['50']:.1f} / {percentiles_ms['99']:.0f}",
-        _grouped(sum(verdict.lost for verdict in verdicts)),
-        _grouped(sum(verdict.disorder for verdict in verdicts)),
+        _grouped(sum(counts.lost for counts in ledger_results)),
+        _grouped(sum(counts.disorder for counts in ledger_results)),
     )
 
 

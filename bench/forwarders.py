@@ -1,7 +1,6 @@
-"""The forwarders that a bench compares, behind one interface: the router, the broker's shovel, and
-the rivals.
+"""Gives one interface to the forwarders that a bench compares: router, shovel and rivals.
 
-A forwarder is used inside `with`, which ends all that it started.
+Use a forwarder as a context manager; leaving it ends everything that the forwarder started.
 """
 
 import time
@@ -41,13 +40,11 @@ MODULES: Final = {
 
 
 class Forwarder(ABC):
-    """One way of moving messages from the dispatch queues to the inboxes. Methods raise
-    LoadError."""
+    """A program that moves messages from dispatch queues to inboxes. Methods raise LoadError."""
 
     name: str
     routes_by_key = True
-    """Whether it finds the inbox by the routing key alone. The router reads the recipient from the
-    body."""
+    """Whether the forwarder finds the inbox by routing key. The router reads the body instead."""
 
     def __enter__(self) -> Self:
         return self
@@ -135,7 +132,7 @@ class RouterForwarder(Forwarder):
         return self._folder / f"router-{index}.log"
 
     def wait_until_settled(self) -> None:
-        """Wait until the queues stay with their workers, and the workers list consumers rarely."""
+        """Wait until queues stop moving between workers, and the workers poll for consumers rarely."""
         deadline = time.monotonic() + SETTLE_MAX_SECONDS
         assignment = self._assignment_metrics()
         changed_at = time.monotonic()
@@ -193,10 +190,10 @@ def _count_forwarded(log_file: Path, workers: int) -> tuple[int, ...]:
 
 
 class ShovelForwarder(Forwarder):
-    """The broker's own shovel: one for each dispatch queue, publishing with confirms to an exchange
-    that has the same routes as the router.
+    """RabbitMQ's shovel as a forwarder, which does not validate, report or flag duplicates.
 
-    It checks, reports and marks nothing. `shovel` passes messages inside the node, `shovel-tcp`
+    There is one shovel for each dispatch queue. It publishes with confirms to an exchange that has
+    the same routes as the router. `shovel` passes messages inside the node, and `shovel-tcp`
     through AMQP on loopback.
     """
 
@@ -273,8 +270,9 @@ class ShovelForwarder(Forwarder):
 
 
 class RivalForwarder(Forwarder):
-    """A program of `bench.rivals`, in as many processes as the router has workers; each reads its
-    share of the dispatch queues.
+    """Runs a program from `bench.rivals` in as many processes as the router has workers.
+
+    Each process consumes its share of the dispatch queues.
     """
 
     def __init__(self, name: str, hub: BenchHub, routes: Sequence[Route], folder: Path) -> None:

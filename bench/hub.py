@@ -1,5 +1,4 @@
-"""The hub that a bench runs on: its clients, its configuration, and its topology on a local
-cluster."""
+"""Sets up the hub that a bench runs on: clients, configuration and topology on a local cluster."""
 
 import contextlib
 from collections.abc import Sequence
@@ -27,11 +26,11 @@ from router.settings.sections import TopologyConfig
 
 VHOST: Final = "bench"
 OLDER: Final = f"{VHOST}-v2"
-"""The vhost of the version before that of the bench, with `all_packs`."""
+"""The vhost for clients of the previous model version. It exists only with `all_packs`."""
 DEFAULT_INBOX_MAX_BYTES: Final = TopologyConfig().inbox_max_bytes
 MARKER_INBOX: Final = "fr.health.bench.marker"
 NO_DEADLINES: Final = (Deadline("*", 0),)
-"""The recipients of a load send no functional acknowledgements."""
+"""Disables acknowledgement deadlines, because a load's recipients send no RC-REF."""
 RESTING: Final = (PARKED, PROBE, CASES, CASES_COPY)
 """Queues that may hold messages while the hub has nothing to do."""
 
@@ -54,8 +53,7 @@ def make_clients(count: int, xml_share: float = 0.0) -> list[Client]:
 def with_older_recipients(
     pairs: Sequence[tuple[Client, Client]], share: float
 ) -> list[tuple[Client, Client]]:
-    """Return the pairs with `share` of the recipients replaced by clients on an older version of
-    the models."""
+    """Return the pairs with `share` of the recipients replaced by clients of an older model."""
     older = [make_client(f"{sender.id}.older", vhosts=(OLDER,)) for sender, _ in pairs]
     return [
         (sender, older[index] if _is_due(index, share) else recipient)
@@ -68,11 +66,11 @@ def _is_due(index: int, share: float) -> bool:
 
 
 class BenchHub:
-    """A hub for `clients`, in a vhost of its own on a running cluster.
+    """A hub for `clients`, in its own vhost on a running cluster.
 
-    `all_packs` adds an idle vhost for each other shipped model pack, so that a worker loads all of
-    them. `vhosts` replace all of these. `sections` replace the sections of the same name in its
-    configuration.
+    `all_packs` adds an idle vhost for each other shipped model pack, so that a worker loads all
+    packs. `vhosts`, if given, replaces these default vhosts. `sections` replace the configuration
+    sections of the same name.
     """
 
     def __init__(
@@ -128,8 +126,9 @@ class BenchHub:
         return self.cluster.write_config(self.folder / f"{name}.toml", **self._sections | sections)
 
     def apply(self) -> None:
-        """Make queues, bindings and rights, and with TLS each client's certificate. Raises
-        SettingsError, ManagementError.
+        """Create the queues, bindings and permissions, and with TLS each client's certificate.
+
+        Raises SettingsError or ManagementError.
         """
         if self.cluster.certificates is not None:
             for client in self.clients:
@@ -144,6 +143,7 @@ class BenchHub:
 
     @property
     def target(self) -> Target:
+        """The address and credentials that a load needs to use this hub."""
         broker = self.config.broker
         certificates = self.config.directory.clients_certificates
         return Target(
@@ -159,11 +159,10 @@ class BenchHub:
         return {"rabbitmq": overview["rabbitmq_version"], "erlang": overview["erlang_version"]}
 
     def is_idle(self) -> bool:
-        """Return whether the hub's dispatch, retry and dead-letter queues are empty, with nothing
-        unacknowledged.
+        """Return whether the hub's dispatch, retry and dead-letter queues are all empty.
 
-        The answer is as old as the broker's statistics: ask twice, an interval apart
-        (`load.wait_idle`).
+        Unacknowledged messages count too. The answer is as old as the broker's statistics, so ask
+        twice, one interval apart (`load.wait_idle`).
         """
         try:
             queues = self.api.get("queues", self.vhost)
@@ -172,7 +171,7 @@ class BenchHub:
         return _are_empty({queue["name"]: queue.get("messages") for queue in queues})
 
     def is_idle_by_ctl(self) -> bool:
-        """Answer `is_idle` by rabbitmqctl, which also works with killed or cut-off nodes."""
+        """Like `is_idle`, but through rabbitmqctl, which also works with killed or cut-off nodes."""
         try:
             return _are_empty(self.cluster.depths(self.vhost))
         except LocalClusterError:
@@ -180,8 +179,7 @@ class BenchHub:
 
 
 def _are_empty(depths: dict[str, int | None]) -> bool:
-    """Return whether all of the hub's working queues are known to be empty. An unknown depth is
-    None."""
+    """Return whether all of the hub's working queues are empty. An unknown depth (None) is not."""
     return all(
         depth == 0
         for name, depth in depths.items()

@@ -1,5 +1,4 @@
-"""The jobs of the load's processes: who sends what to whom, how fast, and where the journal is.
-Plain data."""
+"""Describes the work of each load process: who sends what to whom, how fast, and the journal."""
 
 from collections.abc import Mapping, Sequence
 
@@ -11,7 +10,10 @@ from router.names import INFO, KINDS
 
 
 class Route(Struct, frozen=True):
-    """A sender and its recipient. `keys` and `inboxes` by kind: message, ack, info."""
+    """A sender and its recipient, with the routing key and inbox for each kind of message.
+
+    The kinds are message, ack and info.
+    """
 
     sender: str
     recipient: str
@@ -20,14 +22,16 @@ class Route(Struct, frozen=True):
     reports: str
     """The sender's own inbox for error reports."""
     xml: bool = False
-    """The sender writes XML."""
+    """Whether the sender writes XML."""
     converted: bool = False
-    """The recipient reads another format or version, so its bodies are not compared with the
-    published ones."""
+    """Whether the hub converts for this recipient. If so, delivered bodies are not compared."""
 
 
 class Target(Struct, frozen=True):
-    """The broker under load. The router's user publishes fences and reads the parked messages."""
+    """The broker under load, and the credentials for it.
+
+    The router's user publishes the fences (end-of-inbox messages) and reads the parked messages.
+    """
 
     address: Address
     clients_password: str
@@ -36,8 +40,10 @@ class Target(Struct, frozen=True):
 
 
 class SendJob(Struct, frozen=True):
-    """The job of `bench.senders`, with the options of `LoadRun`. Each sender starts counting at
-    `first_number`."""
+    """The job of `bench.senders`. `LoadRun` explains the options.
+
+    Each sender numbers its messages from `first_number`.
+    """
 
     target: Target
     routes: tuple[Route, ...]
@@ -57,18 +63,20 @@ class SendJob(Struct, frozen=True):
 
 
 class ReadJob(Struct, frozen=True):
-    """The job of `bench.recipients`. Arrivals numbered below `first_number` are left over from an
-    earlier run."""
+    """The job of `bench.recipients`.
+
+    A message numbered below `first_number` is left over from an earlier run, and is ignored.
+    """
 
     target: Target
     reports: Mapping[str, str]
-    """Sender -> its inbox for error reports, in the order of the routes."""
+    """Each sender's inbox for error reports, by client id, in the order of the routes."""
     mailboxes: Mapping[str, tuple[str, ...]]
-    """Client -> its inboxes, which are read on one connection."""
+    """The inboxes of each client, which are read on one connection."""
     inboxes: tuple[str, ...]
     journal: str
     vhosts: Mapping[str, str] = {}
-    """Client -> its vhost, where that is not the target's."""
+    """The vhost of each client that is not on the target's vhost."""
     first_number: int = 1
     prefetch: int = 300
     parked_max: int = 10_000
@@ -82,14 +90,16 @@ class ForwardJob(Struct, frozen=True):
     inboxes: Mapping[str, str]
     prefetch: int
     pack: str
-    """Folder of the model pack."""
+    """The folder of the model pack."""
 
 
 def routes_of(
     pairs: Sequence[tuple[Client, Client]], xml_senders: float = 0.0
 ) -> tuple[Route, ...]:
-    """Build a route for each (sender, recipient) pair. The first `xml_senders` share of the senders
-    write XML."""
+    """Build a route for each (sender, recipient) pair.
+
+    `xml_senders` is the share of senders that write XML, counted from the first pair.
+    """
     writing_xml = round(len(pairs) * xml_senders)
     return tuple(
         Route(
@@ -123,4 +133,5 @@ def mailboxes_of(pairs: Sequence[tuple[Client, Client]]) -> dict[str, tuple[str,
 
 
 def inboxes_of(pairs: Sequence[tuple[Client, Client]]) -> tuple[str, ...]:
+    """Return the inboxes of all clients, in the order by which the journals number them."""
     return tuple(queue for inboxes in mailboxes_of(pairs).values() for queue in inboxes)

@@ -1,8 +1,7 @@
-"""The journal of a load process: what it published or received, in fixed-size records for the
-ledger.
+"""Records what a load process published or received, as fixed-size records for the ledger.
 
 Times are nanoseconds of CLOCK_MONOTONIC, which all processes of a machine share. A journal is
-complete when its process was not killed.
+complete unless its process was killed.
 """
 
 import time
@@ -17,11 +16,12 @@ from bench.ledger import REFUSED, Ledger
 _RECORD: Final = Packer("<BBHHBBHIQQQq")
 FLUSH_BYTES: Final = 256 * 1024
 NOWHERE: Final = 0xFFFF
-"""The `place` of a publish that must be refused, and the `client` of an arrival from an unknown
-sender."""
+"""The `place` of a publish that must be refused, and the `client` of an unknown sender."""
 
 
 class RecordKind(IntEnum):
+    """The event that a journal record describes."""
+
     PUBLISHED = 1
     RESENT = 2
     CONFIRMED = 3
@@ -34,8 +34,11 @@ class RecordKind(IntEnum):
 
 
 class Record(NamedTuple):
-    """`client` is an index into the run's clients, `place` one into its inboxes, or a report's
-    status code."""
+    """One event in a journal.
+
+    `client` is an index into the run's clients. `place` is an index into its inboxes or, for an
+    error report, the status code. `marked` is the duplicate flag.
+    """
 
     kind: int
     marked: int
@@ -43,12 +46,12 @@ class Record(NamedTuple):
     place: int
     redelivered: int
     delivery_count: int
-    """How often the broker had requeued it, at most 255."""
+    """How often the broker had requeued the message, capped at 255."""
     connection: int
-    """Which connection of this recipient, counted from 0, modulo 65536."""
+    """The number of the recipient's connection, counted from 0, modulo 65536."""
     digest: int
     publish: int
-    """This and `first_seen` are as in `reading.Arrival`."""
+    """The router's sequence number of the publish. See `reading.Arrival`, also for `first_seen`."""
     first_seen: int
     number: int
     nanoseconds: int
@@ -62,10 +65,20 @@ class JournalWriter:
         self._buffer = bytearray()
 
     def add(
-        self, kind: RecordKind, client: int, number: int, place: int = 0, digest: int = 0, marked: bool = False,
-        nanoseconds: int = 0, redelivered: bool = False, delivery_count: int = 0, connection: int = 0,
-        publish: int = 0, first_seen: int = 0,
-    ) -> None:  # fmt: skip
+        self,
+        kind: RecordKind,
+        client: int,
+        number: int,
+        place: int = 0,
+        digest: int = 0,
+        marked: bool = False,
+        nanoseconds: int = 0,
+        redelivered: bool = False,
+        delivery_count: int = 0,
+        connection: int = 0,
+        publish: int = 0,
+        first_seen: int = 0,
+    ) -> None:
         """Append a record. Its time is now unless `nanoseconds` is given."""
         self._buffer += _RECORD.pack(
             kind,
@@ -110,8 +123,10 @@ RECORD_BYTES: Final = _RECORD.size
 def feed(
     ledger: Ledger, clients: Sequence[str], inboxes: Sequence[str], found: Iterator[Record]
 ) -> None:
-    """Give a journal's records to the ledger. `clients` and `inboxes` are the run's, in its
-    order."""
+    """Pass a journal's records to the ledger.
+
+    `clients` and `inboxes` are the lists that the records' indices refer to.
+    """
     for record in found:
         client = clients[record.client] if record.client != NOWHERE else "?"
         kind = record.kind
@@ -125,8 +140,8 @@ def feed(
             )
         elif kind == RecordKind.PUBLISHED or kind == RecordKind.RESENT:
             inbox = inboxes[record.place] if record.place != NOWHERE else REFUSED
-            tell = ledger.published if kind == RecordKind.PUBLISHED else ledger.resent
-            tell(client, record.number, inbox, record.digest)
+            add_publish = ledger.published if kind == RecordKind.PUBLISHED else ledger.resent
+            add_publish(client, record.number, inbox, record.digest)
         elif kind == RecordKind.REPORTED:
             ledger.reported(client, record.number, record.place, bool(record.marked))
         elif kind == RecordKind.PARKED:

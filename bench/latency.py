@@ -1,8 +1,8 @@
-"""How long messages took, from the journals of a load, as HdrHistograms. Pure.
+"""Computes latency histograms (HdrHistogram) from the journals of a load, without any I/O.
 
-A latency begins when a message was due, not when it was sent, so that a stall of the hub that holds
-up the senders is part of it (coordinated omission). Messages that were due within the measured time
-count, each by its first copy.
+Latency is measured from the time a message was scheduled, not from when it was sent. A stall that
+holds up the senders is therefore included (no coordinated omission). Each message scheduled within
+the measured time counts once, by its first delivery.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -19,7 +19,7 @@ HIGHEST_US: Final = 3600 * 1_000_000
 DIGITS: Final = 3
 PERCENTILES: Final = (50.0, 90.0, 99.0, 99.9, 99.99)
 REPORT: Final = "report"
-"""Name of the latencies of error reports. The others have the name of the recipient's format."""
+"""The name of the histogram for error reports. The others are named by the recipient's format."""
 
 
 class Latency(Struct, frozen=True, kw_only=True):
@@ -30,19 +30,19 @@ class Latency(Struct, frozen=True, kw_only=True):
     lowest_ms: float
     highest_ms: float
     percentiles_ms: dict[str, float]
-    """By percentile: `50`, `90`, `99`, …"""
+    """The latency at each percentile, with the keys `50`, `90`, `99`, …"""
     histogram: str
-    """In microseconds, in the coding of all HdrHistogram libraries (V2, compressed, base64)."""
+    """The whole histogram in microseconds, in HdrHistogram's encoding (V2, compressed, base64)."""
 
 
 def measure(
     sent: Iterable[Record], read: Iterable[Record], formats: Sequence[str], begin: int, end: int
 ) -> dict[str, Latency]:
-    """Return the latencies of the messages due between `begin` and `end` (ns), for each format and
-    for reports.
+    """Return the latencies of the messages scheduled between `begin` and `end` (ns).
 
-    `formats`: the format of each of the run's inboxes. Reports with the code 500 do not count: they
-    come when a message has died, not when it was checked.
+    There is one entry for each format, and one for error reports. `formats` has the format of each
+    of the run's inboxes. Reports with the code 500 are left out: they are sent when a message is
+    dead-lettered, not when it is checked.
     """
     due = {
         (record.client, record.number): record.nanoseconds
@@ -50,18 +50,18 @@ def measure(
         if record.kind in (RecordKind.PUBLISHED, RecordKind.RESENT)
         and begin <= record.nanoseconds < end
     }
-    found: dict[str, HdrHistogram] = {}
+    histograms: dict[str, HdrHistogram] = {}
     for record in read:
         name = _name(record, formats)
-        at = due.pop((record.client, record.number), None) if name else None
-        if at is not None:
-            histogram = found.get(name)
+        due_at = due.pop((record.client, record.number), None) if name else None
+        if due_at is not None:
+            histogram = histograms.get(name)
             if histogram is None:
-                histogram = found[name] = HdrHistogram(LOWEST_US, HIGHEST_US, DIGITS)
+                histogram = histograms[name] = HdrHistogram(LOWEST_US, HIGHEST_US, DIGITS)
             histogram.record_value(
-                min(max((record.nanoseconds - at) // 1000, LOWEST_US), HIGHEST_US)
+                min(max((record.nanoseconds - due_at) // 1000, LOWEST_US), HIGHEST_US)
             )
-    return {name: summarize(found[name]) for name in sorted(found)}
+    return {name: summarize(histograms[name]) for name in sorted(histograms)}
 
 
 def _name(record: Record, formats: Sequence[str]) -> str:
@@ -72,6 +72,7 @@ def _name(record: Record, formats: Sequence[str]) -> str:
 
 
 def summarize(histogram: HdrHistogram) -> Latency:
+    """Convert a histogram of microseconds into a `Latency`."""
     return Latency(
         count=histogram.get_total_count(),
         mean_ms=round(histogram.get_mean_value() / 1000, 3),

@@ -1,9 +1,10 @@
-"""The ledger of every bench and chaos run: what was published against what arrived. Pure.
+"""Compares what was published with what arrived, to find lost, duplicated and reordered messages.
 
-It gets its facts from senders and recipients, never from the router. Every publish has a number in
-its body; a resend is a publish of its own. A confirmed publish that neither arrived nor was
-reported to its sender is lost. Copies of a publish must be marked, all but one. Order is judged by
-first arrivals, for each sender and inbox.
+The ledger gets its facts from senders and recipients, never from the router, and does no I/O. Every
+publish has a number in its body; a resend counts as a separate publish. A confirmed publish that
+neither arrived nor was reported to its sender is lost. All copies of a publish but one must carry
+the duplicate flag ("marked" in the field names). Order is judged by first arrivals, for each sender
+and inbox.
 """
 
 from collections import Counter
@@ -13,21 +14,21 @@ from typing import Final
 from msgspec import Struct
 
 EXAMPLES_MAX: Final = 10
-"""How many publishes are named as examples of each fault."""
+"""The maximum number of publishes listed as examples of each kind of violation."""
 DEAD_LETTERED: Final = 500
-"""Status code of reports about dead and parked messages, which come in no order."""
+"""The status code of reports about dead-lettered and parked messages, which have no order."""
 REFUSED: Final = "(refused)"
 """The `inbox` of a publish that must be refused."""
 
 
 class LedgerResult(Struct, frozen=True, kw_only=True):
-    """The counts of one run. Duplicates are surplus copies."""
+    """The ledger's counts for one run. The duplicate counts include only the surplus copies."""
 
     published: int
-    """First publishes; a resend is in `resent`."""
+    """The number of first publishes. Resends are counted in `resent`."""
     resent: int
     confirmed: int
-    """Publishes, resends included."""
+    """The number of publishes that the broker confirmed, including resends."""
     unconfirmed: int
     delivered: int
     """Publishes that reached an inbox at least once."""
@@ -39,43 +40,44 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
     parked: int
     """Publishes that were found parked at the end."""
     lost: int
-    """Confirmed, neither delivered nor reported; also when it was parked without a report."""
+    """Confirmed publishes that were neither delivered nor reported, even if they were parked."""
     unmarked_duplicates: int
     marked_duplicates: int
     disorder: int
-    """Unmarked first arrivals that a later publish of the same client had overtaken in the same
-    inbox."""
+    """Messages without the duplicate flag that arrived after a later message of the same sender.
+
+    Only first arrivals in the same inbox are compared.
+    """
     marked_disorder: int
-    """The same, but marked as a possible duplicate, or redelivered by the broker: that is
-    allowed."""
+    """Out-of-order messages that had the duplicate flag or were redelivered, which is allowed."""
     refused_disorder: int
-    """The same among refusals, for which no order is promised."""
+    """Refusals that arrived out of order. The hub promises no order for them."""
     reread: int
     """Redeliveries of a queue entry that was already read. They are not duplicates."""
     misdelivered: int
     """Deliveries into an inbox that the publish was not for."""
     wrongly_refused: int
-    """Refusals (not 500s) of a publish that was for an inbox."""
+    """Refusals of valid messages. Reports with the code 500 do not count."""
     altered: int
     """Deliveries whose body differs from the one published."""
     strangers: int
-    """Arrivals of what nobody published."""
+    """Arrivals of messages that no sender of this run published."""
     examples: dict[str, tuple[str, ...]]
-    """Fault name -> up to `EXAMPLES_MAX` publishes as `client_number`."""
+    """Up to `EXAMPLES_MAX` message ids (`client_number`) for each kind of violation."""
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """Every broken promise as `name=count`; `()` when all were kept."""
+        """Each violated guarantee as `name=count`, or `()` if there is none."""
         return tuple(f"{name}={getattr(self, name)}" for name in FAULTS if getattr(self, name))
 
     @property
     def ok(self) -> bool:
-        """Whether all promises were kept."""
+        """Whether no guarantee was violated."""
         return not self.faults
 
     @property
     def in_order(self) -> bool:
-        """Whether nothing was overtaken at all. For runs in which nothing fails."""
+        """Whether no message was overtaken, even with the duplicate flag. For runs without faults."""
         return not (self.disorder or self.marked_disorder)
 
 
@@ -91,7 +93,11 @@ FAULTS: Final = (
 
 
 class _Publish:
-    """One publish. Deliveries, refusals and reports: for each copy, whether it was marked."""
+    """What is known about one publish.
+
+    `deliveries`, `refusals` and `reports_500` have one item for each copy: whether it had the
+    duplicate flag.
+    """
 
     __slots__ = (
         "confirmed",
@@ -115,8 +121,10 @@ class _Publish:
 
 
 class Ledger:
-    """Accounts for every publish. Facts may come in any order, except that each inbox's arrivals
-    must be in order."""
+    """Accounts for every publish of a run.
+
+    Facts may be added in any order, except that each inbox's arrivals must be added in order.
+    """
 
     def __init__(self) -> None:
         self._publishes: dict[str, dict[int, _Publish]] = {}
@@ -128,10 +136,10 @@ class Ledger:
     # ---- senders ---------------------------------------------------------------------------------
 
     def published(self, client: str, number: int, inbox: str = "", digest: int = 0) -> None:
-        """Record a publish. A client's numbers must increase.
+        """Record a publish. A client's numbers must increase; a repeated one raises ValueError.
 
-        `inbox`: where it must arrive, REFUSED, or "" when that is not judged. `digest`: a checksum
-        of its body, or 0. Raises ValueError for a number used twice.
+        `inbox` is the queue where the message must arrive, REFUSED if the hub must refuse it, or ""
+        to skip that check. `digest` is a checksum of the body, or 0.
         """
         publish = self._publish(client, number)
         if publish.known:
@@ -160,8 +168,10 @@ class Ledger:
         digest: int = 0,
         redelivered: bool = False,
     ) -> None:
-        """Record that a copy of a publish was read from the queue `recipient`. `redelivered` is the
-        broker's flag."""
+        """Record that a copy of a publish was read from the queue `recipient`.
+
+        `marked` is the hub's duplicate flag, and `redelivered` is the broker's flag.
+        """
         publish = self._publish(client, number)
         if publish.inbox and recipient != publish.inbox:
             self._fault("misdelivered", client, number)
@@ -190,7 +200,7 @@ class Ledger:
         """Record that a publish was found parked after the run."""
         self._publish(client, number).parked = True
 
-    # ---- the verdict -----------------------------------------------------------------------------
+    # ---- the result ------------------------------------------------------------------------------
 
     def missing(self) -> int:
         """Count the confirmed publishes that have neither arrived nor been reported so far."""
@@ -233,8 +243,7 @@ class Ledger:
                 yield client, number, publish
 
     def _overtaken(self, client: str, inbox: str, number: int) -> bool:
-        """Return whether a later publish arrived first; otherwise remember this one as the
-        newest."""
+        """Return whether a later publish has already arrived; if not, remember this one as newest."""
         newest = self._newest.get((client, inbox), -1)
         if number < newest:
             return True

@@ -1,15 +1,14 @@
-"""A load on a running hub, from its first publish to the ledger's verdict: for `hubex bench` and
-for tests.
+"""Runs a load on a hub and checks that every message arrives; used by `hubex bench` and tests.
 
     with LoadRun(target, ring(clients), folder, rate=1000) as load:
         load.start()
         load.wait_confirmed(2000)
         ...kill, restart, wait...
-        verdict = load.finish(hub.is_idle)
-    assert verdict.ok, verdict.faults
+        result = load.finish(hub.is_idle)
+    assert result.ok, result.faults
 
-The verdict uses only what senders and recipients have seen. There is none unless every inbox was
-read to its end.
+The result uses only what senders and recipients have seen. There is no result unless every inbox
+was read to its end.
 """
 
 import ipaddress
@@ -38,22 +37,22 @@ NUMBERS_PER_SECOND: Final = 1_000_000
 
 
 class Progress(NamedTuple):
-    """Counts so far, a fraction of a second old."""
+    """The counts of a running load, which are a fraction of a second old."""
 
     published: int
     confirmed: int
     received: int
     reported: int
     waiting: int
-    """Due and not published yet, or to be sent again."""
+    """The messages that are due but not yet published, or that must be resent."""
     senders_connected: int
     recipients_connected: int
     why: str
-    """Why one of the load's connections is down; "" when all are up."""
+    """The reason why one of the load's connections is down, or "" if all are up."""
 
     @property
     def arrived(self) -> int:
-        """Messages and error reports."""
+        """The number of messages and error reports that were received."""
         return self.received + self.reported
 
 
@@ -68,16 +67,20 @@ def wait_idle(is_idle: Callable[[], bool], seconds: float) -> bool:
 
 
 class LoadRun:
-    """One load. Use it inside `with`, which ends its processes. Methods raise LoadError when one of
-    them failed.
+    """One load. Use it as a context manager, which ends its processes.
 
-    `pairs` are (sender, recipient): clients that exist on the broker with the target's password,
-    each one a sender once, whose inboxes nobody else reads. Recipients may be on other vhosts.
-    `rate` is messages a second over all senders; 0 is as fast as confirms come, with `window` in
-    flight for each. `count` is messages in all; 0 is until `finish`. `publish_burst` sends `burst`
-    more at once. `size_bytes` and `xml_senders` are explained in `Bodies` and `routes_of`. Without
-    `read_live` the inboxes are read only at the end. The broker must be on loopback or on the
-    bridge of a local cluster.
+    Methods raise LoadError if one of those processes has failed. The broker must be on loopback or
+    on the bridge of a local cluster.
+
+    - `pairs` are (sender, recipient) clients that exist on the broker with the target's password. A
+      client may be the sender of only one pair, and nobody else may read the inboxes. Recipients
+      may be on other vhosts.
+    - `rate` is the messages per second of all senders together. With 0, each sender publishes as
+      fast as confirms come, with `window` messages in flight.
+    - `count` is the total number of messages. With 0, sending goes on until `finish`.
+    - `burst` is the number of extra messages that `publish_burst` sends at once.
+    - `size_bytes` and `xml_senders` are explained in `Bodies` and `routes_of`.
+    - Without `read_live`, the inboxes are read only at the end.
     """
 
     def __init__(
@@ -114,8 +117,7 @@ class LoadRun:
             for queue in client.inboxes
         }
         self.formats = tuple(read_as[queue] for queue in self._inboxes)
-        """The format read from each inbox, `json` or `xml`, in the order of the journals'
-        places."""
+        """The format of each inbox, `json` or `xml`, indexed by a journal record's `place`."""
         # Messages that an earlier run left in an inbox have lower numbers.
         first = int(time.time()) * NUMBERS_PER_SECOND
         self._send = SendJob(
@@ -147,8 +149,7 @@ class LoadRun:
             target, reports, mailboxes, self._inboxes, str(folder / f"{name}.read"), vhosts, first
         )
         self.journals = Path(self._send.journal), Path(self._read.journal)
-        """The senders' and the recipients' journals, complete once the inboxes are read to their
-        end."""
+        """The senders' and the recipients' journals, complete once all inboxes have been read."""
         self._read_live = read_live
         self._sending: ChildProcess | None = None
         self._reading: ChildProcess | None = None
@@ -182,6 +183,7 @@ class LoadRun:
         )
 
     def publish_burst(self) -> None:
+        """Make the senders publish `burst` extra messages at once."""
         self._sender.send(BURST)
 
     @property
@@ -192,6 +194,7 @@ class LoadRun:
         return (progress.senders_connected, progress.recipients_connected) == wanted
 
     def progress(self) -> Progress:
+        """Return the current counts. Raises LoadError if a load process has failed."""
         sent, read = (self._counts(process) for process in (self._sending, self._reading))
         return Progress(
             sent["published"],
@@ -212,27 +215,29 @@ class LoadRun:
         )
 
     def wait_confirmed(self, count: int, seconds: float = 60.0) -> None:
-        """Wait until `count` publishes are confirmed. Raises LoadError when none is confirmed for
-        `seconds`."""
+        """Wait until `count` publishes are confirmed.
+
+        Raises LoadError after `seconds` without progress.
+        """
         self._wait_count(
             "no publish was confirmed", lambda: self.progress().confirmed, count, seconds
         )
 
     def wait_received(self, count: int, seconds: float = 60.0) -> None:
-        """Wait until `count` messages and reports have been read. Raises LoadError when none
-        arrives for `seconds`."""
+        """Wait until `count` messages and reports have been read.
+
+        Raises LoadError after `seconds` without progress.
+        """
         self._wait_count("no message arrived", lambda: self.progress().arrived, count, seconds)
 
     def wait_more(self, count: int, seconds: float = 60.0) -> None:
-        """Wait until `count` further messages and reports have been read. Raises as
-        `wait_received`."""
+        """Like `wait_received`, but count only the messages and reports read from now on."""
         self.wait_received(self.progress().arrived + count, seconds)
 
     # ---- the end ---------------------------------------------------------------------------------
 
     def stop_sending(self, seconds: float = 60.0) -> bool:
-        """Stop sending new messages. Return whether those in flight, including resends, were
-        confirmed in time."""
+        """Stop sending new messages; return whether those in flight were confirmed in time."""
         self._sender.send(STOP)
         if self._sender.wait_done(seconds):
             return True
@@ -250,11 +255,11 @@ class LoadRun:
     def finish(
         self, is_idle: Callable[[], bool] | None = None, *, settle_seconds: float = 90.0
     ) -> LedgerResult:
-        """Stop sending, wait until everything confirmed has arrived and the hub is idle, read every
-        inbox to its end, and judge. A wait ends after `settle_seconds` without progress; the retry
-        delays add up to 71 s.
+        """End the load and return the ledger's result. The hub must still be running.
 
-        The hub must be running. Raises LoadError when an inbox could not be read to its end.
+        Stop sending, wait until every confirmed message has arrived and the hub is idle, and read
+        every inbox to its end. A wait ends after `settle_seconds` without progress; the retry
+        delays add up to 71 s. Raises LoadError if an inbox could not be read to its end.
         """
         self.stop_sending(settle_seconds)
         if self._reading is None:
@@ -274,7 +279,7 @@ class LoadRun:
         return self._ledger.missing()
 
     def read_to_the_end(self) -> LedgerResult:
-        """Read every inbox to its end and return the verdict."""
+        """Read every inbox to its end and return the ledger's result."""
         reading = self._reading or self._start_reading()
         reading.send(FENCE)
         if not reading.wait_done(FENCE_SECONDS):
@@ -326,8 +331,10 @@ class LoadRun:
             )
 
     def _feed(self) -> None:
-        """Give the ledger the journals' new records: senders first, or an arrival could look like a
-        stranger."""
+        """Pass the journals' new records to the ledger.
+
+        The senders' journal goes first, or an arrival could look as if nobody had published it.
+        """
         for process, journal in zip((self._sending, self._reading), self.journals, strict=True):
             if process is not None:
                 found = list(records(journal, self._fed[journal]))

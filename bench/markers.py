@@ -1,11 +1,10 @@
-"""Marks where a drain begins and ends, with one message at the front and one at the back of each
-dispatch queue.
+"""Times the draining of a backlog, with marker messages at the front and back of each queue.
 
-A marker is a message of the client that the queue belongs to, so it keeps its place there. Before
-the front markers comes a run-up, the same number of messages in each queue, during which the
-forwarder starts and connects. The first front marker to arrive begins the measured time, the last
-back marker ends it. Run-up and markers go to one inbox that is read meanwhile, so the number of
-run-up messages that arrive within the measured time is known exactly.
+A marker is an ordinary message from the client that owns the dispatch queue, so it keeps its place
+there. The front markers are preceded by a run-up (warm-up) of equally many messages in each queue,
+during which the forwarder starts and connects. The first front marker to arrive starts the clock,
+and the last back marker stops it. Run-up and markers go to one inbox that is read meanwhile, so the
+number of run-up messages within the measured time is known exactly.
 """
 
 import asyncio
@@ -27,15 +26,16 @@ from router.errors import BrokerError
 from router.names import ENTRANCE, KINDS, MESSAGE, SHARD_EXCHANGE, dispatch_queue
 
 FRONT: Final = 0
-"""Number of a front marker, counted from the round's first number. Its run-up has the numbers
-below."""
+"""The number of a front marker, relative to the round's first number.
+
+The run-up messages have the numbers below it.
+"""
 BACK: Final = 1
 STORE_SECONDS: Final = 60.0
 BATCH: Final = 200
-"""Run-up messages in flight on one connection: 660 KB of 3.3 KB bodies."""
+"""The number of run-up messages in flight on one connection: 660 KB of 3.3 KB bodies."""
 EARLIER_SECONDS: Final = 86_400
-"""Markers are numbered as if they were so much older, so that none shares its id with a message of
-the load."""
+"""Markers are numbered as if sent this much earlier, so their ids differ from the load's."""
 
 
 class Moment(NamedTuple):
@@ -73,8 +73,10 @@ def with_own_key(route: Route) -> Route:
 
 
 class Markers:
-    """The markers and the run-up of one round. `routes`: one for each sender of the load, all to
-    one recipient."""
+    """Publishes and awaits the markers and the run-up of one round.
+
+    `routes` has one route for each sender of the load, all to the same recipient.
+    """
 
     def __init__(
         self, target: Target, routes: Sequence[Route], bodies: Bodies, run_up: int
@@ -94,16 +96,20 @@ class Markers:
         self._lost = ""
 
     async def publish_front(self) -> None:
-        """Publish the run-up and a front marker to each queue, with confirms. Raises BrokerError or
-        TimeoutError."""
+        """Publish the run-up and a front marker to each queue, and wait for the confirms.
+
+        Raises BrokerError or TimeoutError.
+        """
         for route in self._routes:
             await self._publish(
                 route, range(self._first + FRONT - self._run_up, self._first + FRONT + 1)
             )
 
     async def publish_back(self) -> None:
-        """Publish a back marker to each queue, with confirms. Raises BrokerError or
-        TimeoutError."""
+        """Publish a back marker to each queue, and wait for the confirms.
+
+        Raises BrokerError or TimeoutError.
+        """
         for route in self._routes:
             await self._publish(route, range(self._first + BACK, self._first + BACK + 1))
 
@@ -136,8 +142,10 @@ class Markers:
             await publisher.close()
 
     def _way_in(self, route: Route) -> tuple[URL, str]:
-        """Return the login and the exchange for a route's keys. No client may use the key of
-        `with_own_key`."""
+        """Return the URL and the exchange with which to publish on a route.
+
+        The key from `with_own_key` needs the router's user, because no client may publish with it.
+        """
         if route.keys[MESSAGE] == dispatch_queue(route.sender):
             target = self._target
             return target.address.url(target.router_user, target.router_password), SHARD_EXCHANGE
@@ -180,8 +188,10 @@ class Markers:
         return self.drain()
 
     def drain(self) -> Drain:
-        """Return the measurement, after the last back marker. Raises LoadError if run-up messages
-        are missing."""
+        """Return the measurement once the last back marker has arrived.
+
+        Raises LoadError if run-up messages are missing.
+        """
         assert self._begin is not None and self._end is not None  # `_take` set both
         missing = len(self._routes) * (self._run_up + 2) - self._arrived
         if missing > 0:
@@ -193,8 +203,8 @@ class Markers:
     def _url(self, user: str) -> URL:
         return self._target.address.url(user, self._target.clients_password)
 
-    def _reader_lost(self, why: str) -> None:
-        self._lost = why
+    def _reader_lost(self, reason: str) -> None:
+        self._lost = reason
 
     def _take(self, _queue: str, raw_properties: bytes, body: bytes, _redelivered: bool) -> None:
         arrival = read(raw_properties, body)
@@ -205,7 +215,8 @@ class Markers:
             self._arrived += 1
         if which == FRONT:
             if self._begin is None:
-                self._begin, self._arrived_before = self._now(), self._arrived
+                self._begin = self._now()
+                self._arrived_before = self._arrived
             self._fronts.add(arrival.client)
         elif which == BACK:
             self._backs.add(arrival.client)

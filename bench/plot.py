@@ -1,8 +1,7 @@
-"""Latencies by percentile as one HTML page with an SVG in it, without scripts and without a
-network.
+"""Plots latency by percentile as a self-contained HTML page with an SVG and no scripts.
 
-Each step of the horizontal axis is one more nine (90 %, 99 %, 99.9 %). The vertical axis has
-milliseconds, logarithmic.
+Each step of the horizontal axis adds a nine (90 %, 99 %, 99.9 %). The vertical axis is logarithmic,
+in milliseconds.
 """
 
 import math
@@ -62,8 +61,7 @@ def _row(name: str, latency: Latency) -> str:
 
 
 def curve(latency: Latency) -> list[tuple[float, float]]:
-    """Return the points (nines, milliseconds) of a latency curve: 1.0 nines is 90 %, 2.0 is
-    99 %."""
+    """Return a latency curve's points as (nines, milliseconds). 1 nine is 90 %, 2 are 99 %."""
     histogram = merged([latency])
     points = []
     iterator = histogram.get_percentile_iterator(STEPS_PER_HALVING)

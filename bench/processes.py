@@ -1,13 +1,13 @@
-"""Processes that take part in a run, from both sides: `ChildProcess` starts one, `main` is the
-entry point of its module.
+"""Starts and controls the child processes of a bench.
 
-A child reads its job (one line of JSON, so that no secret is on a command line) and then one-word
-commands from standard input, and writes its state as JSON lines to standard output. When its parent
-is gone, its input ends and so does the child.
+The parent uses `ChildProcess`, and the child's module calls `main`. A child reads its job (one line
+of JSON, so that no secret is on a command line) and then one-word commands from standard input. It
+writes its state as JSON lines to standard output. When the parent dies, the input ends and the
+child exits.
 
-Each child has a session of its own. Linux shares processors out among sessions (`sched_autogroup`),
-as systemd does among services: in the harness's session a router would get a tenth of a core beside
-three broker nodes (measured).
+Each child has its own session, because Linux shares CPU time among sessions (`sched_autogroup`), as
+systemd does among services. In the harness's session, a router was measured to get a tenth of a
+core beside three broker nodes.
 """
 
 import asyncio
@@ -28,13 +28,13 @@ import uvloop
 from msgspec import Struct
 
 STOP: Final = "stop"
-"""Begin nothing new, finish what is begun, then end."""
+"""The command to start no new work, finish the work in progress, and exit."""
 FENCE: Final = "fence"
-"""Read every inbox up to now, then end."""
+"""The command to read every inbox up to its current end, and exit."""
 END: Final = "end"
-"""End now."""
+"""The command to exit immediately."""
 BURST: Final = "burst"
-"""Publish the job's `burst` messages at once."""
+"""The command to publish the job's `burst` messages at once."""
 
 STATUS_SECONDS: Final = 0.2
 END_SECONDS: Final = 10.0
@@ -45,7 +45,7 @@ Job = TypeVar("Job")
 
 
 class LoadError(Exception):
-    """The bench itself did not work: the run says nothing about the hub. One line."""
+    """The bench itself failed, so the run says nothing about the hub. The text is one line."""
 
 
 def wait_until(
@@ -64,17 +64,17 @@ def wait_until(
 
 
 class ChildProcess:
-    """`python -m <module>` with a job. Its standard error goes to `errors_file`."""
+    """Runs `python -m <module>` with a job. The child's standard error goes to `errors_file`."""
 
     def __init__(self, module: str, job: Struct, errors_file: Path) -> None:
         self._name = module
         self._errors = errors_file
         self.counts: Counter[str] = Counter()
-        """Its last reported state."""
+        """The counters that the child last reported."""
         self.why = ""
-        """Why one of its connections is down; "" when all are up."""
+        """The reason why one of the child's connections is down, or "" if all are up."""
         self.done = False
-        """It finished all its work."""
+        """Whether the child has finished all its work."""
         with self._errors.open("wb") as errors:
             self._process = subprocess.Popen(
                 [sys.executable, "-P", "-m", module],
@@ -116,8 +116,10 @@ class ChildProcess:
             )
 
     def wait_done(self, seconds: float) -> bool:
-        """Wait for the child to exit; return whether it finished its work in time. Raises LoadError
-        if it failed."""
+        """Wait for the child to exit, and return whether it finished its work in time.
+
+        Raises LoadError if the child failed.
+        """
         if not wait_until(self._has_ended, seconds):
             return False
         self._listener.join(END_SECONDS)
@@ -128,8 +130,10 @@ class ChildProcess:
         return self._process.poll() == 0
 
     def end(self) -> None:
-        """End the child now. After ten seconds kill it, which leaves its journal incomplete. Safe
-        to repeat."""
+        """Make the child exit now. It is safe to call this twice.
+
+        A child that still runs after ten seconds is killed, which leaves its journal incomplete.
+        """
         self.send(END)
         try:
             self._process.wait(END_SECONDS)

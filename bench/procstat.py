@@ -1,7 +1,7 @@
-"""CPU time and memory of processes, and a description of the machine. Linux only.
+"""Reads the CPU time and memory of processes, and describes the machine. Linux only.
 
-The CPU time of a tree is that of a process and of all its descendants. The kernel adds the time of
-those that were waited for to their parent's. The resolution is 10 ms.
+The CPU time of a tree covers a process and all its descendants. The kernel adds the time of reaped
+children to their parent's. The resolution is 10 ms.
 """
 
 import os
@@ -25,7 +25,7 @@ PACKAGES: Final = (
 
 
 class Process(Struct, frozen=True):
-    """`cpu_seconds` includes that of children that it has waited for."""
+    """The resource use of one process. `cpu_seconds` includes the time of its reaped children."""
 
     pid: int
     cpu_seconds: float
@@ -51,13 +51,12 @@ def cpu_seconds(pid: int) -> float:
 
 
 def peak_rss_bytes(pid: int) -> int:
-    """Return the largest resident size so far, which psutil does not tell on Linux; 0 when the
-    process has ended."""
+    """Return a process's peak resident size (psutil lacks it on Linux), or 0 if it has exited."""
     return int((_line(PROC / str(pid) / "status", "VmHWM") or "0").split()[0]) * 1024
 
 
 class Machine(Struct, frozen=True):
-    """Where a figure was measured."""
+    """The hardware and software on which a result was measured."""
 
     cpu_model: str
     cores: int

@@ -1,7 +1,7 @@
-"""Extracts the ledger's facts from one delivery, JSON or XML. Pure.
+"""Extracts from one JSON or XML delivery the facts that the ledger needs, without any I/O.
 
-Only the names of headers come from the router's code: a bug in how it writes messages must not be
-hidden by the same bug in how they are read.
+Only the names of headers come from the router's code, so that a bug in how the router writes
+messages cannot be hidden by the same bug in how they are read.
 """
 
 import re
@@ -22,12 +22,11 @@ _I64: Final = Packer(">q").unpack_from
 MARKED: Final = (
     bytes((len(HEADER_POSSIBLE_DUPLICATE),)) + HEADER_POSSIBLE_DUPLICATE.encode() + b"t\x01"
 )
-"""The possible-duplicate mark in AMQP's header table: name, type `t` (boolean), true."""
+"""The duplicate flag as encoded in an AMQP header table: name, type `t` (boolean), true."""
 
 
 class Arrival(NamedTuple):
-    """One delivery: a message from `client` if `status_code` is 0, else an error report about
-    one."""
+    """One delivery: a message from `client`, or (if `status_code` is not 0) a report about it."""
 
     client: str
     number: int
@@ -35,21 +34,20 @@ class Arrival(NamedTuple):
     marked: bool
     digest: int
     publish: int
-    """The router's number of this publish; 0: none."""
+    """The router's sequence number of this publish, or 0 if the header is missing."""
     first_seen: int
-    """When the hub first saw the message (ms); 0: unknown."""
+    """The time at which the hub first saw the message, in epoch milliseconds, or 0 if unknown."""
     delivery_count: int
-    """How often the quorum queue had requeued it."""
+    """How often the quorum queue had requeued the message."""
 
     @property
     def entry(self) -> tuple[int, int, int, bool]:
-        """The identity of the queue entry: a redelivery has the same one, a duplicate another."""
+        """A key for the queue entry, which is equal for a redelivery but differs for a duplicate."""
         return self.publish, self.first_seen, self.digest, self.marked
 
 
 def read(raw_properties: bytes, body: bytes) -> Arrival | None:
-    """Identify a delivery from its raw AMQP properties and body; return None if the body names no
-    publish."""
+    """Identify a delivery from its AMQP properties and body; return None if it has no bench id."""
     found = _ID.search(body)
     status_code = 0
     # The id of a report is a UUID, whose last digits could look like a number; its sender is the

@@ -24,9 +24,10 @@ from router.names import INBOX_EXCHANGE, PARKED
 
 BACK_OFF_SECONDS: Final = 0.3
 QUIET_SECONDS: Final = 60.0
-"""Reconnect after this much silence, as docs/protocol.md#reading-your-inboxes advises. It is
-shorter than a real client's, but longer than every limit of a chaos run, so that a reader stuck on
-a lost node is noticed.
+"""The silence after which a recipient reconnects (docs/protocol.md#reading-your-inboxes).
+
+It is shorter than a real client's, but longer than every limit of a chaos run, so that a reader
+stuck on a lost node is noticed.
 """
 CONNECTING_AT_ONCE: Final = 8
 FENCE_BODY: Final = b'{"fence":'
@@ -34,6 +35,8 @@ FENCE_CONFIRM_SECONDS: Final = 10.0
 
 
 class Recipients:
+    """Reads the inboxes of all clients of a load, and writes each arrival to the journal."""
+
     def __init__(self, job: ReadJob) -> None:
         self.job = job
         self._journal = JournalWriter(Path(job.journal))
@@ -75,14 +78,14 @@ class Recipients:
         self._report(done=complete)
 
     async def _live(self, user: str, inboxes: tuple[str, ...]) -> None:
-        """Read one client's inboxes, over as many connections as it takes."""
+        """Read one client's inboxes until cancelled, reconnecting as needed."""
         address = self._address(self._vhost(user))
         password = self.job.target.clients_password
         while True:
             lost = asyncio.Event()
 
-            def on_lost(why: str, lost: asyncio.Event = lost) -> None:
-                self._why = why
+            def on_lost(reason: str, lost: asyncio.Event = lost) -> None:
+                self._why = reason
                 lost.set()
 
             reader = Reader(address.url(user, password), self._take, on_lost)
@@ -122,9 +125,9 @@ class Recipients:
         if arrival.number < self.job.first_number:
             self._counts["leftovers"] += 1
             return
-        # A broker that missed an acknowledgement delivers the entry again, with the flag
-        # `redelivered`, which the hub cannot set: a node that died took the acknowledgement along,
-        # or the recipient's node was frozen for too long.
+        # A broker that missed an acknowledgement delivers the entry again with `redelivered`, a
+        # flag that the hub cannot set. This happens when a node dies with the acknowledgement, or
+        # when the recipient's node was frozen for too long.
         seen = self._seen[queue]
         entry = hash(arrival.entry)
         kind = RecordKind.REREAD if redelivered and entry in seen else RecordKind.RECEIVED
@@ -170,8 +173,7 @@ class Recipients:
     # ---- the end ---------------------------------------------------------------------------------
 
     async def _put_fences(self, vhost: str, missing: set[str]) -> None:
-        """Publish a fence into each of these inboxes, over as many connections as it takes until
-        all are confirmed."""
+        """Publish a fence into each inbox in `missing`, reconnecting until all are confirmed."""
         target = self.job.target
         url = self._address(vhost).url(target.router_user, target.router_password)
         raw = properties("application/json", 2, "fence")
@@ -199,11 +201,11 @@ class Recipients:
             if missing:
                 await asyncio.sleep(BACK_OFF_SECONDS)
 
-    def _fencing_lost(self, why: str) -> None:
-        self._why = why
+    def _fencing_lost(self, reason: str) -> None:
+        self._why = reason
 
     async def _look_at_parked(self) -> None:
-        """Note the parked messages of this run, not those of other loads. Raises BrokerError."""
+        """Write this run's parked messages to the journal. Raises BrokerError."""
         target = self.job.target
         url = target.address.url(target.router_user, target.router_password)
         for body in await peek(url, PARKED, self.job.parked_max):

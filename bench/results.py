@@ -1,7 +1,7 @@
-"""The results of a bench, as they are written to a file.
+"""Defines the results of a bench, as they are written to a file.
 
-A rate with a lost message is not a rate: each round has its ledger's verdict beside it, each median
-its spread.
+A rate is meaningless if messages were lost, so each round is stored with its ledger's result. Each
+median comes with its range.
 """
 
 import time
@@ -20,15 +20,15 @@ from router.settings.sections import WorkersConfig
 
 ROUTER: Final = "router"
 SHOVEL: Final = "shovel"
-"""The broker's shovel, inside the node."""
+"""The name of the forwarder that is RabbitMQ's shovel, running inside the node."""
 SHOVEL_TCP: Final = "shovel-tcp"
-"""The broker's shovel, through AMQP on loopback like the router."""
+"""The name of the forwarder that is RabbitMQ's shovel, using AMQP on loopback like the router."""
 NULL: Final = "null"
-"""The hub's own AMQP reader and writer without the hub."""
+"""The name of the baseline forwarder, which has only the hub's AMQP reader and writer."""
 FASTSTREAM: Final = "faststream"
-"""FastStream with fastjsonschema: a forwarder that also validates."""
+"""The name of the forwarder that is built with FastStream and validates with fastjsonschema."""
 UNCONVERTED: Final = "unconverted"
-"""The router, with the same messages but none for a recipient that speaks an older version."""
+"""The name for the router when it gets the same messages, but none needs a version conversion."""
 RIVALS: Final = (NULL, FASTSTREAM)
 FORWARDERS: Final = (ROUTER, SHOVEL, SHOVEL_TCP, *RIVALS)
 """The forwarders of `hubex bench compare`."""
@@ -37,15 +37,15 @@ DEFAULT_PREFETCH: Final = WorkersConfig().prefetch
 
 
 class Options(Struct, frozen=True, kw_only=True):
-    """What was asked for: a backlog to drain, or with `live` a load on a running forwarder."""
+    """The options of a run, which drains a backlog or, with `live`, loads a running forwarder."""
 
     messages: int = 0
-    """The messages to measure in each round; 0: as many as arrive in `seconds`."""
+    """The number of messages to measure in each round, or 0 to measure for `seconds`."""
     run_up: int = 0
     rounds: int = 1
     clients: int = 50
     workers: int = 0
-    """The workers of all routers together; 0: one for each core."""
+    """The number of workers of all routers together, or 0 for one on each core."""
     routers: int = 1
     """The number of routers that share the workers. More than one needs `live`."""
     prefetch: int = DEFAULT_PREFETCH
@@ -55,9 +55,9 @@ class Options(Struct, frozen=True, kw_only=True):
     """Names from `FORWARDERS`, or `UNCONVERTED`. Each round runs all of them."""
     live: bool = False
     seconds: float = 0.0
-    """Measured time of a load; 0: until `messages` are published."""
+    """The measured duration of a live load, or 0 to run until `messages` are published."""
     rate: float = 0.0
-    """Messages due each second of a load; 0: as fast as confirms come."""
+    """The messages per second of a live load, or 0 to publish as fast as confirms come."""
     invalid_share: float = 0.0
     xml_share: float = 0.0
     """Share of the clients that read XML."""
@@ -66,7 +66,7 @@ class Options(Struct, frozen=True, kw_only=True):
     converted_share: float = 0.0
     """Share of the clients whose recipient speaks an older version."""
     size_bytes: int = 0
-    """Smaller bodies are padded to this size as JSON; 0: no padding."""
+    """The size to which smaller JSON bodies are padded, or 0 for no padding."""
     nodes: int = 1
     """The number of broker nodes."""
     tls: bool = False
@@ -74,14 +74,15 @@ class Options(Struct, frozen=True, kw_only=True):
 
     @property
     def planned(self) -> int:
-        """Messages of one round, run-up included; 0 when only time ends it."""
+        """The number of messages in one round, including the run-up, or 0 if the round is timed."""
         return self.messages + self.run_up
 
 
 class Round(Struct, frozen=True, kw_only=True):
-    """One drain or one load. The measured time of a drain is between its first front marker and its
-    last back marker, that of a load between the end of its run-up and the end of its sending.
-    `messages` arrived in that time.
+    """The measurements of one drain or one live load.
+
+    A drain is timed from its first front marker to its last back marker. A load is timed from the
+    end of its run-up to the end of its sending. `messages` is the number that arrived in that time.
     """
 
     number: int
@@ -89,24 +90,23 @@ class Round(Struct, frozen=True, kw_only=True):
     messages: int
     seconds: float
     cpu_seconds: float
-    """User and system time of the forwarder's processes; 0 for the shovel, which runs inside the
-    broker."""
+    """The CPU time of the forwarder's processes; 0 for the shovel, which runs inside the broker."""
     broker_cpu_seconds: float
     yardstick_us: float
-    """CPU time of one JSON parse of one body: the mean of just before and just after."""
+    """The CPU time of parsing one body as JSON, averaged from before and after the round."""
     workers_rss_bytes: tuple[int, ...]
-    """The peak of each worker. The router has all shipped model packs loaded."""
+    """The peak resident size of each worker, with all shipped model packs loaded."""
     verdict: LedgerResult
     latencies: dict[str, Latency] = {}
-    """For a load, the time from due to arrival: by the recipient's format, and for reports."""
+    """The latencies of a live load, by the recipient's format and for error reports."""
     ready_seconds: float = 0.0
-    """From the forwarder's start until it was ready; 0: it ran before."""
+    """The time that the forwarder took to become ready, or 0 if it was already running."""
     forwarded_by_worker: tuple[tuple[int, ...], ...] = ()
     """For each router, the messages that each of its workers forwarded, run-up included."""
 
     @property
     def rate(self) -> float:
-        """Messages a second."""
+        """The throughput in messages per second."""
         return self.messages / self.seconds
 
     @property
@@ -120,7 +120,7 @@ class Round(Struct, frozen=True, kw_only=True):
 
 
 class Spread(Struct, frozen=True):
-    """A median with its extremes."""
+    """The median, lowest and highest value of a measurement over several rounds."""
 
     median: float
     lowest: float
@@ -135,7 +135,7 @@ class ResultFile(Struct, frozen=True, kw_only=True):
 
     command: str
     started: str
-    """Local time with its offset, ISO 8601."""
+    """The local time at which the run started, in ISO 8601 with its offset."""
 
 
 class Result(ResultFile, frozen=True, kw_only=True):
@@ -149,17 +149,22 @@ class Result(ResultFile, frozen=True, kw_only=True):
     rounds: tuple[Round, ...]
 
     def of(self, forwarder: str) -> tuple[Round, ...]:
+        """Return the rounds of one forwarder."""
         return tuple(each for each in self.rounds if each.forwarder == forwarder)
 
     def spread(self, forwarder: str, figure: Callable[[Round], float]) -> Spread:
-        """Return the median and range of a figure over a forwarder's rounds. Raises ValueError if
-        it has none."""
+        """Return the median and range of a figure over a forwarder's rounds.
+
+        Raises ValueError if the forwarder has no rounds.
+        """
         values = [figure(each) for each in self.of(forwarder)]
         return Spread(median(values), min(values), max(values))
 
     def ratio(self, forwarder: str) -> Spread:
-        """Return the router's rate divided by another forwarder's, round by round. Raises
-        ValueError without rounds."""
+        """Return the median and range of the router's rate divided by another forwarder's.
+
+        Rates are compared round by round. Raises ValueError if there are no rounds.
+        """
         others = {each.number: each.rate for each in self.of(forwarder)}
         values = [
             each.rate / others[each.number] for each in self.of(ROUTER) if each.number in others
@@ -168,8 +173,7 @@ class Result(ResultFile, frozen=True, kw_only=True):
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """Broken promises in the rounds of the router, and of the shovel, where they would mean a
-        broken bench."""
+        """The guarantees violated by the router, or by the shovel, which would mean a bench bug."""
         return tuple(
             fault for each in self.rounds if each.forwarder not in RIVALS for fault in _faults(each)
         )

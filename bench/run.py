@@ -1,9 +1,8 @@
-"""`hubex bench run` and `compare`: the same messages through each forwarder in turns, as a backlog
-or as a load.
+"""Runs `hubex bench run` and `compare`: the same messages through each forwarder in turn.
 
-A backlog is published while the forwarder is down, drained while the load is off, and read
-afterwards. With a load all run together, and what counts is the time of each message. Start-up and
-a run-up come before the measured time.
+There are two modes. A backlog is published while the forwarder is down, drained while the senders
+are off, and read afterwards. In a live load, senders, forwarder and recipients run together, and
+each message's latency is measured. Start-up and a run-up (warm-up) precede the measured time.
 """
 
 import asyncio
@@ -42,15 +41,17 @@ from router.settings.sections import MIB
 DRAIN_SECONDS: Final = 600.0
 IDLE_WAIT_SECONDS: Final = 60.0
 STALL_SECONDS: Final = 30.0
-"""A load of a number of messages ends when none has arrived for so long; the ledger then names the
-lost ones."""
+"""The time without arrivals after which a fixed-size load ends, with the rest counted as lost."""
 LOOK_SECONDS: Final = 0.05
 RUN_UP_SHARE: Final = 0.1
 """The run-up of a load lasts this share of the measured time."""
 BYTES_PER_MESSAGE: Final = 8 * 1024
-"""Room in a dispatch queue for each message, besides twice the size asked for."""
+"""The space in a dispatch queue for each message, in addition to twice `size_bytes`."""
 QUOTAS_PER_INBOX: Final = round(1 / CASE_QUOTA_SHARE)
-"""A backlog must fit into its sender's quota, because nobody reads it before it is drained."""
+"""The factor by which an inbox must exceed the backlog that it receives.
+
+A backlog must fit into its sender's quota, because nobody reads the inbox during the drain.
+"""
 ARRIVALS: Final = (RecordKind.RECEIVED, RecordKind.REPORTED)
 
 Say = Callable[[str, float], None]
@@ -59,8 +60,10 @@ Finished = Callable[[Round], None]
 
 
 class Bench:
-    """Rounds on a running cluster, in a vhost that is made for them and removed. `folder` gets the
-    hub's files, its log and the journals. Errors of any part pass; no part is tried again.
+    """Runs the rounds of a bench on a running cluster, in a temporary vhost.
+
+    The hub's files, its log and the journals go into `folder`. Errors propagate; nothing is
+    retried.
     """
 
     def __init__(self, cluster: LocalCluster, folder: Path, options: Options, say: Say) -> None:
@@ -105,10 +108,10 @@ class Bench:
         finished: Finished,
         command: str,
     ) -> tuple[Result, ...]:
-        """Run the rounds of each variant of the options in the same vhost, which is slow to make.
+        """Run the rounds of each variant of the options, in one vhost because creating it is slow.
 
-        Variants may differ in their rounds, in the router's workers and prefetch, and in being a
-        load. The queues keep the sizes that the first options need.
+        Variants may differ in their rounds, in the router's workers and prefetch, and in `live`.
+        The queues keep the sizes that the first options need.
         """
         results = []
         with self._vhost():
@@ -153,18 +156,18 @@ class Bench:
     def _rounds(self, finished: Finished) -> Iterator[Round]:
         forwarders = [self._forwarder(name) for name in self.options.forwarders]
         for number in range(1, self.options.rounds + 1):
-            # The first one of a round finds the broker fresher, so each is first in turn.
+            # The first forwarder of a round gets a fresher broker, so they take turns to be first.
             first = (number - 1) % len(forwarders)
             for forwarder in forwarders[first:] + forwarders[:first]:
                 with forwarder:
-                    each = (
+                    result = (
                         self._live_round(number, forwarder)
                         if self.options.live
                         else self._drain(number, forwarder)
                     )
                 self._finished_rounds += 1
-                finished(each)
-                yield each
+                finished(result)
+                yield result
 
     def _forwarder(self, name: str) -> Forwarder:
         if name in (ROUTER, UNCONVERTED):
@@ -180,7 +183,7 @@ class Bench:
     # ---- a backlog -------------------------------------------------------------------------------
 
     def _drain(self, number: int, forwarder: Forwarder) -> Round:
-        say = self._teller(number, forwarder)
+        say = self._progress_callback(number, forwarder)
         say("prefilling", 0.0)
         ready_seconds = 0.0
 
@@ -211,7 +214,7 @@ class Bench:
             forwarder.stop()
             yardstick = (before + self._yardstick_us()) / 2
             say("reading the inboxes", 0.8)
-            verdict = load.read_to_the_end()
+            ledger_result = load.read_to_the_end()
         return Round(
             number=number,
             forwarder=forwarder.name,
@@ -219,7 +222,7 @@ class Bench:
             **_used(drain.begin, drain.end),
             yardstick_us=yardstick,
             workers_rss_bytes=rss,
-            verdict=verdict,
+            verdict=ledger_result,
             ready_seconds=ready_seconds,
             forwarded_by_worker=forwarder.forwarded_by_worker(),
         )
@@ -227,26 +230,25 @@ class Bench:
     # ---- a load ----------------------------------------------------------------------------------
 
     def _live_round(self, number: int, forwarder: Forwarder) -> Round:
-        self._teller(number, forwarder)("starting", 0.0)
+        self._progress_callback(number, forwarder)("starting", 0.0)
         ready_seconds = _start(forwarder)
         if isinstance(forwarder, RouterForwarder) and self.options.routers > 1:
             forwarder.wait_until_settled()
-        each = self.load_round(number, forwarder, ready_seconds)
+        result = self.load_round(number, forwarder, ready_seconds)
         forwarder.stop()
-        return replace(each, forwarded_by_worker=forwarder.forwarded_by_worker())
+        return replace(result, forwarded_by_worker=forwarder.forwarded_by_worker())
 
     def load_round(self, number: int, forwarder: Forwarder, ready_seconds: float = 0.0) -> Round:
         """Measure one load on a running forwarder, and leave it running."""
         options = self.options
-        say = self._teller(number, forwarder)
+        say = self._progress_callback(number, forwarder)
         before = self._yardstick_us()
         with self._load(
             forwarder, count=0 if options.seconds else options.planned, rate=options.rate
         ) as load:
 
             def until(doing: str, seconds: float, arrivals: int) -> Moment:
-                """Wait for `seconds`, or in a load of a fixed size for `arrivals` messages; return
-                that moment."""
+                """Wait for `seconds`, or in a fixed-size load for `arrivals` messages."""
                 begun = changed_at = time.monotonic()
                 arrived = 0
                 while True:
@@ -256,13 +258,10 @@ class Bench:
                     if progress.arrived != arrived:
                         arrived = progress.arrived
                         changed_at = now
-                    share = (
-                        (now - begun) / seconds
-                        if options.seconds
-                        else arrived / arrivals
-                        if arrivals
-                        else 1.0
-                    )
+                    if options.seconds:
+                        share = (now - begun) / seconds
+                    else:
+                        share = arrived / arrivals if arrivals else 1.0
                     if share >= 1 or (not options.seconds and now - changed_at > STALL_SECONDS):
                         return self._moment(forwarder)
                     say(doing, share)
@@ -273,7 +272,7 @@ class Bench:
             end = until("measuring", options.seconds, options.planned)
             rss = forwarder.rss_bytes()
             say("reading the inboxes", 1.0)
-            verdict = load.finish(self.hub.is_idle)
+            ledger_result = load.finish(self.hub.is_idle)
             sent, read = (list(records(journal)) for journal in load.journals)
         window = range(begin.nanoseconds, end.nanoseconds)
         return Round(
@@ -283,7 +282,7 @@ class Bench:
             **_used(begin, end),
             yardstick_us=(before + self._yardstick_us()) / 2,
             workers_rss_bytes=rss,
-            verdict=verdict,
+            verdict=ledger_result,
             latencies=measure(sent, read, load.formats, window.start, window.stop),
             ready_seconds=ready_seconds,
         )
@@ -304,7 +303,7 @@ class Bench:
             **more,
         )
 
-    def _teller(self, number: int, forwarder: Forwarder) -> Say:
+    def _progress_callback(self, number: int, forwarder: Forwarder) -> Say:
         """Return the progress callback of this round."""
 
         def say(doing: str, share: float) -> None:
@@ -317,8 +316,7 @@ class Bench:
         return say
 
     def _moment(self, forwarder: Forwarder) -> Moment:
-        """Return the current time and the CPU time used so far by the broker and by the
-        forwarder."""
+        """Return the current time and the CPU time used so far by the broker and the forwarder."""
         broker = sum(cpu_seconds(pid) for pid in self._broker_pids)
         return Moment(time.monotonic(), broker, forwarder.cpu_seconds())
 

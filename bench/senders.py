@@ -1,8 +1,8 @@
-"""The senders of a load, in a process of their own: `python -m bench.senders`.
+"""The senders of a load, in their own process: `python -m bench.senders`.
 
-A publish that is not confirmed is sent again, with a number of its own. Each has the time of its
-publish as its dateTimeSent. At a rate, messages are due by the clock: one that waits for its
-connection, or is sent again, keeps the time at which it was due.
+A message that is not confirmed is resent with a new number. The dateTimeSent of each message is the
+time of its publish. At a fixed rate, messages are scheduled ("due") by the clock; a message that
+waits for its connection or is resent keeps its scheduled time.
 """
 
 import asyncio
@@ -25,10 +25,10 @@ from router.errors import BrokerError
 from router.names import ENTRANCE
 
 TICK_SECONDS: Final = 0.001
-"""Due messages are sent at the next tick, so up to 1 ms of a latency is the load's own."""
+"""The scheduler's interval. Up to this much of a measured latency is the load generator's own."""
 ENDLESS: Final = 1 << 62
 BACK_OFF_MOST_SECONDS: Final = 1.0
-"""Shorter than a real client's, to see how soon the hub is back."""
+"""The longest pause before reconnecting. It is short, to measure how soon the hub is back."""
 NACK_PAUSE_SECONDS: Final = 0.2
 CONNECTING_AT_ONCE: Final = 8
 BURST_ROUNDS: Final = 10
@@ -37,7 +37,10 @@ BURST_SECONDS: Final = 0.1
 
 
 class Note(NamedTuple):
-    """An unconfirmed publish. `like`: the number of its first publish; `due` in ns."""
+    """An unconfirmed publish.
+
+    `like` is the number of the message's first publish, and `due` its scheduled time in ns.
+    """
 
     number: int
     like: int
@@ -45,8 +48,10 @@ class Note(NamedTuple):
 
 
 class Sender:
-    """One client. `due` has the times (ns) of its unsent messages, `again` the publishes that must
-    be sent again."""
+    """Publishes the messages of one client.
+
+    `due` has the scheduled times (ns) of its unsent messages, and `again` the publishes to resend.
+    """
 
     def __init__(self, index: int, route: Route, run: "Load") -> None:
         self._index = index
@@ -55,7 +60,7 @@ class Sender:
         self._number = run.job.first_number - 1
         self.due: deque[int] = deque()
         self.remaining = 0
-        """Messages still to be sent as fast as confirms come."""
+        """The number of messages left to send in a load without a fixed rate."""
         self.again: deque[Note] = deque()
         self._publisher: Publisher[Note] | None = None
         self._pump_planned = False
@@ -105,27 +110,29 @@ class Sender:
                 await publisher.close()
             await asyncio.sleep(backoff.seconds())
 
-    def give_up_on_silence(self) -> None:
-        """Connect again when no confirm comes, as every client must: after a node was frozen, the
-        broker may never answer.
+    def reconnect_if_silent(self) -> None:
+        """Drop the connection if confirms have stopped, so that the sender reconnects.
+
+        Every client must do this: after a node was frozen, the broker may never answer.
         """
         if self._publisher is not None and self._publisher.silent_seconds > CONFIRM_TIMEOUT_SECONDS:
             self._publisher.cut("no confirm came")
 
     def plan_pump(self) -> None:
-        """Call `pump` once in this turn of the loop."""
+        """Schedule one call of `pump`, unless a call is already scheduled."""
         if not self._pump_planned:
             self._pump_planned = True
             asyncio.get_running_loop().call_soon(self.pump)
 
     def pump(self) -> None:
+        """Publish waiting messages while the confirm window and the socket have capacity."""
         self._pump_planned = False
         publisher = self._publisher
         if publisher is None or time.monotonic() < self._paused_until:
             return
-        room = self._run.job.window - publisher.in_flight
-        while room > 0 and publisher.writable and self._next(publisher):
-            room -= 1
+        free_slots = self._run.job.window - publisher.in_flight
+        while free_slots > 0 and publisher.writable and self._next(publisher):
+            free_slots -= 1
         publisher.flush()
 
     def _next(self, publisher: Publisher[Note]) -> bool:
@@ -176,6 +183,8 @@ class Sender:
 
 
 class Load:
+    """Runs all senders of a load, and schedules their messages."""
+
     def __init__(self, job: SendJob) -> None:
         self.job = job
         self.bodies = Bodies(
@@ -190,8 +199,7 @@ class Load:
         self.senders = [Sender(index, route, self) for index, route in enumerate(job.routes)]
 
     async def run(self, commands: Commands) -> None:
-        """Send until END, or until every publish is confirmed after STOP or after `count`
-        messages."""
+        """Send until END, or until all is confirmed after STOP or after `count` messages."""
         tasks = [asyncio.create_task(sender.live()) for sender in self.senders]
         tasks.append(asyncio.create_task(self._pace(commands)))
         try:
@@ -200,7 +208,7 @@ class Load:
                 if self._finished(commands):
                     break
                 for sender in self.senders:
-                    sender.give_up_on_silence()
+                    sender.reconnect_if_silent()
                 await commands.wait(STATUS_SECONDS)
         finally:
             await cancel_all(*tasks)
@@ -222,7 +230,7 @@ class Load:
         return bool(stopping or enough) and all(sender.idle for sender in self.senders)
 
     async def _pace(self, commands: Commands) -> None:
-        """Make messages due: by the clock, or without a rate all at once."""
+        """Schedule the messages: by the clock at a fixed rate, or else all at once."""
         job = self.job
         if not job.rate:
             self._share_out(job.count or ENDLESS)
@@ -284,9 +292,9 @@ class Load:
 
 
 def _once(future: "asyncio.Future[str]") -> Callable[[str], None]:
-    def lost(why: str) -> None:
+    def lost(reason: str) -> None:
         if not future.done():
-            future.set_result(why)
+            future.set_result(reason)
 
     return lost
 

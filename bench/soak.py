@@ -1,8 +1,7 @@
-"""`hubex bench soak`: hours of load on one router that is never restarted, and whether its
-processes grow.
+"""Runs `hubex bench soak`: hours of load on one router, to detect memory and descriptor leaks.
 
-The load comes in segments, each with a ledger of its own, so that memory and disk of the bench
-itself stay bounded.
+The load comes in segments, each with its own ledger, so that the bench's own memory and disk use
+stay bounded.
 """
 
 import os
@@ -31,12 +30,12 @@ RUN_UP_SHARE: Final = 0.1
 """The share of the samples to ignore at the start, while caches fill."""
 GROWTH_SHARE: Final = 0.05
 GROWTH_BYTES: Final = 2 * MIB
-"""Growth below either of the two, over the whole soak, is the allocator's noise."""
+"""Memory growth below this or below `GROWTH_SHARE` over the whole soak is allocator noise."""
 GROWTH_DESCRIPTORS: Final = 2.0
 
 
 class Sample(Struct, frozen=True):
-    """One process of the router at one moment, in seconds since the soak began."""
+    """The resource use of one router process, `seconds` after the soak began."""
 
     seconds: float
     pid: int
@@ -45,7 +44,7 @@ class Sample(Struct, frozen=True):
 
 
 class Soak(ResultFile, frozen=True, kw_only=True):
-    """One round for each segment, and what `find_growth` found in the samples."""
+    """The result of a soak: one round for each segment, the samples, and the growth found in them."""
 
     result: Result
     samples: tuple[Sample, ...]
@@ -94,7 +93,7 @@ def soak(
 
 
 class Sampler:
-    """Appends memory and descriptors of a process tree to `samples`, in a thread, inside `with`."""
+    """A context manager whose thread samples the memory and descriptors of a process tree."""
 
     def __init__(self, pid: int, every_seconds: float, samples: list[Sample]) -> None:
         self._pid = pid
@@ -121,8 +120,7 @@ class Sampler:
 
 
 def find_growth(samples: Iterable[Sample]) -> Iterable[str]:
-    """Yield a line for each process that grew, by linear regression, or that did not run the whole
-    time."""
+    """Yield a line for each process that grew (by linear regression) or did not run throughout."""
     found = list(samples)
     last = max((sample.seconds for sample in found), default=0.0)
     late = [sample for sample in found if sample.seconds >= last * RUN_UP_SHARE]

@@ -29,6 +29,7 @@ HEADING: Final = (
 def combinations(
     options: Options, workers: Sequence[int], prefetch: Sequence[int]
 ) -> list[Options]:
+    """Return the options for each combination of a worker count and a prefetch."""
     return [
         replace(options, workers=count, prefetch=window)
         for count, window in product(workers, prefetch)
@@ -42,7 +43,7 @@ def sweep(
     say: Say,
     finished: Finished,
 ) -> ResultSet:
-    """Measure each point, one after the other."""
+    """Run the bench once for each set of options in `points`."""
 
     def say_point(text: str, share: float) -> None:
         point = bench.options

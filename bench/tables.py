@@ -33,28 +33,28 @@ LATENCY_HEADING: Final = (
 )
 
 
-def row(each: Round) -> tuple[str, ...]:
+def row(result: Round) -> tuple[str, ...]:
     """Format one round as a row under `HEADING`."""
-    verdict = each.verdict
-    rss = "/".join(f"{size / MIB:.0f}" for size in each.workers_rss_bytes) or "-"
+    counts = result.verdict
+    rss = "/".join(f"{size / MIB:.0f}" for size in result.workers_rss_bytes) or "-"
     return (
-        str(each.number),
-        each.forwarder,
-        f"{each.rate:.0f}",
-        f"{each.seconds:.2f}",
-        f"{each.cpu_us:.1f}" if each.cpu_seconds else "-",
-        f"{each.broker_cpu_us:.1f}",
+        str(result.number),
+        result.forwarder,
+        f"{result.rate:.0f}",
+        f"{result.seconds:.2f}",
+        f"{result.cpu_us:.1f}" if result.cpu_seconds else "-",
+        f"{result.broker_cpu_us:.1f}",
         *(
             str(n)
             for n in (
-                verdict.lost,
-                verdict.unmarked_duplicates,
-                verdict.marked_duplicates,
-                verdict.disorder,
+                counts.lost,
+                counts.unmarked_duplicates,
+                counts.marked_duplicates,
+                counts.disorder,
             )
         ),
         rss,
-        f"{each.ready_seconds:.2f}" if each.ready_seconds else "-",
+        f"{result.ready_seconds:.2f}" if result.ready_seconds else "-",
     )
 
 
@@ -105,7 +105,7 @@ def latency_rows(rounds: Iterable[Round]) -> list[tuple[str, ...]]:
 
 
 def summary(result: Result) -> Iterable[str]:
-    """Yield the lines that follow the table: machine, versions, medians and verdict."""
+    """Yield the lines that follow the table: machine, versions, medians and violations."""
     machine = result.machine
     options = result.options
     yield (
@@ -164,8 +164,10 @@ def round_tables(result: Result) -> Iterable[str]:
 
 
 def write_page(result: Result, path: Path) -> Path | None:
-    """Write the latencies as an HTML page beside the result; return its path, or None without any.
-    Raises OSError."""
+    """Write the latencies as an HTML page beside the result file. Raises OSError.
+
+    Return the page's path, or None if the result has no latencies.
+    """
     latencies = by_name((each.forwarder, each.latencies) for each in result.rounds)
     if not latencies:
         return None

@@ -1,13 +1,17 @@
 """Makes many different bodies from the samples in `examples/messages/load/*.json`.
 
-A sample is a message with these conventions. A key with `?` at its end is present in about every
-second body. A key with `*` has a list, of which one to three elements are taken. `{a|b}` in a
-string becomes a or b, `{word}` a random word, like all names in `POOLS`. The whole string `{#lat}`
-becomes a number, like all names in `NUMBERS`.
+A sample is a message with these conventions:
+
+- A key that ends in `?` is present in about half of the bodies.
+- A key that ends in `*` holds a list, from which one to three elements are drawn.
+- `{a|b}` in a string becomes a or b.
+- `{word}`, or any other name in `POOLS`, becomes a random value of that kind.
+- The whole string `{#lat}`, or any other name in `NUMBERS`, becomes a number.
 """
 
 import re
 from collections.abc import Callable, Mapping
+from functools import partial
 from random import Random
 from typing import Any, Final
 
@@ -18,7 +22,7 @@ from examples import MESSAGES
 SAMPLES: Final = MESSAGES / "load"
 DROP_SHARE: Final = 0.47
 REPEATS: Final = (1, 1, 1, 2, 2, 3)
-"""The possible lengths of a list. Three is the smallest limit in the models."""
+"""The lengths that a list may get. Three is the smallest `maxItems` in the models."""
 
 _FIRST: Final = (
     "Zoé",
@@ -146,10 +150,7 @@ POOLS: Final[Mapping[str, Callable[[Random], str]]] = {
     "floor": lambda chance: str(chance.randint(1, 12)),
     "number": lambda chance: str(chance.randint(1, 180)),
     "digit": lambda chance: _digits(chance, 1).replace("0", "1"),
-    **{
-        f"digits{count}": lambda chance, count=count: _digits(chance, count)
-        for count in (2, 4, 5, 8, 9, 14)
-    },  # type: ignore[misc]
+    **{f"digits{count}": partial(_digits, count=count) for count in (2, 4, 5, 8, 9, 14)},
 }
 NUMBERS: Final[Mapping[str, Callable[[Random], float]]] = {
     "lat": lambda chance: round(chance.uniform(43.0, 50.0), chance.randint(3, 7)),
@@ -166,7 +167,7 @@ _PLACE: Final = re.compile(r"\{([^{}]+)\}")
 
 
 class Sample(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One sample file. `header`: whether the message carries the RC-DE fields."""
+    """One sample file. `header` says whether the message carries the header fields (RC-DE)."""
 
     model: str
     kind: str
@@ -197,7 +198,7 @@ def fill(value: Any, chance: Random) -> Any:
 
 
 def grow(message: Any, missing_bytes: int, chance: Random) -> None:
-    """Lengthen the first free text in a message by about so many bytes."""
+    """Lengthen the first free text in a message by about `missing_bytes`."""
     place = _with_free_text(message)
     if place is not None and missing_bytes > 0:
         text = " ".join(

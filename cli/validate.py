@@ -10,7 +10,7 @@ import typer
 from cli.parts.files import Files, ModelName, PackName, chosen, contents, printed, put
 from cli.parts.settings import ConfigFile
 from cli.parts.terminal import fit
-from validators.documents import Document, judge, verdict
+from validators.documents import Document, judge, validation_result
 from validators.sentences import Lang, sentence
 from web.sandbox.case.warnings import contradictions_in
 
@@ -71,7 +71,7 @@ def _json(
     none = {"valid": False, "model": None, "errors": [unread], "warnings": []}
     shown: dict[str, Any] = {
         "file": printed(file),
-        **(none if document is None else verdict(document, lang)),
+        **(none if document is None else validation_result(document, lang)),
     }
     shown["warnings"] += contradictions
     return orjson.dumps(shown, option=orjson.OPT_APPEND_NEWLINE)

@@ -1,6 +1,7 @@
-"""Validates messages against a pack of schemas, and explains their faults in plain words.
+"""Validates messages against a model pack (a set of schemas), and explains each error found.
 
-Three engines check a message, each for what it does best: docs/reference/validation.md#engines.
+A validation error is called a fault here. Three engines share the work:
+docs/reference/validation.md#engines.
 """
 
 from validators.accept import KnownWhole

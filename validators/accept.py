@@ -1,11 +1,13 @@
-"""The fast path of validation: msgspec decodes a message into Structs generated from the model, and
-one generated function checks its strings and the limits of its numbers.
+"""The fast path of validation, which accepts most valid messages without explaining errors.
 
-It never accepts an invalid message, but leaves some valid ones to the slow path: unknown fields of
-an open class, 1.0 for an integer, integers beyond 64 bits, 29 February.
+msgspec decodes a message into Structs generated from the model. One generated function then checks
+the strings and the limits of numbers.
+
+The fast path never accepts an invalid message, but leaves some valid messages to the slow path:
+unknown fields of an open class, 1.0 for an integer, integers beyond 64 bits, 29 February.
 
 The function is generated as Python source without a loop over fields, and checks all date-times at
-once. Patterns would cost twice as much inside the decoder.
+once. Checking patterns inside the decoder would cost twice as much.
 """
 
 import re
@@ -24,8 +26,10 @@ from validators.patterns import Matcher, matcher
 MODEL_DATE_TIME: Final = r"\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}[\-+]\d{2}:\d{2}"
 """The pattern that the national models give to date-times, without its anchors."""
 MAX_LINES: Final = 5_000
-"""The limit on a generated function. The national models need a few hundred lines; shared classes
-are inlined."""
+"""The maximum length of a generated function.
+
+The national models need a few hundred lines, with shared classes inlined.
+"""
 
 _INT64: Final = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 _DATE_TIME: Final = STRICT_WITHOUT_FRACTION.removeprefix(r"\A").removesuffix(r"\Z")
@@ -72,8 +76,7 @@ class StructMaker:
         """The fields of each class that has a Struct, by the node's id."""
 
     def type_of(self, node: Node) -> Any:
-        """Return the type that msgspec decodes a node into, or None if only the slow path can check
-        it."""
+        """Return the type that msgspec decodes a node into, or None if it needs the slow path."""
         match node:
             case Text():
                 return self._text(node)
@@ -93,8 +96,7 @@ class StructMaker:
                 return self._made[id(node)]
 
     def binds(self, node: Text) -> bool:
-        """Return whether the string needs a check beyond its type: a pattern, a date or a
-        length."""
+        """Return whether a string needs a check beyond its type: a pattern, a date or a length."""
         return node.codes is None and not self._takes_its_list(node) and _is_restricted(node)
 
     def _text(self, node: Text) -> Any:
@@ -117,12 +119,12 @@ class StructMaker:
         fields: dict[str, tuple[Any, bool]] = {}
         for name, inner in node.fields.items():
             required = name in node.required
-            made = self.type_of(inner)
-            if made is None and required:
+            field_type = self.type_of(inner)
+            if field_type is None and required:
                 return None
             # An omitted field counts as unknown, which sends the message to the slow path.
-            if made is not None:
-                fields[name] = (made, required)
+            if field_type is not None:
+                fields[name] = (field_type, required)
         self.fields[id(node)] = [
             Field(f"f{at}", node.fields[name], required)
             for at, (name, (_, required)) in enumerate(fields.items())
@@ -135,8 +137,10 @@ def _is_restricted(node: Text) -> bool:
 
 
 def _literal(codes: Iterable[str], node: Text) -> Any:
-    """Return a Literal of those codes that the field takes, which replaces its other checks; None
-    if it takes none."""
+    """Return a Literal of the codes that are valid for the field, or None if no code is valid.
+
+    The Literal replaces the field's other checks.
+    """
     fitting = tuple(code for code in codes if is_valid_text(code, node))
     return Literal[fitting] if fitting else None
 
@@ -154,8 +158,10 @@ def _list_of(items: Any, low: int, high: int | None) -> Any:
 
 
 def make_struct(name: str, fields: dict[str, tuple[Any, bool]]) -> Any:
-    """Create a Struct from `{name: (type, required)}`. It refuses unknown fields and nulls; absent
-    fields are None."""
+    """Create a Struct class from `{name: (type, required)}`.
+
+    Decoding refuses unknown fields and nulls. Absent optional fields are None.
+    """
     renamed = {f"f{i}": field for i, field in enumerate(fields)}
     specs: list[Any] = [
         (attribute, fields[field][0]) if fields[field][1] else (attribute, fields[field][0], None)
@@ -169,11 +175,11 @@ def make_struct(name: str, fields: dict[str, tuple[Any, bool]]) -> Any:
 def generate_check(
     due: Iterable[str], parts: Iterable[Field], maker: StructMaker
 ) -> Callable[[Any], bool]:
-    """Generate a function that checks that a Struct has the attributes `due` and that its strings
-    in `parts` match.
+    """Generate the function that finishes the validation of a decoded Struct.
 
-    If the source would be too long or too deep for Python, the function always returns False: the
-    slow path decides.
+    The function checks that the attributes `due` are set, and that the values in `parts` satisfy
+    their patterns and limits. If its source would be too long or too deep for Python, the function
+    always returns False, which leaves the decision to the slow path.
     """
     writer = _Writer(maker)
     try:
@@ -189,8 +195,10 @@ def generate_check(
 
 
 def only_one(choices: Mapping[str, object]) -> Callable[[Any], Any]:
-    """Generate a function that returns the choice whose attribute is the only one set on a Struct,
-    or None."""
+    """Generate a function that finds which one of several attributes is set on a Struct.
+
+    The function returns that attribute's value in `choices`, or None unless exactly one is set.
+    """
     lines = [" found = None"]
     names = {}
     for number, (attribute, choice) in enumerate(choices.items()):
@@ -211,6 +219,8 @@ class _TooLong(Exception):
 
 
 class _Writer:
+    """Writes the Python source of a check function, line by line."""
+
     def __init__(self, maker: StructMaker) -> None:
         self.source: list[str] = []
         self.names: dict[str, Any] = {"are_date_times": are_date_times, "is_date": is_date}
@@ -288,14 +298,16 @@ class _Writer:
 
 
 class KnownWhole(tuple[str, ...]):
-    """The models of a content that has one element and no unknown field."""
+    """The model names of a content that has exactly one element and no unknown field.
+
+    The type itself tells the caller that the fast path has checked every field.
+    """
 
     __slots__ = ()
 
 
 class _Case:
-    """A use case on the fast path. `matches(message)` checks its required header and its
-    strings."""
+    """A use case on the fast path. `matches(message)` checks its required header and its values."""
 
     def __init__(self, model: str, due: list[str], parts: list[Field], maker: StructMaker) -> None:
         self.model = model
@@ -320,30 +332,37 @@ def _noted(struct: Any, note: Callable[[Any], None]) -> Any:
 
 
 class Acceptor:
-    """The fast-path decoder for the raw content of a message, for all use cases. Not
-    thread-safe."""
+    """Validates the raw `content` of a message on the fast path. Not thread-safe."""
 
     def __init__(
         self, header: Object, use_cases: dict[str, tuple[str, bool, Object]], listed: bool = False
     ) -> None:
-        """Build the decoder. `use_cases` maps each root element to its model name, whether it has a
-        header, and its class.
+        """Build one decoder for all use cases.
+
+        `use_cases` maps each root element to its model name, whether it has a header, and its
+        class.
         """
         maker = StructMaker(listed)
-        made_header = {name: maker.type_of(node) for name, node in header.fields.items()}
-        usable = all(made_header[name] is not None for name in header.required)
-        fields = {name: (made, False) for name, made in made_header.items() if made is not None}
+        header_types = {name: maker.type_of(node) for name, node in header.fields.items()}
+        usable = all(header_types[name] is not None for name in header.required)
+        fields = {
+            name: (struct_type, False)
+            for name, struct_type in header_types.items()
+            if struct_type is not None
+        }
         parts = [Field(f"f{at}", header.fields[name], False) for at, name in enumerate(fields)]
-        due = [f"f{at}" for at, name in enumerate(fields) if name in header.required]
+        required_attributes = [
+            f"f{at}" for at, name in enumerate(fields) if name in header.required
+        ]
         self._made: list[Any] = []
         cases: dict[str, _Case] = {}
         for root, (model, headed, node) in use_cases.items():
-            made = maker.type_of(node)
-            if made is not None and root not in fields and (usable or not headed):
+            struct_type = maker.type_of(node)
+            if struct_type is not None and root not in fields and (usable or not headed):
                 attribute = f"f{len(fields)}"
                 whole = [*parts, Field(attribute, node, True)]
-                cases[attribute] = _Case(model, due if headed else [], whole, maker)
-                fields[root] = (_noted(made, self._made.append), False)
+                cases[attribute] = _Case(model, required_attributes if headed else [], whole, maker)
+                fields[root] = (_noted(struct_type, self._made.append), False)
         wrapped = _noted(make_struct("Message", fields), self._made.append)
         for name in ("message", "embeddedJsonContent", "jsonContent"):
             wrapped = make_struct(name, {name: (wrapped, True)})
@@ -351,8 +370,10 @@ class Acceptor:
         self._case_of = only_one(cases)
 
     def accept(self, content: bytes | msgspec.Raw) -> tuple[str, ...] | None:
-        """Return the model of each content element, or None if the slow path must decide. Never
-        raises."""
+        """Return the model name of each content element, or None if the slow path must decide.
+
+        This method never raises.
+        """
         try:
             # UTF-8 is checked by the decoder, in every name and text: no field is unknown, so none
             # is skipped here.

@@ -1,8 +1,7 @@
-"""A vhost's code maps: how the codes of a case's qualification change when they leave it and when
-they enter it.
+"""Reads a vhost's code maps, which translate its local codes in the cases it sends and receives.
 
-A site writes them as CSV, or takes the national file; a pack keeps them in `code_maps.json`
-(docs/how-to/map-a-sites-codes.md).
+An operator writes the maps as CSV, or uses the national file. A model pack stores them in
+`code_maps.json` (docs/how-to/map-a-sites-codes.md).
 """
 
 import csv
@@ -27,19 +26,21 @@ FIELDS: Final = {
 }
 LEAVING: Final = {field: f"from_cisu_to_rs_{name}" for field, name in FIELDS.items()}
 ENTERING: Final = {field: f"from_rs_to_cisu_{name}" for field, name in FIELDS.items()}
-"""A field -> the name of its map. The names are those of the national converter."""
+"""The name of each field's code map. The names are those of the national converter."""
 _FIELD_OF: Final = {name: field for names in (LEAVING, ENTERING) for field, name in names.items()}
 _NATIONAL_COLUMNS: Final = 8
 Rows = dict[str, tuple[str, str]]
-"""A code -> its new code and label. An empty new code drops the code."""
+"""One code map: the new code and label for each code. An empty new code drops the code."""
 CodeMaps = dict[str, Rows]
 _Lines = dict[int, list[str]]
-"""The cells of each line that is not empty, by its number."""
+"""The cells of each non-empty CSV line, by line number."""
 
 
 class ParsedCodeMap(Struct):
-    """What one CSV file gave. `remarks` say what was done with odd lines; `faults` are lines to
-    correct."""
+    """The result of reading one CSV file.
+
+    `remarks` say how unusual lines were handled; `faults` list the lines that must be corrected.
+    """
 
     maps: CodeMaps = {}
     remarks: list[str] = []
@@ -47,8 +48,10 @@ class ParsedCodeMap(Struct):
 
 
 def read_csv(name: str, content: bytes) -> ParsedCodeMap:
-    """Read the map `name`, or all maps of the national file. Commas or semicolons separate the
-    cells."""
+    """Parse a CSV file that holds either the single map `name` or all national maps.
+
+    Commas or semicolons separate the cells.
+    """
     try:
         text = content.decode("utf-8-sig")
         delimiter = ";" if ";" in text.partition("\n")[0] else ","
@@ -78,9 +81,10 @@ def _read_one_map(name: str, lines: _Lines) -> ParsedCodeMap:
 
 
 def _read_national(lines: _Lines) -> ParsedCodeMap:
-    """Read the national file as the national converter does. Its columns 2 to 8 are the field's
-    path, then version, code and label as received, then as passed on. The older of its two versions
-    is the vhost's own.
+    """Read the national file in the same way as the national converter.
+
+    Columns 2 to 8 hold the field's path, then the version, code and label as received, then the
+    same three as forwarded. The older of the file's two versions is the vhost's own.
     """
     table = {
         number: (cells + [""] * _NATIONAL_COLUMNS)[1:_NATIONAL_COLUMNS]
@@ -97,37 +101,35 @@ def _read_national(lines: _Lines) -> ParsedCodeMap:
     own, other = sorted(
         versions, key=lambda version: ([*map(int, re.findall(r"\d{1,9}", version))], version)
     )
-    ways = {(own, other): LEAVING, (other, own): ENTERING}
-    read = ParsedCodeMap(remarks=[f"the vhost has the code lists {own}, the others have {other}"])
+    directions = {(own, other): LEAVING, (other, own): ENTERING}
+    parsed = ParsedCodeMap(remarks=[f"the vhost has the code lists {own}, the others have {other}"])
     for number, (path, version, code, _, new_version, new, label) in table.items():
-        name = ways.get((version, new_version), {}).get(path.rpartition(".")[2])
+        name = directions.get((version, new_version), {}).get(path.rpartition(".")[2])
         if name is None or not code:
-            lacks = (
-                "no code"
-                if not code
-                else "another field"
-                if (version, new_version) in ways
-                else "other versions"
-            )
-            read.remarks.append(f"line {number} is left out: it has {lacks}")
+            if not code:
+                lacks = "no code"
+            elif (version, new_version) in directions:
+                lacks = "another field"
+            else:
+                lacks = "other versions"
+            parsed.remarks.append(f"line {number} is left out: it has {lacks}")
             continue
-        rows = read.maps.setdefault(name, {})
+        rows = parsed.maps.setdefault(name, {})
         row = (new, label) if new and label else ("", "")
         if rows.get(code, row) != row:
-            read.remarks.append(f"line {number} replaces an earlier line for {code}")
+            parsed.remarks.append(f"line {number} replaces an earlier line for {code}")
         if not row[0]:
-            read.remarks.append(
+            parsed.remarks.append(
                 f"line {number} has no new {'label' if new else 'code'}: {code} becomes text"
             )
         rows[code] = row
-    if not read.maps:
-        read.faults.append(f"no line has a code and, in column 2, one of {', '.join(FIELDS)}")
-    return read
+    if not parsed.maps:
+        parsed.faults.append(f"no line has a code and, in column 2, one of {', '.join(FIELDS)}")
+    return parsed
 
 
 def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
-    """Check the code maps against the models. Return a line for each map that is unknown or gives
-    invalid codes."""
+    """Return an error line for each code map that is unknown or produces codes the models refuse."""
     faults = []
     for name, rows in maps.items():
         if name not in _FIELD_OF:

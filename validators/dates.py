@@ -1,8 +1,8 @@
-"""The hub's only parser of RFC 3339 date-times and dates.
+"""Parses RFC 3339 date-times and dates. The hub has no other parser for them.
 
-The law: an offset is required, `T` and `Z` may be lower case, a leap second (`:60`) and the year
-0000 are refused, the day must exist in its month. Digits are ASCII. A fraction may be of any
-length; beyond the microsecond it is dropped.
+Invariant: an offset is required, `T` and `Z` may be lower case, a leap second (`:60`) and the year
+0000 are refused, and the day must exist in its month. Digits are ASCII. A fraction may have any
+length; digits beyond the microsecond are dropped.
 """
 
 import re
@@ -33,12 +33,11 @@ _EPOCH: Final = datetime(1970, 1, 1)
 _read: Final = datetime.fromisoformat
 REMEMBERED_CHARACTERS: Final = 25
 REMEMBERED: Final = 4096
-"""The cache size, 1 MB at most. Under load most messages share their second with others."""
+"""The number of parsed date-times to cache (1 MB at most). Under load, many messages share one."""
 
 
 def parse_date_time(text: str) -> float:
-    """Parse an RFC 3339 date-time into epoch seconds. Raises ValueError, which does not quote the
-    text."""
+    """Parse an RFC 3339 date-time into epoch seconds. Raises ValueError, without quoting the text."""
     return _parsed_once(text) if len(text) <= REMEMBERED_CHARACTERS else _parsed(text)
 
 
@@ -89,8 +88,7 @@ FORMATS: Final[Mapping[str, Callable[[str], bool]]] = {"date-time": is_date_time
 
 
 def to_the_second(text: str) -> str:
-    """Format a date-time without its fraction and with a `+HH:MM` offset, as the national models
-    require.
+    """Format a date-time as the national models require: no fraction, and a `+HH:MM` offset.
 
     Offsets beyond 14 hours, which XML forbids, are converted to UTC. Raises ValueError for an
     invalid date-time or a result outside the years 1 to 9999.

@@ -1,9 +1,9 @@
-"""Validates and converts files for the command line: a whole message, or one use case with or
-without its root.
+"""Validates and converts files for the command line and the sandbox.
 
-A file that begins with `<` is XML. An object with a single field is one use case if that field has
-a use case's name or holds an object; anything else is a whole message. Only JSON may omit the root;
-the caller then names the model.
+A file holds a whole message, or one use case with or without its root element. A file that begins
+with `<` is XML. An object with a single field is one use case if that field has a use case's name
+or holds an object; anything else is a whole message. Only JSON may omit the root; the caller then
+names the model.
 """
 
 from typing import Any, Final, Literal
@@ -49,8 +49,10 @@ def format_of(body: bytes) -> Format:
 
 
 def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
-    """Validate a file and return it with all its faults. `rootless` is the use case of a JSON body
-    without its root."""
+    """Validate a file and return a `Document` with all its faults.
+
+    For a JSON body without a root element, `rootless` says which use case the body is.
+    """
     try:
         if format_of(body) == "xml":
             return _xml(pack, body)
@@ -75,10 +77,9 @@ def judge(pack: Pack, body: bytes, rootless: UseCase | None = None) -> Document:
 def convert_document(
     pack: Pack, document: Document, to: Format, rootless: UseCase | None = None
 ) -> bytes:
-    """Convert a valid document to the format `to`. JSON omits the root if the document's use case
-    is `rootless`.
+    """Convert a valid document to the format `to`. Raises Unwritable if XML cannot represent it.
 
-    Raises Unwritable if XML cannot represent the document.
+    JSON output omits the root element if the document's use case is `rootless`.
     """
     text = document.json or b""
     if to == "json":
@@ -91,18 +92,17 @@ def convert_document(
     return pack.xml.write_message(text) if document.whole else pack.xml.write_case(text)
 
 
-def verdict(document: Document, lang: Lang) -> dict[str, Any]:
-    """Return the validation result as `hubex validate --format json` and the test interface show
-    it."""
+def validation_result(document: Document, lang: Lang) -> dict[str, Any]:
+    """Return the validation result as shown by `hubex validate --format json` and the sandbox."""
     return {
         "valid": not document.faults,
         "model": ", ".join(document.models) or None,
-        "errors": [_told(fault, lang) for fault in document.faults],
-        "warnings": [_told(fault, lang) for fault in document.warnings],
+        "errors": [_describe_fault(fault, lang) for fault in document.faults],
+        "warnings": [_describe_fault(fault, lang) for fault in document.warnings],
     }
 
 
-def _told(fault: Fault, lang: Lang) -> dict[str, str]:
+def _describe_fault(fault: Fault, lang: Lang) -> dict[str, str]:
     return {"path": fault.path, "rule": fault.rule, "message": explanation(fault, lang)}
 
 
@@ -140,8 +140,7 @@ def _xml(pack: Pack, body: bytes) -> Document:
 
 
 def _root_name(body: bytes) -> str | None:
-    """Return the root element's local name, or None for malformed XML, which the reader reports
-    later."""
+    """Return the root element's local name, or None for malformed XML, which is reported later."""
     try:
         return etree.QName(parse_xml(body).root).localname
     except ContentFaults:

@@ -1,6 +1,6 @@
 """Lists every fault of an invalid value by walking it along the model's nodes.
 
-It finds a fault exactly when `verdict` refuses the value; tests check this.
+It finds a fault exactly when `ModelValidator` refuses the value; tests check this.
 """
 
 from collections.abc import Callable
@@ -14,12 +14,12 @@ from validators.patterns import matcher
 
 
 def collect(value: Any, node: Node, path: str, findings: Findings) -> None:
-    """Add every fault of `value` below `path`."""
+    """Add to `findings` every fault of `value`, which lies at the JSON path `path`."""
     _COLLECTORS[type(node)](value, node, path, findings)
 
 
 def is_valid_text(text: str, node: Text) -> bool:
-    """Return whether the field takes the text. It is too slow to be called for each message."""
+    """Return whether a string is valid for a field. This is too slow to call for every message."""
     findings = Findings()
     _text(text, node, "$", findings)
     return not findings.faults()
@@ -41,7 +41,7 @@ def expected_kind(node: Node) -> str:
 
 @cache
 def _step_to(name: str) -> str:
-    """Return what a field adds to a path. Pass only the names of a model: they bound the cache."""
+    """Return the JSON path segment of a field. Pass only a model's names: the cache is unbounded."""
     return field_path("", name)
 
 

@@ -1,7 +1,7 @@
-"""Validation faults as data: the path, the rule, what is allowed, and the type that was found.
+"""Represents validation errors ("faults") as data: path, rule, expected value and type found.
 
-No fault carries a value of the payload. The names of unknown fields are the payload's too: they
-appear in paths only, escaped to ASCII and cut to 64 characters.
+No fault carries a value of the payload. The names of unknown fields come from the payload too, so
+they appear only in paths, escaped to ASCII and cut to 64 characters.
 """
 
 import json
@@ -54,7 +54,7 @@ RULES: Final = (
 LEFT_OUT: Final = "left_out"
 MAX_NAME_LENGTH: Final = 64
 MAX_FAULTS: Final = 500
-"""How many faults are listed; beyond, they are counted."""
+"""The maximum number of faults that are listed. Further faults are only counted."""
 MAX_COUNTED: Final = 10_000
 """The search stops after this many faults, which limits the cost of a malicious message."""
 
@@ -62,8 +62,10 @@ _PLAIN_NAME: Final = re.compile(r"[A-Za-z_][A-Za-z0-9_-]{0,63}").fullmatch
 
 
 class Fault(msgspec.Struct, frozen=True):
-    """One fault. `path` is a JSON path (`$.content[0]…`), `rule` one of `RULES`, `expected` what
-    the model allows, `found` the kind of what is there ("missing", "string", "object"…), never its
+    """One validation error.
+
+    `path` is a JSON path (`$.content[0]…`), and `rule` is one of `RULES`. `expected` is what the
+    model allows. `found` is the kind of value present ("missing", "string", "object"…), never the
     value.
     """
 
@@ -82,12 +84,11 @@ class ContentFaults(Exception):
 
 
 class EnoughFaults(Exception):
-    """`MAX_COUNTED` faults have been found: the search may end."""
+    """Raised to stop the search once `MAX_COUNTED` faults have been found."""
 
 
 class Findings:
-    """Faults as they are found: the first `MAX_FAULTS` are kept, the rest is counted, so that
-    memory stays bounded."""
+    """Collects faults in bounded memory: it keeps the first `MAX_FAULTS` and counts the rest."""
 
     def __init__(self) -> None:
         self._faults: list[Fault] = []
@@ -107,8 +108,7 @@ class Findings:
         return len(self._faults) >= MAX_FAULTS
 
     def faults(self) -> tuple[Fault, ...]:
-        """Return the faults in message order, ending with a "more" fault if some were only
-        counted."""
+        """Return the faults in message order, with a final "more" fault if some were only counted."""
         more = (Fault("$", "more", str(self._more), ""),) if self._more else ()
         return (*self._faults, *more)
 

@@ -21,7 +21,7 @@ from validators.schema import DEFINITION, NOTE
 SUFFIX: Final = ".schema.json"
 DRAFT: Final = "http://json-schema.org/draft-07/schema#"
 MAX_NESTING: Final = 20
-"""How deep the envelope's `oneOf` and `allOf` are followed: a definition may lead to itself."""
+"""The maximum depth to follow the envelope's `oneOf` and `allOf`, which may be recursive."""
 
 _LEFT_OUT: Final = frozenset(
     ("$schema", "$id", "$comment", "default", "example", "examples", "version")
@@ -31,7 +31,7 @@ _UNSAFE: Final = re.compile(r"[^A-Za-z0-9_.-]")
 Schema = dict[str, Any]
 
 ENVELOPES: Final = ("EDXL-DE-full", "EDXL-DE")
-"""Which model is the envelope when several could be, best first."""
+"""The models that can serve as the envelope, in order of preference."""
 ENVELOPE_MODEL: Final = "EDXL-DE"
 HEADER_ROOT: Final = "distributionElement"
 """The header's root element, unless the envelope names another."""
@@ -50,7 +50,7 @@ _ENVELOPE_ORDER: Final = (
     "explicitAddressScheme",
     "explicitAddressValue",
 )
-"""The envelope's order in XML; the published JSON Schema has another."""
+"""The order of the envelope's fields in XML, which differs from the published JSON Schema's."""
 
 
 class ImportFaults(Exception):
@@ -62,8 +62,11 @@ class ImportFaults(Exception):
 
 
 class Imported(NamedTuple):
-    """The files of a pack by relative path, and a line for each fact of its manifest that says
-    where it was read."""
+    """The result of an import.
+
+    `files` has the pack's files by relative path. `sources` says where each fact of the manifest
+    came from.
+    """
 
     files: dict[str, Schema]
     sources: list[str]
@@ -81,8 +84,7 @@ def import_models(
 
 
 class _Branch(NamedTuple):
-    """One use case of an envelope: its root element, its file, and the header's file when it has
-    the header."""
+    """One use case of an envelope: its root element, its schema file, and its header's file if any."""
 
     root: str
     file: str
@@ -101,6 +103,7 @@ class _Import:
         self._codes = _CodeLists()
 
     def made(self) -> Imported:
+        """Convert the release and return the pack's files. Raises ImportFaults."""
         envelope = self._envelope()
         branches = _branches_of(self._schemas[envelope]) if envelope else []
         header = self._header(branches)
@@ -118,12 +121,14 @@ class _Import:
         manifest = None if self._faults else self._manifest(envelope, header, branches)
         if manifest is None:
             raise ImportFaults(list(dict.fromkeys(self._faults)))
-        made = {
+        pack_files = {
             file_of(ENVELOPE_MODEL): self._made_envelope(self._schemas[envelope], header, branches)
         }
         for file in dict.fromkeys((header, *(case.file for case in branches))):
-            made[file] = self._codes.model(model_of(file), self._schemas[file])
-        return Imported({**made, **self._codes.files, MANIFEST: manifest}, self._release.sources)
+            pack_files[file] = self._codes.model(model_of(file), self._schemas[file])
+        return Imported(
+            {**pack_files, **self._codes.files, MANIFEST: manifest}, self._release.sources
+        )
 
     def _read(self, file: str, text: bytes) -> Schema:
         try:
@@ -137,16 +142,16 @@ class _Import:
         return found
 
     def _envelope(self) -> str:
-        found = [file for file, schema in self._schemas.items() if _branches_of(schema)]
-        best = [file_of(name) for name in ENVELOPES if file_of(name) in found]
-        if best or len(found) == 1:
-            return (best or found)[0]
-        told = (
-            f"could be it: {', '.join(found)}"
-            if found
+        candidates = [file for file, schema in self._schemas.items() if _branches_of(schema)]
+        best = [file_of(name) for name in ENVELOPES if file_of(name) in candidates]
+        if best or len(candidates) == 1:
+            return (best or candidates)[0]
+        reason = (
+            f"could be it: {', '.join(candidates)}"
+            if candidates
             else "no file leads from `content` to use cases"
         )
-        self._faults.append(f"no envelope: {told}")
+        self._faults.append(f"no envelope: {reason}")
         return ""
 
     def _header(self, branches: list[_Branch]) -> str:
@@ -158,11 +163,10 @@ class _Import:
         return ""
 
     def _made_envelope(self, published: Schema, header: str, cases: list[_Branch]) -> Schema:
-        """Rewrite the envelope so that a message has exactly one root element and matches that
-        element's branch."""
-        made = self._codes.model(ENVELOPE_MODEL, {**published, "type": "object"})
-        definitions = made["definitions"]
-        for place in (made, *definitions.values()):
+        """Rewrite the envelope's schema to require exactly one use case, valid for its own model."""
+        envelope = self._codes.model(ENVELOPE_MODEL, {**published, "type": "object"})
+        definitions = envelope["definitions"]
+        for place in (envelope, *definitions.values()):
             fields = place.get("properties") if isinstance(place, dict) else None
             if isinstance(fields, dict):
                 place["properties"] = dict(sorted(fields.items(), key=_in_order))
@@ -179,12 +183,15 @@ class _Import:
                 "properties": {case.root: {"$ref": case.file}},
             }
             branches.append({"allOf": [{"$ref": header}, leaf]} if case.header else leaf)
-        one = [{"required": [case.root]} for case in cases]
-        definitions["Message"] = {"type": "object", "allOf": [{"oneOf": one}, {"oneOf": branches}]}
-        return made
+        one_root = [{"required": [case.root]} for case in cases]
+        definitions["Message"] = {
+            "type": "object",
+            "allOf": [{"oneOf": one_root}, {"oneOf": branches}],
+        }
+        return envelope
 
     def _manifest(self, envelope: str, header: str, cases: list[_Branch]) -> Schema | None:
-        """Return the manifest, or None if it has added a fault."""
+        """Return the pack's manifest, or None after adding the reason to the faults."""
         release = self._release
         header_root = next((case.root for case in cases if case.file == header), HEADER_ROOT)
         base = release.base(header_root, model_of(header))
@@ -288,13 +295,12 @@ def _branches(schema: Any, header: str | None, envelope: Schema, depth: int) -> 
 
 
 def _header(part: Any) -> str | None:
-    """Return the header's file if this part of an `allOf` refers to it, directly or through
-    `message`."""
+    """Return the header's file if this part of an `allOf` refers to it, directly or via `message`."""
     return _other_file(part) or _other_file(_field(part, "message"))
 
 
 def _has_field(model: Schema, names: list[str]) -> bool:
-    """Return whether a model has a field at the end of these names."""
+    """Return whether a model has a field at the path `names`."""
     place: Any = model
     for name in names:
         place = _resolved(_field(place, name), model)
@@ -333,26 +339,24 @@ def _resolved(schema: Any, envelope: Schema) -> Any:
 
 
 class _CodeLists:
-    """Extracts inline code lists from models. `files` maps each list's path in the pack to its
-    schema."""
+    """Moves inline code lists out of models into `files`, keyed by their path in the pack."""
 
     def __init__(self) -> None:
         self.files: dict[str, Schema] = {}
         self._same: dict[bytes, str] = {}
 
     def model(self, model: str, published: Mapping[str, Any]) -> Schema:
-        """Return a model's schema without its publisher's annotations, and with its code lists
-        extracted."""
-        made: Schema = {"$schema": DRAFT, "$id": file_of(model), **self._kept(published)}
-        self._convert_fields(made, f"{model}.root", file_of(model))
-        definitions = made.pop("definitions", None)
+        """Return a model's schema without the publisher's annotations and inline code lists."""
+        schema: Schema = {"$schema": DRAFT, "$id": file_of(model), **self._kept(published)}
+        self._convert_fields(schema, f"{model}.root", file_of(model))
+        definitions = schema.pop("definitions", None)
         if not isinstance(definitions, dict):
-            return made if definitions is None else {**made, "definitions": definitions}
+            return schema if definitions is None else {**schema, "definitions": definitions}
         converted = {
-            name: self._converted(it, f"{model}.{name}", file_of(model))
-            for name, it in definitions.items()
+            name: self._converted(definition, f"{model}.{name}", file_of(model))
+            for name, definition in definitions.items()
         }
-        return {**made, "definitions": converted} if converted else made
+        return {**schema, "definitions": converted} if converted else schema
 
     def _kept(self, schema: Mapping[str, Any]) -> Schema:
         return {
@@ -371,14 +375,14 @@ class _CodeLists:
         reference = schema.get("$ref")
         if isinstance(reference, str):
             return {"$ref": reference.removeprefix(file)}
-        made = self._kept(schema)
-        codes = made.get("enum")
-        if made.get("type") == "string" and isinstance(codes, list):
-            return {"$ref": self._list(made, place)}
-        if "items" in made:
-            made["items"] = self._converted(made["items"], place, file)
-        self._convert_fields(made, place, file)
-        return made
+        converted = self._kept(schema)
+        codes = converted.get("enum")
+        if converted.get("type") == "string" and isinstance(codes, list):
+            return {"$ref": self._list(converted, place)}
+        if "items" in converted:
+            converted["items"] = self._converted(converted["items"], place, file)
+        self._convert_fields(converted, place, file)
+        return converted
 
     def _convert_fields(self, made: Schema, place: str, file: str) -> None:
         fields = made.get("properties")

@@ -1,5 +1,4 @@
-"""The use cases of all releases of the national models, by the Java classes that national files
-name them with."""
+"""Maps the Java class names that national configuration files use to the names of the models."""
 
 from collections.abc import Mapping
 from typing import Final

@@ -1,5 +1,4 @@
-"""Limits on the length of a text and on the value of a number: one table for all that reads, checks
-or describes them.
+"""Defines the limits on a text's length and a number's value, for all code that handles them.
 
 A length counts Unicode code points, as JSON Schema and XML Schema do.
 """
@@ -11,8 +10,11 @@ from typing import Any, Final, NamedTuple
 
 
 class Kind(NamedTuple):
-    """What a keyword means: the rule of its fault, how a valid value compares with it, and its
-    facet in XML Schema."""
+    """The meaning of a JSON Schema limit keyword, such as `maxLength`.
+
+    `rule` names the fault, `sign` is the comparison that a valid value satisfies, and `facet` is
+    the equivalent in XML Schema.
+    """
 
     rule: str
     sign: str
@@ -36,7 +38,7 @@ _COMPARE: Final = {">=": operator.ge, ">": operator.gt, "<=": operator.le, "<": 
 
 
 class Limit(NamedTuple):
-    """One keyword of a field with its number."""
+    """One limit of a field: a JSON Schema keyword and its value, such as `maxLength` and 10."""
 
     keyword: str
     number: int | float
@@ -58,22 +60,20 @@ class Limit(NamedTuple):
         return bool(_COMPARE[self.kind.sign](measure, self.number))
 
     def strictness(self) -> tuple[int | float, bool]:
-        """Return a key that is greater for the stricter of two lower limits, or of two upper
-        ones."""
+        """Return a sort key that is greater for the stricter of two limits on the same side."""
         return self.number if self.is_lower else -self.number, self.is_exclusive
 
 
 def limits_of(schema: Mapping[str, Any]) -> tuple[Limit, ...]:
-    """Return the strictest lower and the strictest upper limit of a field, whose keywords must hold
-    numbers.
+    """Return the strictest lower and upper limits of a field, whose keywords must hold numbers.
 
-    Those of an integer become whole and inclusive, which takes the same values.
+    The limits of an integer field are converted to equivalent inclusive integer limits.
     """
-    found = [Limit(keyword, schema[keyword]) for keyword in KINDS if keyword in schema]
+    limits = [Limit(keyword, schema[keyword]) for keyword in KINDS if keyword in schema]
     if schema.get("type") == "integer":
-        found = [_make_whole(limit) for limit in found]
-    found = [limit for limit in found if limit != ("minLength", 0)]
-    sides = ([limit for limit in found if limit.is_lower is lower] for lower in (True, False))
+        limits = [_make_whole(limit) for limit in limits]
+    limits = [limit for limit in limits if limit != ("minLength", 0)]
+    sides = ([limit for limit in limits if limit.is_lower is lower] for lower in (True, False))
     return tuple(max(side, key=Limit.strictness) for side in sides if side)
 
 

@@ -16,22 +16,24 @@ from validators.manifest import (
     read_manifest,
 )
 from validators.model import Array, Node, Object, Text
+from validators.model_validator import ModelValidator
 from validators.nomenclatures import Code, Nomenclature
 from validators.packs import Model, Pack
 from validators.schema import Schema, SchemaReader
-from validators.verdict import ModelValidator
 
 CODES_FOLDER: Final = "codes"
 NOMENCLATURES_FOLDER: Final = "nomenclatures"
 OPAQUE: Final = frozenset(("Message",))
-"""The envelope's definition whose inside is the use cases' own: it is checked by root element, not
-by trying all."""
+"""The envelope's definitions whose content the envelope's validator skips.
+
+A message is validated against the one model that its root element names, not against each in turn.
+"""
 
 WAY_TO_MESSAGE: Final = ("content", "jsonContent", "embeddedJsonContent", "message")
 
 
 class PackError(Exception):
-    """A pack that cannot be used; `faults` says everything that is wrong with it, one line each."""
+    """A model pack cannot be used. `faults` has one line for each problem."""
 
     def __init__(self, folder: Path, faults: list[str]) -> None:
         super().__init__(f"model pack {folder}: " + "; ".join(faults))
@@ -132,8 +134,9 @@ class _Loader:
         return Model(entry.model, node, ModelValidator(schema, self._codes, opaque))
 
     def _check_way(self, envelope: Object, file: str) -> None:
-        """Check that the envelope requires every field on the path to `message`; else a message
-        could escape validation.
+        """Check that the envelope requires every field on the path to `message`.
+
+        Otherwise a message could escape validation.
         """
         node: Node | None = envelope
         for name in WAY_TO_MESSAGE:

@@ -1,4 +1,4 @@
-"""The manifest of a model pack: what it holds. Read strictly, every fault named at once."""
+"""Reads the manifest that lists a model pack's contents, and reports all its faults at once."""
 
 from typing import Any, Final
 
@@ -8,7 +8,7 @@ MANIFEST: Final = "manifest.json"
 
 
 class ModelEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The envelope or the header: its schema file, its root element, its XML namespace."""
+    """The manifest's entry for the envelope or the header: schema file, root element and namespace."""
 
     model: str
     file: str
@@ -17,7 +17,7 @@ class ModelEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class UseCase(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One use case; `header`: whether its messages carry the header's fields."""
+    """The manifest's entry for one use case. `header` says whether its messages carry the header."""
 
     model: str
     file: str
@@ -27,8 +27,11 @@ class UseCase(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Manifest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What a pack holds. `namespace_aliases`: earlier base namespaces that are read and never
-    written. `generation`: the shipped pack whose conversions hold for it; "" when none do.
+    """The table of contents of a model pack.
+
+    `namespace_aliases` are earlier base namespaces, which are accepted but never written.
+    `generation` names the shipped pack whose conversion rules apply to this pack, or is "" if none
+    do.
     """
 
     pack: str
@@ -42,8 +45,7 @@ class Manifest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class ManifestError(Exception):
-    """A manifest that cannot be used; `faults` says everything that is wrong with it, one line
-    each."""
+    """A manifest cannot be used. `faults` has one line for each problem."""
 
     def __init__(self, faults: list[str]) -> None:
         super().__init__("; ".join(faults))

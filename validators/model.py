@@ -10,24 +10,26 @@ from validators.limits import Limit
 
 @dataclass(frozen=True, eq=False)
 class Text:
-    """A string; `codes` when it is drawn from a closed list."""
+    """A string field. `codes` is set if the field is an enum."""
 
     codes: tuple[str, ...] | None = None
     pattern: str | None = None
     date_time: bool = False
     nomenclature: str | None = None
-    """The nomenclature that the field draws on."""
+    """The name of the nomenclature (published code list) that the field uses."""
     nomenclature_codes: frozenset[str] | None = None
-    """The nomenclature's codes, if the schema also allows others: those cause a warning. None
-    disables the warning."""
+    """The nomenclature's codes, set only if the schema also allows other codes.
+
+    Any other code causes a warning. None disables the warning.
+    """
     date: bool = False
-    """Whether it is a day without a time."""
+    """Whether the string is a date without a time."""
     limits: tuple[Limit, ...] = ()
 
 
 @dataclass(frozen=True, eq=False)
 class Number:
-    """A number, `integer` when it must be whole (1.0 is whole)."""
+    """A number field. If `integer` is set, the value must be whole (1.0 counts as whole)."""
 
     integer: bool = False
     limits: tuple[Limit, ...] = ()
@@ -35,7 +37,7 @@ class Number:
 
 @dataclass(frozen=True, eq=False)
 class Boolean:
-    """true or false."""
+    """A boolean field."""
 
 
 @dataclass(frozen=True, eq=False)
@@ -49,7 +51,7 @@ class Array:
 
 @dataclass(eq=False)
 class Object:
-    """A class. `closed`: fields that it does not list are refused."""
+    """A JSON object, also called a class. If `closed` is set, unlisted fields are refused."""
 
     name: str
     fields: dict[str, "Node"] = field(default_factory=dict)
@@ -61,8 +63,7 @@ Node = Text | Number | Boolean | Array | Object
 
 
 def find_node(model: Node | None, path: str) -> Node | None:
-    """Return the node of a field, or of its elements if it is a list; None if the model lacks the
-    field."""
+    """Return the node at a dotted path (for a list, its items' node), or None if there is none."""
     for name in path.split("."):
         model = model.fields.get(name) if isinstance(model, Object) else None
         model = model.items if isinstance(model, Array) else model

@@ -1,5 +1,6 @@
-"""Nomenclatures: published code lists that fields draw on. A code outside its list, where the
-schema lets it pass, is a warning and never a refusal.
+"""Checks codes against nomenclatures, the published code lists that fields refer to.
+
+A code that the schema allows but the nomenclature lacks causes a warning, never a refusal.
 """
 
 import re
@@ -12,9 +13,9 @@ from validators.faults import Fault, field_path
 from validators.model import Array, Node, Object, Text
 
 RULE: Final = "nomenclature"
-"""The rule of these warnings; their `expected` is the list's name."""
+"""The rule name of nomenclature warnings. Their `expected` is the nomenclature's name."""
 MAX_WARNINGS: Final = 100
-"""How many are listed for one message: the search ends there."""
+"""The maximum number of warnings for one message. The search stops at this number."""
 
 _BEFORE_THE_FIELD: Final = re.compile(
     r"^\$(\.content\[\d+\]\.jsonContent\.embeddedJsonContent\.message)?\.?|\[\d+\]"
@@ -29,8 +30,7 @@ class Code(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Nomenclature(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One file of a pack's folder `nomenclatures`, named after the list. `version`: "" where none
-    is published."""
+    """One file in a pack's `nomenclatures` folder. `version` is "" if the publisher gives none."""
 
     nomenclature: str
     codes: tuple[Code, ...]
@@ -38,8 +38,7 @@ class Nomenclature(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class NomenclatureIndex:
-    """An index of the fields that use a nomenclature, so that only those branches of a value are
-    walked."""
+    """Finds codes outside their nomenclature, visiting only the fields that can lead to one."""
 
     def __init__(self, roots: Iterable[Object]) -> None:
         classes: dict[int, Object] = {}
@@ -101,6 +100,8 @@ def _gather(node: Node, classes: dict[int, Object]) -> None:
 
 
 def field_of(warning: Fault) -> str:
-    """Return a warning's path below the message, without indices, for counting:
-    `createCase.qualification.code`."""
+    """Return a warning's path without envelope and indices: `createCase.qualification.code`.
+
+    Warnings are counted by this path.
+    """
     return _BEFORE_THE_FIELD.sub("", warning.path)

@@ -1,9 +1,11 @@
-"""A model pack: the checks of one vhost, loaded from a folder of JSON Schemas and its manifest
-(`loading`).
+"""Validates messages against a model pack, the set of schemas that one vhost uses.
 
-A message holds exactly one use case, found by its root element; none or two are refused, even if
-one of them is valid. The header must be there where the use case has one. What the models leave
-open (fields beside the use case in `message`, fields beside `message`) is accepted.
+`loading.py` builds a pack from a folder of JSON Schemas and a manifest.
+
+A message must hold exactly one use case, identified by its root element. A message with none or two
+is refused, even if one of them is valid. The header is required if the use case has one. Extra
+fields are accepted where the models allow them: beside the use case in `message`, and beside
+`message`.
 """
 
 from collections.abc import Iterator, Mapping
@@ -18,15 +20,15 @@ from validators.explain import collect
 from validators.faults import ContentFaults, EnoughFaults, Fault, Findings, field_path
 from validators.manifest import Manifest
 from validators.model import Object
+from validators.model_validator import ModelValidator
 from validators.nomenclatures import Code, NomenclatureIndex
 from validators.reading import parse
 from validators.repeats import PATH_TO_MESSAGE, mark_duplicates, repeats
-from validators.verdict import ModelValidator
 from validators.xml import XmlForm, XmlReading
 
 
 class Model(NamedTuple):
-    """One model: its class tree, and the verdict on a value."""
+    """One model: its name, its tree of nodes, and the function that validates a value against it."""
 
     name: str
     node: Object
@@ -34,8 +36,7 @@ class Model(NamedTuple):
 
 
 class Pack:
-    """Validates messages against one model pack. Raises only `ContentFaults`, whatever the
-    input."""
+    """Validates messages against one model pack. Bad input raises only `ContentFaults`."""
 
     def __init__(
         self,
@@ -76,13 +77,12 @@ class Pack:
         """Converts this pack's messages and use cases between XML and JSON."""
 
     def compile(self) -> None:
-        """Compile the verdict functions now and not at the first refusal of each model: 0.2 s."""
+        """Compile the slow-path validators now (0.2 s), instead of when each is first needed."""
         for model in (self._envelope, self._content, self._header, *self._use_cases.values()):
             _ = model.valid.function
 
     def classes(self) -> tuple[Object, Object, dict[str, Object]]:
-        """Return the root classes of the envelope, of the header, and of each use case by its root
-        element."""
+        """Return the root nodes of the envelope, the header, and each use case by root element."""
         cases = {root: model.node for root, model in self._use_cases.items()}
         return self._envelope.node, self._header.node, cases
 
@@ -154,21 +154,24 @@ class Pack:
 
     def _check_slowly(self, content: bytes | msgspec.Raw) -> tuple[str, ...]:
         value = parse(content)
-        twice = self._repeats({"content": mark_duplicates(bytes(content), value)})
-        return self._models_of({"content": value}, self._content, twice)
+        duplicates = self._repeats({"content": mark_duplicates(bytes(content), value)})
+        return self._models_of({"content": value}, self._content, duplicates)
 
     def _repeats(self, value: Any) -> tuple[Fault, ...]:
         return tuple(repeats(value, frozenset(self._use_cases)))
 
-    def _models_of(self, value: Any, outline: Model, twice: tuple[Fault, ...]) -> tuple[str, ...]:
-        """Return the model of each message in a value. Raises ContentFaults if it is invalid or
-        `twice` is not empty.
+    def _models_of(
+        self, value: Any, outline: Model, duplicates: tuple[Fault, ...]
+    ) -> tuple[str, ...]:
+        """Return the model name of each message in a value.
+
+        Raises ContentFaults if the value is invalid or has duplicate fields.
         """
-        if not twice and outline.valid(value):
+        if not duplicates and outline.valid(value):
             models = [self._model_of(message) for _, message in _messages(value)]
             if None not in models:
                 return tuple(model for model in models if model is not None)
-        raise ContentFaults(self._faults(value, outline, twice))
+        raise ContentFaults(self._faults(value, outline, duplicates))
 
     def _cases_in(self, message: dict[str, Any]) -> dict[str, Model]:
         return {root: model for root, model in self._use_cases.items() if root in message}
@@ -185,15 +188,17 @@ class Pack:
             return None
         return model.name
 
-    def _faults(self, value: Any, outline: Model, twice: tuple[Fault, ...]) -> tuple[Fault, ...]:
+    def _faults(
+        self, value: Any, outline: Model, duplicates: tuple[Fault, ...]
+    ) -> tuple[Fault, ...]:
         findings = Findings()
         with suppress(EnoughFaults):
-            for fault in twice:
+            for fault in duplicates:
                 findings.add(fault.path, fault.rule, fault.expected, fault.found)
             collect(value, outline.node, "$", findings)
             for path, message in _messages(value):
                 self._collect_message(message, path, findings)
-        # The verdict stands even where no fault can be named; the tests know of no such case.
+        # The message is refused even if no fault can be named; the tests know of no such case.
         return findings.faults() or (Fault("$", "model", outline.name, "object"),)
 
     def _collect_message(self, message: dict[str, Any], path: str, findings: Findings) -> None:
@@ -202,8 +207,8 @@ class Pack:
             findings.add(
                 path, "use_case", ", ".join(self._use_cases), "several" if present else "none"
             )
-        begun = not present and not message.keys().isdisjoint(self._header.node.fields)
-        if begun or not self._headed.isdisjoint(present):
+        has_only_header = not present and not message.keys().isdisjoint(self._header.node.fields)
+        if has_only_header or not self._headed.isdisjoint(present):
             collect(message, self._header.node, path, findings)
         for root, model in present.items():
             collect(message[root], model.node, field_path(path, root), findings)

@@ -1,5 +1,4 @@
-"""Says what a pattern asks for, in French or English and with an example. People are never shown
-the pattern."""
+"""Describes a regular expression in French or English, with an example, for error messages."""
 
 import re
 from functools import lru_cache
@@ -30,7 +29,7 @@ EXAMPLES: Final = (
     DATE_TIME,
     "fr-FR",
 )
-"""Texts for the patterns of the national models."""
+"""Realistic sample values, from which the example for a national pattern is chosen."""
 _WORD: Final = "[a-zA-Z0-9_-]+"
 _PATTERNS: Final = (
     (
@@ -95,12 +94,14 @@ _PATTERNS: Final = (
         "a FINESS, SIREN, SIRET or UAI number",
     ),
 )
-"""The patterns of the national models, with `9` for a digit, `W` for a word and `<>` for `{}` ->
-what they ask for."""
+"""The French and English description of each kind of pattern in the national models.
+
+The first item matches a pattern abbreviated with `9` for a digit, `W` for a word and `<>` for `{}`.
+"""
 
 
 def rule_of(pattern: str, lang: str) -> str:
-    """Return what a pattern asks for."""
+    """Describe in words what a pattern requires."""
     plain = pattern.removeprefix("^").removesuffix("$")
     for part, short in ((_WORD, "W"), (r"\d", "9"), ("[0-9]", "9"), ("{", "<"), ("}", ">")):
         plain = plain.replace(part, short)
@@ -111,14 +112,13 @@ def rule_of(pattern: str, lang: str) -> str:
 
 
 def example_of(pattern: str) -> str:
-    """Return a text that the pattern takes, if possible as a whole."""
+    """Return an example that matches the pattern, preferably a realistic value."""
     return next(filter(matcher(pattern, whole=True), EXAMPLES), "") or shortest_match(pattern)
 
 
 @lru_cache(maxsize=1024)
 def described(pattern: str, lang: str) -> str:
-    """Return the rule and an example. A pattern of an XML schema may be in a dialect that gives no
-    example."""
+    """Describe a pattern in words, with an example unless the pattern's syntax is unsupported."""
     try:
         example = example_of(pattern)
     except PatternError:

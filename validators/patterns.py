@@ -1,11 +1,11 @@
-"""Matches JSON Schema patterns (ECMA-262) with RE2, whose time is linear in the length of the text.
+r"""Matches JSON Schema patterns (ECMA-262) with RE2, whose time is linear in the text's length.
 
-Python's `re` backtracks: with the national pattern of ids it runs for minutes on 64 characters made
-for it.
+Python's `re` backtracks: with the national pattern for ids, a crafted text of 64 characters takes
+minutes.
 
-`$` is the end of the text only, `\\d` and `\\w` are ASCII, `.` leaves out the four line
-terminators. Only syntax that means the same in both languages is taken: no look-around,
-back-reference, `\\b`, escape by number, or inner anchor.
+`$` matches only the end of the text, `\d` and `\w` are ASCII, and `.` excludes the four line
+terminators. Only syntax that means the same in ECMA-262 and RE2 is accepted: no look-around,
+back-reference, `\b`, numeric escape or inner anchor.
 """
 
 import re
@@ -16,7 +16,7 @@ from typing import Any, Final
 import re2  # type: ignore[import-untyped]
 
 Matcher = Callable[[str], Any]
-"""Returns something true for a text that matches, and None for any other."""
+"""A function that returns a true value for a text that matches, and None otherwise."""
 
 _SPACES: Final = "\t-\r \xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000\ufeff"
 _OUTSIDE_CLASS: Final = {".": "[^\n\r\u2028\u2029]", r"\s": f"[{_SPACES}]", r"\S": f"[^{_SPACES}]"}
@@ -36,13 +36,15 @@ _OPTIONS.log_errors = False  # else it writes to standard error
 
 
 class PatternError(ValueError):
-    """An unsupported pattern; the text says why."""
+    """A pattern uses unsupported syntax. The exception's text gives the reason."""
 
 
 @lru_cache(maxsize=1024)
 def matcher(pattern: str, *, whole: bool = False) -> Matcher:
-    """Compile a pattern that may occur anywhere in a text, or must match it `whole`. Raises
-    PatternError."""
+    """Compile a pattern that may match anywhere in a text, or with `whole` only the entire text.
+
+    Raises PatternError.
+    """
     # A set of one pattern finds no positions, and so is several times faster than `re2.search`.
     compiled = re2.Set.FullMatchSet(_OPTIONS) if whole else re2.Set.SearchSet(_OPTIONS)
     try:
@@ -57,7 +59,7 @@ def matcher(pattern: str, *, whole: bool = False) -> Matcher:
 
 
 def shortest_match(pattern: str) -> str:
-    """Return a short text that a valid pattern takes, of letters and digits where it can be."""
+    """Return a short text that matches a valid pattern, using letters and digits where possible."""
     candidates = {*map(chr, range(256)), *pattern}
     plainest_first = sorted(
         candidates,

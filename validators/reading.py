@@ -13,8 +13,10 @@ import orjson
 from validators.faults import ContentFaults, Fault
 
 MAX_VALUES: Final = 32_768
-"""The limit on JSON values or XML elements in one body. Each may cost up to 3 µs in each step
-(parsing, validating, explaining, converting): about 200 ms in all (tests/unit/fuzz/test_cost.py).
+"""The maximum number of JSON values or XML elements in one body.
+
+Each value may cost up to 3 µs in each step (parsing, validating, explaining, converting), or about
+200 ms for a full body (tests/unit/fuzz/test_cost.py).
 """
 CROWDED: Final = Fault("$", "values", str(MAX_VALUES), "more")
 COMPRESSED: Final = {
@@ -31,13 +33,14 @@ _SPARE_BYTES: Final = 2 * MAX_VALUES
 _WIDE_MARKS: Final = (b"\xff\xfe", b"\xfe\xff")
 _ESCAPED_SURROGATE: Final = re.compile(r"\\u[dD][89a-fA-F][0-9a-fA-F]{2}").match
 _CUT_EMOJI: Final = re.compile(rb"\xed[\xa0-\xbf][\x80-\xbf]|\xf0\x9f").match
-"""Where a body stops being UTF-8: a surrogate written as if it were a character, or the first bytes
-of an emoji."""
+"""Matches invalid UTF-8 that is half of a character: a surrogate, or a truncated emoji."""
 
 
 def is_crowded_json(text: bytes) -> bool:
-    """Return whether a JSON text has more than `MAX_VALUES` values, ignoring punctuation inside
-    strings."""
+    """Return whether a JSON text has more than `MAX_VALUES` values, without parsing it.
+
+    Punctuation inside strings is not counted.
+    """
     if len(text) < _SPARE_BYTES or _signs(text) <= MAX_VALUES:
         return False
     without_escapes = text.replace(b"\\\\", b"").replace(b'\\"', b"")
@@ -45,14 +48,15 @@ def is_crowded_json(text: bytes) -> bool:
 
 
 def is_crowded_xml(text: bytes) -> bool:
-    """Return whether an XML text has more than `MAX_VALUES` elements, comments and processing
-    instructions."""
+    """Return whether an XML text has more than `MAX_VALUES` elements, comments and instructions."""
     return len(text) >= _SPARE_BYTES and text.count(b"<") - text.count(b"</") > MAX_VALUES
 
 
 def _signs(text: bytes) -> int:
-    """Estimate the number of values by counting commas and opening brackets. An empty container
-    counts twice."""
+    """Estimate the number of JSON values by counting commas and opening brackets.
+
+    An empty container counts twice.
+    """
     return text.count(b",") + text.count(b"[") + text.count(b"{")
 
 
@@ -99,8 +103,7 @@ def refuse_other_encodings(body: bytes | msgspec.Raw) -> None:
 
 
 def refuse_wide(body: bytes) -> None:
-    """Raise ContentFaults for UTF-16 that happens to be valid UTF-8, where a syntax error would
-    mislead."""
+    """Raise ContentFaults for UTF-16 that is also valid UTF-8: a syntax error would mislead."""
     if _is_wide(body):
         raise ContentFaults([Fault("$", "utf8", "UTF-8", WIDE)])
 

@@ -1,8 +1,9 @@
-"""Reads the XML namespaces and the generation of a release of the models from its files.
+"""Determines the XML namespaces and the generation (v1, v2…) of a release of the national models.
 
-The law: each fact comes from a file of the release or from an option, never from a name or a
-likeness. What neither tells is a fault that names the option; an option that contradicts the files
-is a fault too (docs/reference/model-packs.md#importing-a-release).
+Invariant: each fact comes from a file of the release or from a command-line option, and is never
+guessed from a name or a resemblance. A fact that neither provides is a fault, which names the
+option to give. An option that contradicts the files is a fault too
+(docs/reference/model-packs.md#importing-a-release).
 """
 
 from collections.abc import Mapping, Sequence
@@ -25,13 +26,14 @@ RENAMED: Final = (
     ("geoPositionsUpdate.position.id", "geoPositionsUpdate.position.resourceId"),
     ("geoResourcesDetails.resource.id", "geoResourcesDetails.resource.resourceId"),
 )
-"""Fields of v1, each with its name in all later generations. They tell v1 from v2, which share
-their namespaces."""
+"""Pairs of a field's name in v1 and its name in later generations.
+
+They distinguish v1 from v2, which have the same namespaces.
+"""
 
 
 class Options(NamedTuple):
-    """What the operator says of a release: its generation, its base namespace, and namespaces by
-    root element."""
+    """The operator's import options: generation, base namespace, and namespaces by root element."""
 
     generation: str | None = None
     base: str | None = None
@@ -39,8 +41,10 @@ class Options(NamedTuple):
 
 
 class Release:
-    """The facts of one release. `faults` gathers what cannot be known, and `sources` what was read
-    from where."""
+    """Reads the generation and the namespaces of one release.
+
+    `faults` collects what could not be determined, and `sources` says where each fact came from.
+    """
 
     def __init__(
         self, files: Mapping[str, bytes], options: Options, shipped: Sequence[Manifest]
@@ -51,7 +55,8 @@ class Release:
         self._options = options
         self._shipped = shipped
         self._declared: dict[str, dict[str, str]] = {}
-        """By root element: its namespace in each XSD that declares it."""
+        """The namespace of each root element, by element name and then by the XSD that declares it.
+        """
         for file in sorted(files):
             if file.endswith(XSD_SUFFIX):
                 self._read(file, files[file])
@@ -68,30 +73,28 @@ class Release:
             )
 
     def declared(self, root: str, model: str) -> tuple[str, str] | None:
-        """Return the namespace that the XSDs give a root element and the file that says so, or
-        None.
+        """Return the namespace of a root element and the XSD that declares it, or None.
 
-        The XSD that is named after the model decides: releases keep the XSDs of its earlier names
-        beside it.
+        The XSD named after the model takes precedence, because releases also keep the XSDs of the
+        model's earlier names.
         """
-        found = self._declared.get(root, {})
+        by_file = self._declared.get(root, {})
         own = {
-            file: told
-            for file, told in found.items()
+            file: declared_namespace
+            for file, declared_namespace in by_file.items()
             if file.lower() == f"{model}{XSD_SUFFIX}".lower()
         }
-        found = own or found
-        if len(set(found.values())) > 1:
+        by_file = own or by_file
+        if len(set(by_file.values())) > 1:
             self.faults.append(
-                f"{root}: the XSDs disagree: {', '.join(f'{f} has {n}' for f, n in found.items())}"
+                f"{root}: the XSDs disagree: {', '.join(f'{f} has {n}' for f, n in by_file.items())}"
             )
-        elif "" in found.values():
-            self.faults.append(f"{root}: {min(found)} has no targetNamespace")
-        return next(((namespace, file) for file, namespace in found.items()), None)
+        elif "" in by_file.values():
+            self.faults.append(f"{root}: {min(by_file)} has no targetNamespace")
+        return next(((namespace, file) for file, namespace in by_file.items()), None)
 
     def base(self, root: str, model: str) -> str:
-        """Return the base namespace, which is that of the header's root element; "" if it is
-        unknown."""
+        """Return the base namespace (that of the header's root element), or "" if it is unknown."""
         given = self._options.base
         named = next(
             (pack for pack in self._shipped if pack.generation == self._options.generation), None
@@ -118,8 +121,10 @@ class Release:
         return base
 
     def generation(self, base: str, fields: Sequence[str]) -> Manifest | None:
-        """Return the shipped pack of the release's generation, or None. `fields` are those of
-        `RENAMED` that it has."""
+        """Return the manifest of the shipped pack of the release's generation, or None if unknown.
+
+        `fields` are the fields of `RENAMED` that the release has.
+        """
         of_base = [
             pack for pack in self._shipped if base in (pack.base_namespace, *pack.namespace_aliases)
         ]
@@ -131,32 +136,36 @@ class Release:
             if field is not None and left != possible:
                 possible = left
                 reasons.append(f"the field {field}")
-        why = " and ".join(reasons)
+        evidence = " and ".join(reasons)
         given = self._options.generation
         choices = {pack.generation: pack for pack in possible or self._shipped}
         if given is not None and given not in choices:
             self.faults.append(
                 f"--generation {given} contradicts the release: "
-                f"it is {' or '.join(choices)} by {why}"
+                f"it is {' or '.join(choices)} by {evidence}"
             )
             return None
         if len(possible) == 1:
-            self.sources.append(f"generation {possible[0].generation}, from {why}")
+            self.sources.append(f"generation {possible[0].generation}, from {evidence}")
             return possible[0]
         if given is not None:
             self.sources.append(f"generation {given}, from --generation: the files do not tell")
             return choices[given]
-        told = "do not tell the generation" if possible else f"are of several generations, by {why}"
-        self.faults.append(f"the files {told}: give --generation {'|'.join(choices)}")
+        problem = (
+            "do not tell the generation"
+            if possible
+            else f"are of several generations, by {evidence}"
+        )
+        self.faults.append(f"the files {problem}: give --generation {'|'.join(choices)}")
         return None
 
     def namespaces(
         self, models: Mapping[str, str], header: str, base: str, like: Manifest
     ) -> dict[str, str]:
-        """Return the namespace of each root element in `models`, which maps them to their models.
+        """Return the namespace of each root element in `models`, which maps roots to model names.
 
-        The root `header` has the base namespace. Without an XSD, those of the shipped pack `like`
-        hold, but only if an option has said which pack that is.
+        The root `header` has the base namespace. For a root without an XSD, the namespace of the
+        shipped pack `like` is used, but only if the operator gave a generation or a base namespace.
         """
         options = self._options
         is_named = options.generation is not None or options.base is not None
@@ -167,26 +176,26 @@ class Release:
             for root in options.namespaces
             if root not in models
         ]
-        found: dict[str, str] = {}
+        by_root: dict[str, str] = {}
         by_source: dict[str, list[str]] = {}
         for root, model in models.items():
             given = options.namespaces.get(root)
             if (declared := self.declared(root, model)) is not None:
-                found[root] = declared[0]
+                by_root[root] = declared[0]
                 source = "the XSDs"
-                if given not in (None, found[root]):
+                if given not in (None, by_root[root]):
                     self.faults.append(
                         f"--namespace {root}={given} contradicts {declared[1]}, "
-                        f"which has {found[root]}"
+                        f"which has {by_root[root]}"
                     )
             elif root == header:
-                found[root] = base
+                by_root[root] = base
                 continue
             elif given is not None:
-                found[root] = given
+                by_root[root] = given
                 source = "--namespace"
             elif root in known:
-                found[root] = known[root]
+                by_root[root] = known[root]
                 source = f"the shipped pack {like.pack}: no XSD declares them"
             else:
                 self.faults.append(
@@ -194,7 +203,11 @@ class Release:
                 )
                 continue
             by_source.setdefault(source, []).append(model)
-        for source, those in by_source.items():
-            which = ", ".join(those) if 2 * len(those) < len(models) else f"{len(those)} use cases"
-            self.sources.append(f"namespaces of {which}, from {source}")
-        return found
+        for source, source_models in by_source.items():
+            subject = (
+                ", ".join(source_models)
+                if 2 * len(source_models) < len(models)
+                else f"{len(source_models)} use cases"
+            )
+            self.sources.append(f"namespaces of {subject}, from {source}")
+        return by_root

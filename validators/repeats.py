@@ -1,9 +1,10 @@
-"""Finds duplicate JSON fields. Some parsers keep the first, others the last, and some read
-`Message` as `message`.
+"""Finds duplicate JSON fields, which different parsers read differently.
 
-Law: duplicates are refused wherever the hub bases a decision on a field, since a recipient might
-otherwise see another sender, address or use case than the hub did. That covers the envelope, its
-address, the path to `message`, and the use cases in it. Deeper down, the last one wins.
+Some parsers keep the first value, others the last, and some read `Message` as `message`.
+
+Invariant: duplicates are refused wherever the hub bases a decision on a field, since a recipient
+might otherwise see another sender, address or use case than the hub did. That covers the envelope,
+its address, the path to `message`, and the use cases in it. Deeper down, the last value wins.
 """
 
 import json
@@ -26,8 +27,7 @@ class _Ambiguous(dict[str, Any]):
 
 
 def mark_duplicates(text: bytes, value: Any) -> Any:
-    """Return `value`, or if `text` has duplicate fields, a copy in which they are marked for
-    `repeats`.
+    """Return `value`, or a copy that records the duplicate fields of `text` for `repeats`.
 
     Raises ContentFaults if the text is nested too deeply (about 900 levels).
     """
@@ -45,8 +45,10 @@ def mark_duplicates(text: bytes, value: Any) -> Any:
 
 
 def repeats(value: Any, use_cases: frozenset[str]) -> Iterator[Fault]:
-    """Yield a fault for each duplicate in a message, or in its `content` alone, as marked by
-    `mark_duplicates`."""
+    """Yield a fault for each duplicate field in a message, or in its `content` alone.
+
+    `value` must come from `mark_duplicates`.
+    """
     yield from _on_the_way(value, "$", _PATH_TO_ADDRESS, None)
     content = value.get("content") if isinstance(value, dict) else None
     for index, element in enumerate(content if isinstance(content, list) else ()):
@@ -56,8 +58,10 @@ def repeats(value: Any, use_cases: frozenset[str]) -> Iterator[Fault]:
 def _on_the_way(
     value: Any, path: str, names: tuple[str, ...], in_last: frozenset[str] | None
 ) -> Iterator[Fault]:
-    """Yield the duplicates in each object along `names`. In the last object only `in_last` count
-    (None: all)."""
+    """Yield a fault for each duplicate field in the objects along the path `names`.
+
+    In the last object, only the names in `in_last` are checked, or all names if it is None.
+    """
     for name in names:
         yield from _in(value, path, None, frozenset((name,)))
         value = value.get(name) if isinstance(value, dict) else None
@@ -68,8 +72,11 @@ def _on_the_way(
 def _in(
     value: Any, path: str, counted: frozenset[str] | None, judged: frozenset[str]
 ) -> Iterator[Fault]:
-    """Yield the duplicates among `counted` (None: all), and the names that differ from one of
-    `judged` only in case."""
+    """Yield a fault for each duplicate field of one object.
+
+    Only the names in `counted` are checked, or all names if it is None. A name that differs from a
+    name in `judged` only by letter case is a fault too.
+    """
     if isinstance(value, _Ambiguous):
         for name in value.twice:
             if counted is None or name in counted:

@@ -1,10 +1,9 @@
-"""Reads JSON Schema draft-07 into nodes. It supports the subset that the models use, and ignores
-nothing silently.
+"""Reads the subset of JSON Schema draft-07 that the models use into a tree of nodes.
 
-A keyword outside the dialect that could change a verdict is a fault of the pack. All faults of a
-file are found in one reading. `$ref` leads to a class of the same file (`#/definitions/…`) or to a
-code list in a file of its own. The one annotation that is read is `x-nomenclature`, the name of the
-nomenclature that a text draws on.
+Nothing is ignored silently: an unsupported keyword that could change a validation result is a fault
+of the pack. All faults of a file are found in one pass. `$ref` may point to a class of the same
+file (`#/definitions/…`) or to a code list in its own file. The only annotation that is read is
+`x-nomenclature`, the name of the code list that a string uses.
 """
 
 from collections.abc import Mapping
@@ -20,8 +19,10 @@ Schema = Mapping[str, Any]
 DEFINITION: Final = "#/definitions/"
 NOMENCLATURE: Final = "x-nomenclature"
 NOTE: Final = "x-note"
-"""What goes into a field: the `description` of a published schema. In a pack, that keyword is the
-English label."""
+"""The keyword under which a pack keeps the `description` of a published schema.
+
+In a pack, `description` itself holds the field's English label.
+"""
 _ANNOTATIONS: Final = frozenset(
     (
         "$schema",
@@ -47,7 +48,7 @@ _KEYWORDS: Final[Mapping[str, frozenset[str]]] = {
 
 
 class SchemaReader:
-    """Reads one file. `faults` gathers what is wrong with it, each line with its place."""
+    """Reads one schema file into nodes. `faults` collects its errors, each with its location."""
 
     def __init__(
         self,

@@ -1,4 +1,4 @@
-"""Faults as plain sentences, French or English, and the text of an error report's `errorCause`."""
+"""Turns faults into French or English sentences, and builds an error report's `errorCause`."""
 
 from collections.abc import Callable, Sequence
 from typing import Final, Literal
@@ -49,8 +49,10 @@ _CORSICA: Final = {
 
 
 def _corsica(fault: Fault, lang: Lang) -> str:
-    """Return the advice for a refused commune code. It does not depend on the value, which no fault
-    may reveal."""
+    """Return advice about Corsican codes if the fault is a refused commune code, or else "".
+
+    The advice is given whatever the value was, because a fault must not reveal the value.
+    """
     refuses_corsica = fault.path.endswith("inseeCode") and fault.expected.strip("^$") in (
         "[0-9]{5}",
         r"\d{5}",
@@ -276,16 +278,15 @@ def error_cause(
     limit: int = DEFAULT_MAX_FAULTS,
     max_chars: int = DEFAULT_MAX_CHARS,
 ) -> str:
-    """Describe up to `limit` faults in at most `max_chars` characters, and say how many were left
-    out."""
+    """Describe up to `limit` faults within `max_chars` characters, and count those left out."""
     listed = [fault for fault in faults if fault.rule != "more"]
     left_out = sum(int(fault.expected) for fault in faults if fault.rule == "more")
-    room = max_chars - len(_and_more(10**9, lang))
+    remaining_chars = max_chars - len(_and_more(10**9, lang))
     shown: list[str] = []
     for fault in listed[:limit]:
         text = sentence(fault, lang) + "."
-        room -= len(text) + 1
-        if room < 0:
+        remaining_chars -= len(text) + 1
+        if remaining_chars < 0:
             break
         shown.append(text)
     left_out += len(listed) - len(shown)

@@ -1,7 +1,7 @@
-"""Saves the evidence of a failed run: all logs, the load's journals, and a table of unmarked
-duplicates.
+"""Saves the evidence of a failed chaos run, without any payload.
 
-None of it contains payload.
+The evidence is all logs, the load's journals, and a table of duplicates that arrived without the
+duplicate flag.
 """
 
 import shutil
@@ -34,8 +34,10 @@ _READ: Final = (RecordKind.RECEIVED, RecordKind.REREAD)
 def keep(
     cluster: LocalCluster, folder: Path, results: Path, pairs: Sequence[tuple[Client, Client]]
 ) -> Path:
-    """Copy the logs and journals of the run in `folder` into a new folder of `results`; return it.
-    Raises OSError."""
+    """Copy a run's logs and journals from `folder` to a new folder in `results`; return its path.
+
+    Raises OSError.
+    """
     kept = results / f"{time.strftime('%Y%m%dT%H%M%S')}-chaos-logs"
     sources = {node.short_name: node.folder / "log" for node in cluster.nodes} | {"router": folder}
     if cluster.balancer:
@@ -57,25 +59,30 @@ def keep(
 
 
 def unmarked_copies(
-    found: Iterable[Record], senders: Sequence[str], inboxes: Sequence[str]
+    journal: Iterable[Record], senders: Sequence[str], inboxes: Sequence[str]
 ) -> Iterator[tuple[str, ...]]:
-    """Yield a row under `COPIES_HEADING` for every reading of each message that arrived unmarked
-    more than once."""
+    """Yield a row for each delivery of a message that arrived twice without the duplicate flag.
+
+    The columns are those of `COPIES_HEADING`.
+    """
     readings: dict[tuple[int, int], list[Record]] = {}
-    for each in found:
-        if each.kind in _READ and each.client != NOWHERE:
-            readings.setdefault((each.client, each.number), []).append(each)
-    for (client, number), of_message in readings.items():
-        if sum(each.kind == RecordKind.RECEIVED and not each.marked for each in of_message) > 1:
-            for each in of_message:
+    for record in journal:
+        if record.kind in _READ and record.client != NOWHERE:
+            readings.setdefault((record.client, record.number), []).append(record)
+    for (client, number), deliveries in readings.items():
+        if (
+            sum(record.kind == RecordKind.RECEIVED and not record.marked for record in deliveries)
+            > 1
+        ):
+            for record in deliveries:
                 yield (
                     f"{senders[client]}_{number}",
-                    f"{each.nanoseconds / 1e9:.6f}",
-                    RecordKind(each.kind).name.lower(),
-                    inboxes[each.place],
+                    f"{record.nanoseconds / 1e9:.6f}",
+                    RecordKind(record.kind).name.lower(),
+                    inboxes[record.place],
                     *(
                         str(int(fact))
-                        for fact in (each.marked, each.redelivered, each.delivery_count)
+                        for fact in (record.marked, record.redelivered, record.delivery_count)
                     ),
-                    *(str(fact) for fact in (each.connection, each.publish, each.first_seen)),
+                    *(str(fact) for fact in (record.connection, record.publish, record.first_seen)),
                 )

@@ -1,4 +1,4 @@
-"""The faults of a chaos run, and their order. Pure.
+"""Defines the faults that a chaos run injects, and their order. This module does no I/O.
 
 A seed always gives the same faults, victims and order. Each round has every kind of fault once,
 shuffled.
@@ -14,6 +14,8 @@ from msgspec.structs import replace
 
 
 class Act(StrEnum):
+    """What a fault does to its victim."""
+
     KILL = "kill -9"
     FREEZE = "SIGSTOP"
     CUT = "partition"
@@ -21,19 +23,21 @@ class Act(StrEnum):
 
 
 class Victim(StrEnum):
+    """The process or network link that a fault is applied to."""
+
     WORKER = "worker"
     SUPERVISOR = "supervisor"
     LEADER = "broker leader"
-    """The node that leads the most of the hub's queues."""
+    """The node that is the leader of the largest number of the hub's queues."""
     FOLLOWER = "broker follower"
-    """The node that leads the fewest of them."""
+    """The node that is the leader of the smallest number of the hub's queues."""
     BALANCER = "balancer"
     NODES = "one node from the others"
     NODE_LINK = "one node from one other"
     LINK = "router from broker"
     """The router's connections to the balancer, or to the only node."""
     EVERYTHING = "of all nodes"
-    """The router and the watch stop too."""
+    """All broker nodes, together with the router and the watch."""
 
 
 def victims_among(nodes: int) -> frozenset[Victim]:
@@ -49,7 +53,8 @@ class FaultKind(Struct, frozen=True):
     victim: Victim
     seconds: float
     gap_limit_seconds: float = 0.0
-    """The longest time that an inbox may get nothing while a message for it is due; 0: no limit."""
+    """The longest time that an inbox may wait for a message during this fault, or 0 for no limit.
+    """
 
     @property
     def name(self) -> str:
@@ -57,8 +62,7 @@ class FaultKind(Struct, frozen=True):
 
     @property
     def outlasts_limit(self) -> bool:
-        """Whether the hub must go on while the fault lasts: waiting for its end would pass the
-        limit."""
+        """Whether the fault lasts longer than the gap limit, so that the hub must fail over."""
         return 0 < self.gap_limit_seconds < self.seconds
 
 
@@ -71,8 +75,7 @@ NODE_LIMIT_SECONDS: Final = 30.0
 LINK_LIMIT_SECONDS: Final = 45.0
 """The limits for the loss of one node, and of the link between two (docs/delivery.md#delays)."""
 BEYOND_SECONDS: Final = 10.0
-"""These faults outlast their limit by this much, which distinguishes a stall from a slow
-failover."""
+"""The time by which a node fault outlasts its limit, to tell a stall from a slow failover."""
 
 KINDS: Final = (
     FaultKind(Act.KILL, Victim.WORKER, 0.0, 2.0),  # its supervisor starts it again
@@ -106,10 +109,10 @@ class Fault(Struct, frozen=True):
 def kinds_of(
     victims: Collection[Victim], freeze_seconds: float = 0.0, cut_seconds: float = 0.0
 ) -> tuple[FaultKind, ...]:
-    """Return the kinds of fault that strike these victims. A duration other than 0 replaces the
-    kinds' own.
+    """Return the kinds of fault that apply to these victims.
 
-    A frozen node has no limit when it is the only one.
+    A non-zero duration replaces the default for freezes or partitions. Freezing the only node has
+    no gap limit.
     """
     seconds = {Act.FREEZE: freeze_seconds, Act.CUT: cut_seconds}
     alone = FaultKind(Act.FREEZE, Victim.LEADER, FREEZE_SECONDS)

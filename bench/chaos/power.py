@@ -1,8 +1,7 @@
-"""A power cut of the whole site, and the check that the hub says nothing false after it
-(docs/delivery.md#power-cuts).
+"""Simulates a power cut of the whole site, and checks the hub's state afterwards.
 
-Just before each cut, a command changes the directory. The streams then lose that change and all
-that came after it.
+Just before each cut, a command changes the directory. The streams then lose that change and
+everything written after it. See docs/delivery.md#power-cuts.
 """
 
 import contextlib
@@ -28,8 +27,10 @@ LOOK_SECONDS: Final = 0.5
 
 
 class PowerCuts:
-    """A context manager that runs the hub's watch. `untrue` collects what the hub got wrong after
-    the cuts."""
+    """Injects power cuts. As a context manager, it also runs the hub's watch process.
+
+    `untrue` collects the errors found in the hub's state after the cuts.
+    """
 
     def __init__(
         self, cluster: LocalCluster, hub: BenchHub, router: RouterUnderTest, folder: Path
@@ -56,8 +57,7 @@ class PowerCuts:
         )
 
     def prepare(self) -> None:
-        """Note what the kernel has written so far, and then change the directory. Raises
-        ManagementError."""
+        """Record the streams' current sizes, then change the directory. Raises ManagementError."""
         self.check_reports()
         self._stream_sizes = {
             file: size for node in self._cluster.nodes for file, size in node.stream_sizes().items()
@@ -81,7 +81,7 @@ class PowerCuts:
                 os.kill(pid, signal.SIGKILL)
 
     def restore(self) -> None:
-        """Start everything again, with the streams cut back. Raises LocalClusterError."""
+        """Truncate the streams and start everything again. Raises LocalClusterError."""
         for node in self._cluster.nodes:
             node.kill9()
             node.cut_streams_back(self._stream_sizes)
@@ -91,8 +91,7 @@ class PowerCuts:
         self._watch = self._start_watch()
 
     def check_directory(self) -> None:
-        """Check that the router, which must be ready, routes by the last version that was
-        confirmed."""
+        """Check that the router, which must be ready, uses the last confirmed directory version."""
         if not wait_until(lambda: self._router.directory_number() > 0, CHECK_SECONDS, LOOK_SECONDS):
             self.untrue.append("after a power cut, health names no version of the directory")
         elif (number := self._router.directory_number()) != self._confirmed_number:
@@ -102,8 +101,7 @@ class PowerCuts:
             )
 
     def check_reports(self) -> None:
-        """Check that the watch has told no sender anything: no message has a deadline here, and no
-        data are lost."""
+        """Check that the watch has sent no notice: no message has a deadline, and none is lost."""
         if not wait_until(
             lambda: self._watch.gauge("hubex_watch_active")[0] > 0, CHECK_SECONDS, LOOK_SECONDS
         ):

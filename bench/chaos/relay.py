@@ -1,7 +1,7 @@
-"""The router's connections to the broker lead through this process: `python -m bench.chaos.relay`.
+"""A TCP proxy between the router and the broker: `python -m bench.chaos.relay`.
 
-While it is stopped (SIGSTOP), connections stay open, the kernel accepts new ones, and no byte
-passes: a partition, as both ends see it.
+While the proxy is stopped (SIGSTOP), connections stay open, the kernel accepts new ones, and no
+byte passes. Both ends see this as a network partition.
 """
 
 import asyncio
@@ -16,13 +16,15 @@ CHUNK_BYTES = 65_536
 
 
 class RelayJob(Struct, frozen=True):
-    """Where the connections lead to. The relay reports its own `port`."""
+    """The address that the proxy forwards to. The proxy reports its listening port to its parent."""
 
     host: str
     port: int
 
 
 async def run(job: RelayJob, commands: Commands) -> None:
+    """Forward connections until the parent sends END."""
+
     async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
             far_reader, far_writer = await asyncio.open_connection(job.host, job.port)

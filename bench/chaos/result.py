@@ -1,8 +1,8 @@
-"""What a chaos run found: a row for each fault, and the ledger's verdict. Pure.
+"""Evaluates and formats the result of a chaos run. This module does no I/O.
 
-Nothing was broken when every confirmed message is accounted for and the hub recovered from each
-fault, and went on without a frozen or cut-off node. The run is complete when each kind of fault has
-struck while the router had enough messages in hand.
+A run passes if every confirmed message is accounted for, the hub recovered from each fault, and it
+kept delivering while a node was frozen or cut off. A run is complete if each kind of fault was
+injected while the router had enough messages in flight.
 """
 
 from collections.abc import Iterable
@@ -26,12 +26,12 @@ class Strike(Struct, frozen=True, kw_only=True):
     kind: FaultKind
     who: str
     unsettled: int
-    """Unacknowledged inputs, by the router's metrics just before, which are at most 0.2 s old."""
+    """The router's unacknowledged inputs just before the fault, from metrics at most 0.2 s old."""
     unconfirmed: int
-    """Unconfirmed outputs, by the same metrics."""
+    """The router's unconfirmed publishes just before the fault, from the same metrics."""
     owed: int
-    """Messages that were confirmed but neither delivered nor reported when the fault struck, by the
-    journals."""
+    """The messages that were confirmed but not yet delivered or reported at the time of the fault.
+    """
     gap_seconds: float
     """The longest time without any arrival, from the fault to the recovery."""
     client_gap_seconds: float
@@ -39,7 +39,7 @@ class Strike(Struct, frozen=True, kw_only=True):
     recovery_seconds: float | None
     """The time from the end of the fault until the hub recovered; None if it did not."""
     whole_by_itself: bool = True
-    """Whether every node served again without being killed and started by the bench."""
+    """Whether all nodes came back without the bench having to restart one."""
 
     @property
     def enough(self) -> bool:
@@ -53,25 +53,29 @@ class Strike(Struct, frozen=True, kw_only=True):
 
 
 class Chaos(ResultFile, frozen=True, kw_only=True):
+    """The result of a chaos run, as written to its result file."""
+
     seed: int
     nodes: int
     clients: int
     workers: int
     offered_rate: float
     seconds: float
-    """From the first message of the load to the last."""
+    """The time from the load's first message to its last."""
     machine: Machine
     load_before: float
     kinds: tuple[FaultKind, ...]
     strikes: tuple[Strike, ...]
     verdict: LedgerResult
     untrue: tuple[str, ...] = ()
-    """What the hub got wrong after a power cut."""
+    """The errors found in the hub's state after power cuts."""
 
     @property
     def faults(self) -> tuple[str, ...]:
-        """The broken promises. A client's long wait is one only if the fault itself lasted longer
-        than the limit."""
+        """The guarantees that the hub violated.
+
+        A client's long wait counts only if the fault itself lasted longer than the limit.
+        """
         stalled = (each for each in self.strikes if each.late and each.kind.outlasts_limit)
         return (
             *self.verdict.faults,
@@ -91,7 +95,7 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
 
     @property
     def helped(self) -> tuple[str, ...]:
-        """Nodes that the bench had to start again, as an operator would, and after which fault."""
+        """The nodes that the bench had to restart, each with the fault that made it necessary."""
         return tuple(
             f"{each.who} after {each.kind.name}"
             for each in self.strikes
@@ -100,7 +104,7 @@ class Chaos(ResultFile, frozen=True, kw_only=True):
 
     @property
     def late(self) -> tuple[str, ...]:
-        """Gaps above their limit, each for the recipient that waited longest."""
+        """A line for each fault during which an inbox waited longer than the limit."""
         return tuple(
             f"{each.kind.name}: "
             f"{each.client_gap_seconds:.1f} s of at most {each.kind.gap_limit_seconds:g} s"
@@ -137,45 +141,45 @@ TIMELINE_HEADING: Final = (
 )
 
 
-def timeline_row(each: Strike) -> tuple[str, ...]:
+def timeline_row(strike: Strike) -> tuple[str, ...]:
     """Format a fault as a row under `TIMELINE_HEADING`."""
     return (
-        f"{each.at_seconds:.1f}",
-        each.kind.name,
-        each.who,
-        str(each.unsettled),
-        str(each.unconfirmed),
-        str(each.owed) + ("" if each.enough else " (too few)"),
-        f"{each.gap_seconds:.2f}",
-        f"{each.client_gap_seconds:.2f}" + (" LATE" if each.late else ""),
-        f"{each.kind.gap_limit_seconds:g}" if each.kind.gap_limit_seconds else "",
-        "NEVER" if each.recovery_seconds is None else f"{each.recovery_seconds:.1f}",
+        f"{strike.at_seconds:.1f}",
+        strike.kind.name,
+        strike.who,
+        str(strike.unsettled),
+        str(strike.unconfirmed),
+        str(strike.owed) + ("" if strike.enough else " (too few)"),
+        f"{strike.gap_seconds:.2f}",
+        f"{strike.client_gap_seconds:.2f}" + (" LATE" if strike.late else ""),
+        f"{strike.kind.gap_limit_seconds:g}" if strike.kind.gap_limit_seconds else "",
+        "NEVER" if strike.recovery_seconds is None else f"{strike.recovery_seconds:.1f}",
     )
 
 
-def summary(found: Chaos) -> Iterable[str]:
-    """Yield the lines that follow the timeline."""
-    verdict = found.verdict
+def summary(run: Chaos) -> Iterable[str]:
+    """Yield the summary lines to print below the table of faults."""
+    counts = run.verdict
     yield (
-        f"seed {found.seed}, {found.nodes} nodes, {found.workers} workers, "
-        f"{found.clients} clients: "
-        f"{found.offered_rate:.0f} messages/s offered for {found.seconds:.0f} s"
+        f"seed {run.seed}, {run.nodes} nodes, {run.workers} workers, "
+        f"{run.clients} clients: "
+        f"{run.offered_rate:.0f} messages/s offered for {run.seconds:.0f} s"
     )
     yield (
-        f"{verdict.confirmed} confirmed ({verdict.resent} sent again): lost {verdict.lost}, "
-        f"unmarked duplicates {verdict.unmarked_duplicates}, "
-        f"marked duplicates {verdict.marked_duplicates}, "
-        f"disorder {verdict.disorder}, marked disorder {verdict.marked_disorder}, "
-        f"given again by the broker {verdict.reread}"
+        f"{counts.confirmed} confirmed ({counts.resent} sent again): lost {counts.lost}, "
+        f"unmarked duplicates {counts.unmarked_duplicates}, "
+        f"marked duplicates {counts.marked_duplicates}, "
+        f"disorder {counts.disorder}, marked disorder {counts.marked_disorder}, "
+        f"given again by the broker {counts.reread}"
     )
-    if found.late:
-        yield f"LATE: {'; '.join(found.late)}"
-    if found.helped:
-        yield f"the broker was not whole again by itself: {'; '.join(found.helped)}"
-    if found.unshown:
-        yield f"INCOMPLETE: {'; '.join(found.unshown)}"
+    if run.late:
+        yield f"LATE: {'; '.join(run.late)}"
+    if run.helped:
+        yield f"the broker was not whole again by itself: {'; '.join(run.helped)}"
+    if run.unshown:
+        yield f"INCOMPLETE: {'; '.join(run.unshown)}"
     yield (
-        f"BROKEN: {'; '.join(found.faults)}"
-        if found.faults
+        f"BROKEN: {'; '.join(run.faults)}"
+        if run.faults
         else "kept: every confirmed message is accounted for"
     )

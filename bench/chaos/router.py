@@ -14,8 +14,10 @@ RELAY_SECONDS: Final = 10.0
 
 
 class RouterUnderTest:
-    """A context manager that runs a router behind a relay. `broker` overrides keys of that section
-    of its settings."""
+    """A context manager that runs a router behind a TCP proxy.
+
+    `broker` overrides keys in the `[broker]` section of the router's settings.
+    """
 
     def __init__(self, hub: BenchHub, folder: Path, **broker: int) -> None:
         self._hub = hub
@@ -41,7 +43,7 @@ class RouterUnderTest:
         self._relay.end()
 
     def start(self) -> None:
-        """Start the router; also in place of one that was killed."""
+        """Start the router, or start it again after it was killed."""
         if self._process is not None:
             self._process.__exit__()
         self._process = HubexProcess(self._config_file, self._folder, self._hub.config.http.port)
@@ -56,16 +58,14 @@ class RouterUnderTest:
         return [process.pid for process in tree(self.running.pid)[1:]]
 
     def in_hand(self) -> tuple[int, int]:
-        """Return the numbers of unacknowledged inputs and unconfirmed outputs, from the router's
-        metrics."""
+        """Return the router's unacknowledged inputs and unconfirmed outputs, from its metrics."""
         unsettled, unconfirmed = self.running.gauge(
             "hubex_unsettled_inputs", "hubex_unconfirmed_outputs"
         )
         return int(unsettled), int(unconfirmed)
 
     def directory_number(self) -> int:
-        """Return the version of the directory that the router's health names; 0 if it names
-        none."""
+        """Return the directory version shown in the router's health report, or 0 if there is none."""
         report = self.running.health()
         parts = (part for part in report.parts if part.kind is PartKind.DIRECTORY) if report else ()
         return next(

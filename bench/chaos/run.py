@@ -1,8 +1,7 @@
-"""`hubex bench chaos`: a load on the whole hub, one fault after the other, and the ledger's verdict
-at the end.
+"""Runs `hubex bench chaos`: injects faults under load, then checks that no message was lost.
 
-A fault strikes while the router has messages in hand. The next one comes only after the hub has
-recovered.
+Each fault is injected while the router has messages in flight. The next fault comes only after the
+hub has recovered.
 """
 
 import time
@@ -30,8 +29,10 @@ from deploy.local import LocalCluster
 
 # The load.
 RATE: Final = 100.0
-"""Messages a second: three times a nation's peak, and what three nodes hold on two shared cores
-with room for a backlog. Overload would be no verdict on the hub.
+"""The default load in messages per second, which is three times the national peak.
+
+Three nodes on two shared cores sustain this rate with capacity left to clear a backlog. An
+overloaded machine would say nothing about the hub.
 """
 CLIENTS: Final = 30
 RUN_UP_MESSAGES: Final = 5
@@ -41,43 +42,47 @@ SETTLE_SECONDS: Final = 120.0
 
 # Before a fault.
 CATCH_UP_SECONDS: Final = 120.0
-"""The time to clear the previous fault's backlog. A hub that needs more has no spare CPU."""
+"""The time allowed to clear the previous fault's backlog. A hub that needs more lacks CPU."""
 CALM_SECONDS: Final = 1.0
 BURST_OF_SECONDS: Final = 1.0
 """A burst contains this many seconds of the offered rate."""
 BURST_MIN: Final = 800
-"""Half a second's work for a hub on an idle machine."""
+"""The minimum number of messages in a burst: half a second's work for a hub on an idle machine."""
 BURSTS_MAX: Final = 5
 METRICS_SECONDS: Final = 0.6
 """How long the router's metrics may take to show a burst; they are written every 0.2 s."""
 TRIES_MAX: Final = 4
-"""How often a fault is tried if it hits too few messages."""
+"""The maximum number of attempts at a fault that hits too few messages."""
 
 # After it.
 LOOK_SECONDS: Final = 0.2
 RECOVERY_SECONDS: Final = 180.0
-"""The longest back-off (30 s), a missing confirm (30 s) and all retry delays (71 s), one after the
-other."""
+"""The time allowed for the hub to recover from a fault.
+
+It covers the longest back-off (30 s), a missing confirm (30 s) and all retry delays (71 s) in a
+row.
+"""
 WHOLE_SECONDS: Final = 30.0
-"""The time for the cluster to be complete again: a node boots in ten seconds, and HAProxy uses it
-after two more."""
+"""The time allowed for all nodes to serve again after a fault.
+
+A node boots in ten seconds, and HAProxy uses it two seconds later.
+"""
 
 
 class ChaosOptions(Struct, frozen=True, kw_only=True):
-    """The options of a run. It lasts `seconds`, and longer if some of `kinds` have not struck
-    yet."""
+    """The options of a chaos run, which lasts `seconds` or until all `kinds` have been injected."""
 
     seed: int
     seconds: float
     kinds: tuple[FaultKind, ...]
     clients: int = CLIENTS
-    """Half of them only read."""
+    """The number of clients. Half of them send, and the other half only receive."""
     workers: int = 2
     rate: float = RATE
 
 
 class ChaosRun:
-    """A run on a running cluster. `folder` gets the hub's files, its log and the journals."""
+    """One chaos run on a running cluster. The hub's files, log and journals go into `folder`."""
 
     def __init__(
         self,
@@ -110,7 +115,9 @@ class ChaosRun:
             ):
                 router.start()
                 router.running.wait_ready(READY_SECONDS)
-                strikes, verdict, offered_rate, seconds = self._break_all(router, power, struck)
+                strikes, ledger_result, offered_rate, seconds = self._break_all(
+                    router, power, struck
+                )
                 power.check_reports()
                 router.running.stop()
             machine = describe_machine(hub.versions())
@@ -129,20 +136,21 @@ class ChaosRun:
             load_before=load_before,
             kinds=options.kinds,
             strikes=strikes,
-            verdict=verdict,
+            verdict=ledger_result,
             untrue=tuple(power.untrue),
         )
 
     def keep_evidence(self, results: Path) -> Path:
-        """Save a failed run's logs and journals before its cluster is removed; return their folder.
-        Raises OSError."""
+        """Save a failed run's logs and journals before its cluster is removed.
+
+        Return the folder that holds them. Raises OSError.
+        """
         return keep(self._cluster, self._folder, results, self._pairs)
 
     def _break_all(
         self, router: RouterUnderTest, power: PowerCuts, struck: Callable[[Strike], None]
     ) -> tuple[tuple[Strike, ...], LedgerResult, float, float]:
-        """Run the load under faults. Return the strikes, the verdict, the rate actually offered,
-        and the duration."""
+        """Run the load under faults; return the strikes, ledger result, offered rate and duration."""
         rate = self._options.rate
         victims = Victims(self._cluster, self._hub, router, power)
         burst = max(BURST_MIN, int(rate * BURST_OF_SECONDS))
@@ -161,12 +169,19 @@ class ChaosRun:
             offered = load.progress()
             seconds = time.monotonic() - begun
             self._say("reading the inboxes", 1.0)
-            verdict = load.finish(self._hub.is_idle_by_ctl, settle_seconds=SETTLE_SECONDS)
-        return tuple(strikes), verdict, (offered.published + offered.waiting) / seconds, seconds
+            ledger_result = load.finish(self._hub.is_idle_by_ctl, settle_seconds=SETTLE_SECONDS)
+        return (
+            tuple(strikes),
+            ledger_result,
+            (offered.published + offered.waiting) / seconds,
+            seconds,
+        )
 
     def _strikes(self, striker: "Striker") -> Iterator[Strike]:
-        """Yield strikes until the time is up and every kind has struck, or until the hub fails to
-        recover."""
+        """Inject faults and yield their records.
+
+        Stop when the time is up and every kind has been injected, or when the hub fails to recover.
+        """
         options = self._options
         begun = time.monotonic()
         tried = set[str]()
@@ -208,7 +223,7 @@ class Striker:
         began = time.monotonic_ns()
         try:
             aim.strike()
-            # At least until the journals show what the fault met.
+            # Wait at least until the journals show which messages were in flight.
             time.sleep(max(FLUSH_SECONDS, fault.kind.seconds))
         finally:
             aim.mend()
@@ -238,8 +253,10 @@ class Striker:
         )
 
     def _fill(self) -> tuple[int, int]:
-        """Publish bursts until the router has enough messages in flight; return its last counts,
-        which may be too low.
+        """Publish bursts until the router has enough messages in flight.
+
+        Return its last counts of inputs and outputs, which are too low if all bursts failed to fill
+        it.
         """
         in_hand = (0, 0)
         for _ in range(BURSTS_MAX):
@@ -259,10 +276,11 @@ class Striker:
         return self._tail.owed < self._rate
 
     def _has_recovered(self, mended: int) -> bool:
-        """Return whether all is connected and ready, no sender is behind, and all confirmed before
-        `mended` has arrived.
+        """Return whether the hub has recovered from a fault that was undone at the time `mended`.
 
-        Raises LoadError or LocalClusterError if the load or the router has exited.
+        All clients must be connected, the router ready, no sender behind schedule, and every
+        message confirmed before `mended` must have arrived. Raises LoadError or LocalClusterError
+        if the load or the router has exited.
         """
         self._tail.advance_to_now()
         self._router.running.check()

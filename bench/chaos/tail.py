@@ -1,7 +1,6 @@
-"""Follows the journals of a running load, to tell which messages are outstanding and how long
-nothing arrived.
+"""Follows the journals of a running load, to measure outstanding messages and delivery gaps.
 
-A moment is judged only after both journals have been written up to it.
+A point in time is evaluated only after both journals have been written up to it.
 """
 
 import time
@@ -16,15 +15,14 @@ from bench.journal import NOWHERE, RECORD_BYTES, Record, RecordKind, records
 from bench.processes import STATUS_SECONDS
 
 FLUSH_SECONDS: Final = 3 * STATUS_SECONDS
-"""Journals are written every `STATUS_SECONDS`; a busy machine is late."""
+"""The time to wait for a journal record. A busy machine flushes later than `STATUS_SECONDS`."""
 NANOSECONDS: Final = 1_000_000_000
 LOOK_BACK_NANOSECONDS: Final = 5 * NANOSECONDS
 """How much history to keep before a fault, because a gap begins at the last arrival before it."""
 
 
 class Tail:
-    """Follows the senders' and the recipients' journals. Each inbox must have exactly one
-    sender."""
+    """Follows the senders' and recipients' journals. Each inbox must have exactly one sender."""
 
     def __init__(self, journals: Sequence[Path]) -> None:
         self._read = dict.fromkeys(journals, 0)
@@ -33,14 +31,16 @@ class Tail:
         self._early: set[tuple[int, int]] = set()
         self._arrivals: list[int] = []
         self._awaited: defaultdict[int, deque[tuple[int, int]]] = defaultdict(deque)
-        """Inbox -> number and due time of each publish that is later than its last arrival."""
+        """For each inbox, the number and scheduled time of each publish after its last arrival."""
         self._progress_at: dict[int, int] = {}
         self._waits: list[tuple[int, int]] = []
-        """Begin and end of each time in which an inbox awaited a message and got none."""
+        """The start and end of each period in which an inbox waited for a message."""
 
     def advance(self, nanoseconds: int) -> None:
-        """Process the records up to a moment, which must not go backwards. Later records wait for
-        the next call."""
+        """Process the records up to a time, which must not be earlier than in the previous call.
+
+        Later records are kept for the next call.
+        """
         found = [self._ahead, *(self._fresh(journal) for journal in self._read)]
         self._ahead = []
         for record in merge(*found, key=attrgetter("nanoseconds")):
@@ -55,8 +55,7 @@ class Tail:
 
     @property
     def owed(self) -> int:
-        """Publishes that were confirmed to their sender, and that had neither arrived nor been
-        reported."""
+        """The number of confirmed publishes that have neither arrived nor been reported."""
         return len(self._owed)
 
     def owes_nothing_before(self, nanoseconds: int) -> bool:
@@ -70,12 +69,12 @@ class Tail:
         self._waits = [wait for wait in self._waits if wait[1] >= start]
 
     def gaps(self, begin: int, end: int) -> tuple[float, float]:
-        """Return the seconds without any arrival, and the longest in which one inbox got nothing
-        although a message for it was due. The second depends neither on the rate nor on the length
-        of a backlog.
+        """Return two gaps in seconds: the longest without any arrival, and one inbox's longest
+        wait.
 
-        A gap that began before `begin` counts from its own beginning. One that lasts beyond `end`
-        counts up to there.
+        An inbox waits only while a message for it is due, so the second gap depends neither on the
+        rate nor on the length of a backlog. A gap that began before `begin` counts from its own
+        start. A gap that lasts beyond `end` counts up to `end`.
         """
         unfinished = [
             (self._waits_since(place), end) for place, awaited in self._awaited.items() if awaited
@@ -94,7 +93,7 @@ class Tail:
             return []
         found = [record for record in records(journal, self._read[journal])]
         self._read[journal] += len(found) * RECORD_BYTES
-        # The time of a publish is when it was due, which may be long before: it is noted at once.
+        # A publish has its scheduled time, which may be long past, so it is registered at once.
         for record in found:
             if record.kind in (RecordKind.PUBLISHED, RecordKind.RESENT) and record.place != NOWHERE:
                 self._awaited[record.place].append((record.number, record.nanoseconds))
@@ -116,7 +115,9 @@ class Tail:
             self._progress(record)
 
     def _progress(self, arrival: Record) -> None:
-        """End the wait of an inbox. A copy of an older message ends none."""
+        """End an inbox's wait when a message arrives. A duplicate of an older message does not
+        count.
+        """
         awaited = self._awaited[arrival.place]
         if not awaited or awaited[0][0] > arrival.number:
             return
@@ -132,8 +133,7 @@ _TAKEN: Final = (RecordKind.CONFIRMED, RecordKind.RECEIVED, RecordKind.REPORTED)
 
 
 def longest_gap(times: Iterable[int], begin: int, end: int) -> float:
-    """Return the longest gap in seconds between sorted `times` (ns), from `begin` to `end`; see
-    `Tail.gaps`."""
+    """Return the longest gap in seconds between sorted `times` (ns); see `Tail.gaps`."""
     longest = 0
     last = begin
     for at in times:

@@ -22,8 +22,7 @@ from router.names import HUB_PREFIXES
 
 
 class Aim(NamedTuple):
-    """A fault that is ready: `strike` injects it and `mend` undoes it. `check` follows when the hub
-    has recovered."""
+    """A prepared fault: `strike` injects it, `mend` undoes it, and `check` runs after recovery."""
 
     who: str
     strike: Callable[[], None]
@@ -61,8 +60,7 @@ class Victims:
         )
 
     def make_whole(self) -> None:
-        """Kill and start again, one by one, the nodes that do not see the others. Raises
-        LocalClusterError."""
+        """Restart, one by one, the nodes that do not see the others. Raises LocalClusterError."""
         for _ in self._cluster.nodes:
             if self.whole():
                 return
@@ -70,14 +68,18 @@ class Victims:
             self._cluster.up()
 
     def _seen_least(self) -> tuple[Node, set[str]]:
-        """Return the node that sees the fewest running nodes, and their names. A silent node sees
-        none."""
+        """Return the node that sees the fewest running nodes, and the names of those it sees.
+
+        A node that does not answer sees none.
+        """
         found = [(node, node.running_peers()) for node in self._cluster.nodes]
         return min(found, key=lambda each: len(each[1]))
 
     def aim(self, fault: Fault) -> Aim:
-        """Find the victim. Raises LocalClusterError, and ProcessLookupError when it is not
-        there."""
+        """Find a fault's victim and prepare the fault.
+
+        Raises LocalClusterError, or ProcessLookupError if the victim is not running.
+        """
         act = fault.kind.act
         router = self._router
         match fault.kind.victim:

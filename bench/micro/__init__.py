@@ -1,2 +1,1 @@
-"""Micro-benchmarks, run by pytest-benchmark (`hubex bench micro`). They enforce no limit on
-time."""
+"""Micro-benchmarks for `hubex bench micro`, run by pytest-benchmark. None fails for being slow."""

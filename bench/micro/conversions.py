@@ -1,4 +1,4 @@
-"""What a conversion costs a message, from bytes to bytes that are judged by the target's models."""
+"""Prepares the benchmark of a conversion, including validation against the target's models."""
 
 from collections.abc import Callable
 

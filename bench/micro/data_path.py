@@ -72,7 +72,10 @@ _CLIENTS: Final = _JSON_CLIENTS + _XML_CLIENTS + _V2_CLIENTS + _FIRE_CLIENTS
 
 
 class Scenario(NamedTuple):
-    """One kind of message: its samples in `examples/messages/load/`, its parties, its outcome."""
+    """One kind of message to measure.
+
+    It has samples in `examples/messages/load/`, senders, recipients and an expected outcome.
+    """
 
     samples: tuple[str, ...]
     senders: tuple[Client, ...]
@@ -125,7 +128,7 @@ def _build_rules(home: str) -> Rules:
 
 
 def make_batches(scenario: Scenario, batches: int) -> list[bytes]:
-    """Return the bytes of so many socket reads, each with `BATCH_MESSAGES` different deliveries."""
+    """Return the bytes of `batches` socket reads, each with `BATCH_MESSAGES` different deliveries."""
     mix = dict.fromkeys(scenario.samples, 1.0)
     templates = make_templates(1, _SENT_AT, mix, batches * BATCH_MESSAGES)
     deliveries = []
@@ -262,7 +265,7 @@ class DataPath:
         return True
 
     def check_outcomes(self, expected_messages: int) -> None:
-        """Raise WrongOutcome unless so many messages have ended as the scenario says."""
+        """Raise WrongOutcome unless exactly `expected_messages` had the scenario's outcome."""
         events = decode_events(b"".join(self._event_batches))
         ends = [event for event in events if event.action != Action.RECEIVED]
         outcomes = Counter(CONVERTED if event.converted else event.action for event in ends)

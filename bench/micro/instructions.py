@@ -19,7 +19,7 @@ from bench.micro.data_path import BATCH_MESSAGES, SCENARIOS, DataPath, make_batc
 from router.process.machine import exclude_from_collections
 
 LAST_RELEASE: Final = Path(__file__).with_name("instructions.csv")
-"""The columns are a scenario's name, its description, and the last release's count in thousands."""
+"""A CSV file with each scenario's name, description and count (thousands) in the last release."""
 WARM_UP_BATCHES: Final = 4
 COUNTED_BATCHES: Final = 2
 
@@ -79,7 +79,7 @@ def compare_with_last_release(scenarios: Sequence[str], counts: Sequence[float])
 
 
 def _start_counting() -> None:
-    """Turn callgrind's instrumentation on. With it, loading the packs would take minutes."""
+    """Turn on callgrind's instrumentation, which is off at first so that packs load quickly."""
     command = ["vgdb", "--max-invoke-ms=0", f"--pid={os.getpid()}", "instrumentation", "on"]
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as request:
         while request.poll() is None:

@@ -35,14 +35,14 @@ CLIENTS: Final = (Client(SENDER), Client(RECIPIENT, format=Format.JSON))
 QUEUE: Final = CLIENTS[0].dispatch_queue
 CHANNEL: Final = 1
 PROPERTIES: Final = b"\x90\x40\x10application/json\x02" + int(time.time()).to_bytes(8, "big")
-"""content_type, persistent, timestamp."""
+"""The encoded AMQP properties of each delivery: content_type, persistent, timestamp."""
 FLUSHED: Final = 50
-"""Messages between two flushes of the log: a few milliseconds of a busy worker."""
+"""The number of messages between two log flushes: a few milliseconds of a busy worker."""
 BACKLOG_BYTES: Final = 1024**3
-"""The log's thread may fall behind: this is twenty times a worker's rate."""
+"""The log's buffer, which is large because the benchmark logs at twenty times a worker's rate."""
 
 Work = Callable[[list[Delivery], Rules], Callable[[], object]]
-"""Prepares a part for these messages; its function does the part's work once for each of them."""
+"""Prepares one part for some messages, and returns a function that runs it once on each."""
 
 
 def rules() -> Rules:
@@ -50,10 +50,10 @@ def rules() -> Rules:
 
 
 def deliveries(count: int, in_use: Rules) -> list[Delivery]:
-    """Return `count` deliveries that were each decided to be forwarded."""
+    """Return `count` deliveries, each with the router's decision to forward it."""
     started = time.time()
     bodies = Bodies(seed=1, started=started, count=count)
-    made = []
+    result = []
     for number in range(count):
         body = bodies.message(0, SENDER, RECIPIENT, number).body
         delivery = Delivery(
@@ -61,8 +61,8 @@ def deliveries(count: int, in_use: Rules) -> list[Delivery]:
         )
         delivery.decision = decide(delivery, in_use, started)
         assert delivery.decision.facts.use_case
-        made.append(delivery)
-    return made
+        result.append(delivery)
+    return result
 
 
 def observe(recorder: Recorder, messages: list[Delivery], wall: float) -> None:
@@ -88,10 +88,12 @@ def frames(delivery: Delivery) -> bytes:
 
 
 def reference(messages: list[Delivery], _: Rules) -> Callable[[], object]:
+    """Prepare a plain JSON parse of each body, as a baseline for the other parts."""
     return lambda: [orjson.loads(delivery.body) for delivery in messages]
 
 
 def frames_in(messages: list[Delivery], _: Rules) -> Callable[[], object]:
+    """Prepare the parsing of incoming AMQP frames."""
     stream = b"".join(map(frames, messages))
     # As they come from a socket: asyncio reads 256 KiB at most.
     pieces = [stream[at : at + 262_144] for at in range(0, len(stream), 262_144)]
@@ -109,6 +111,7 @@ def frames_in(messages: list[Delivery], _: Rules) -> Callable[[], object]:
 
 
 def frames_out(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
+    """Prepare the encoding of outgoing AMQP frames."""
     made = [
         outputs.forward(delivery, cast(Forward, delivery.decision), in_use, time.time())
         for delivery in messages
@@ -128,14 +131,18 @@ def frames_out(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
 
 
 def properties(messages: list[Delivery], _: Rules) -> Callable[[], object]:
+    """Prepare the parsing and re-encoding of AMQP properties."""
     return lambda: [encode_halves(parse(PROPERTIES), b"", None) for _ in messages]
 
 
 def envelope(messages: list[Delivery], _: Rules) -> Callable[[], object]:
+    """Prepare the decoding of each message's envelope."""
     return lambda: [fast_read(delivery.body) for delivery in messages]
 
 
 def validator(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
+    """Prepare the validation of each message's content."""
+
     class Content(msgspec.Struct):
         content: msgspec.Raw
 
@@ -146,11 +153,13 @@ def validator(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
 
 
 def decision(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
+    """Prepare the routing decision, which includes the envelope and validation."""
     now = time.time()
     return lambda: [decide(delivery, in_use, now) for delivery in messages]
 
 
 def output(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
+    """Prepare the building of the publish that forwards each message."""
     now = time.time()
     return lambda: [
         outputs.forward(delivery, cast(Forward, delivery.decision), in_use, now)
@@ -159,10 +168,12 @@ def output(messages: list[Delivery], in_use: Rules) -> Callable[[], object]:
 
 
 def digest(messages: list[Delivery], _: Rules) -> Callable[[], object]:
+    """Prepare the SHA-256 hashing of each body."""
     return lambda: [sha256(delivery.body).hexdigest() for delivery in messages]
 
 
 def metrics(messages: list[Delivery], _: Rules) -> Callable[[], object]:
+    """Prepare the metric updates of each message."""
     counts = Counts()
     received = counts.cell("hubex_messages_received_total", "v")
     forwarded = counts.cell("hubex_messages_forwarded_total", "v")

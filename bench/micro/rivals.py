@@ -1,7 +1,7 @@
-"""General JSON Schema validators, to compare the fast path with.
+"""Sets up general-purpose JSON Schema validators, to compare the hub's fast path with.
 
-They check what the accept path checks, as one schema, and are spared what costs them most: they
-know the use case, so that no `oneOf` over all use cases is tried.
+They check the same things as the fast path, using a single schema. They are given the use case in
+advance, which spares them their most expensive step, a `oneOf` over all use cases.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""The fast path of validation, including decoding, beside general validators on the same bytes."""
+"""Benchmarks the fast path of validation against general validators, on the same bytes."""
 
 from collections.abc import Callable
 from itertools import cycle
@@ -22,10 +22,13 @@ SAMPLES = {
     "RC-RI": ("rc-ri",),
 }
 BODIES = 200
-"""Different bodies of each model, so that no branch predictor learns one."""
+"""The number of different bodies of each model, so that no branch predictor learns one body."""
 CHECKERS = ("hubex check", "hubex judge", "orjson + fastjsonschema", "orjson + jsonschema-rs")
-"""`check` is the verdict; `judge`, what the router calls, also finds the codes outside their
-nomenclature."""
+"""The validators to compare.
+
+`check` only validates. `judge`, which the router calls, also finds codes outside their
+nomenclature.
+"""
 
 REFUSALS = (ContentFaults, JsonSchemaValueException, ValidationError)
 
@@ -66,7 +69,7 @@ def test_benchmark_times_each_validator_on_the_same_valid_messages(
 ) -> None:
     check = checkers(model)[checker]
     messages = contents(model)
-    for message in messages:  # all are valid, and everybody is warm
+    for message in messages:  # check that all are valid, and warm up the validator
         check(message)
     with pytest.raises(REFUSALS):
         check(spoiled(messages[0]))

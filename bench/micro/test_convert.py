@@ -1,4 +1,4 @@
-"""A whole RC-EDA message of 3 KB into the other format, each direction from bytes to bytes."""
+"""Benchmarks the conversion of a 3 KB RC-EDA message between JSON and XML."""
 
 from itertools import cycle
 

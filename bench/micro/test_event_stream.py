@@ -1,5 +1,4 @@
-"""What the stream of events costs a message. One round is a busy worker's flush, from log lines to
-batches."""
+"""Benchmarks the event stream. One round turns a busy worker's log lines into batches."""
 
 import time
 from pathlib import Path

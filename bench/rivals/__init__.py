@@ -1,5 +1,5 @@
 """Forwarders that the router is compared with: `python -m bench.rivals.<name>`.
 
-Each uses publisher confirms and acknowledges the input last, on uvloop. None reports or marks
-anything.
+Each runs on uvloop, uses publisher confirms and acknowledges the input last. None sends error
+reports or sets the duplicate flag.
 """

@@ -1,8 +1,7 @@
-"""A forwarder made with FastStream and fastjsonschema: it validates each message and publishes it
-on.
+"""A forwarder built with FastStream, which validates each message with fastjsonschema.
 
-The schema is the envelope's with the one use case inside that the message names: no `oneOf` over
-all of them is tried.
+Each message is validated against the envelope and the one use case that the message names, without
+a `oneOf` over all use cases.
 """
 
 from collections.abc import AsyncIterator, Callable
@@ -23,8 +22,7 @@ from validators import load_pack
 
 
 class Checks:
-    """The checks of a pack by use case, each compiled when its first message comes: in the
-    run-up."""
+    """Holds a validator for each use case, compiled at its first message (during the run-up)."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -33,8 +31,7 @@ class Checks:
         self._checks: dict[str, Any] = {}
 
     def check(self, body: bytes) -> None:
-        """Validate a message. Raises the libraries' own errors if it is invalid or has no known use
-        case."""
+        """Validate a message. Raises if it is invalid or has no known use case."""
         document = orjson.loads(body)
         message = document["content"][0]["jsonContent"]["embeddedJsonContent"]["message"]
         root = next(name for name in message if name in self._cases)
@@ -49,6 +46,7 @@ class Checks:
 
 @asynccontextmanager
 async def forwarding(job: ForwardJob) -> AsyncIterator[Callable[[], str]]:
+    """Forward the job's queues while the context is open."""
     checks = Checks(Path(job.pack))
     broker = RabbitBroker(
         url_of(job), logger=None, default_channel=Channel(prefetch_count=job.prefetch)
@@ -80,8 +78,7 @@ async def forwarding(job: ForwardJob) -> AsyncIterator[Callable[[], str]]:
 
 
 async def _body(message: RabbitMessage) -> bytes:
-    """Return the raw body. By default FastStream decodes it, and it would have to be encoded
-    again."""
+    """Return the raw body, which FastStream would otherwise decode."""
     return bytes(message.body)
 
 

@@ -1,8 +1,8 @@
-"""The null forwarder: the hub's own AMQP reader and writer, without the hub. The router's
-difference to it is the hub's work.
+"""A baseline forwarder that has only the hub's AMQP reader and writer.
 
-Properties and bodies are forwarded as they came. Each acknowledgement is `multiple`, up to the last
-delivery before which everything is confirmed.
+The difference between the router and this forwarder is the cost of the hub's own work. Properties
+and bodies are forwarded unchanged. Each acknowledgement uses `multiple`, up to the last delivery
+before which everything is confirmed.
 """
 
 import asyncio
@@ -19,11 +19,11 @@ from router.amqp.reader import Content, Event
 from router.names import INBOX_EXCHANGE
 
 Delivery = tuple[int, int]
-"""Channel and tag."""
+"""The channel number and the delivery tag of a delivery."""
 
 
 class UnacknowledgingReader(Reader):
-    """Takes deliveries whole and leaves it to its caller to acknowledge them."""
+    """A consumer that passes on whole deliveries, and leaves acknowledging them to its caller."""
 
     def __init__(
         self, url: URL, on_contents: Callable[[list[Content]], None], on_lost: Callable[[str], None]
@@ -40,8 +40,10 @@ class UnacknowledgingReader(Reader):
 
 
 class Settled:
-    """The deliveries of one channel: `through` is the last tag up to which all are settled, in
-    whatever order."""
+    """Tracks the settled deliveries of one channel, which may be settled in any order.
+
+    `through` is the highest tag up to which all deliveries are settled.
+    """
 
     def __init__(self) -> None:
         self.through = 0
@@ -55,7 +57,7 @@ class Settled:
 
 
 class NullForwarder:
-    """Forwards all queues of a job on one connection in and one out."""
+    """Forwards all queues of a job, with one connection to consume and one to publish."""
 
     def __init__(self, job: ForwardJob) -> None:
         self._job = job
@@ -76,8 +78,8 @@ class NullForwarder:
         await self._source.close()
         await self._publisher.close()
 
-    def _broken(self, why: str) -> None:
-        self.lost = why
+    def _broken(self, reason: str) -> None:
+        self.lost = reason
 
     def _take(self, contents: list[Content]) -> None:
         for each in contents:
@@ -107,6 +109,7 @@ class NullForwarder:
 
 @asynccontextmanager
 async def forwarding(job: ForwardJob) -> AsyncIterator[Callable[[], str]]:
+    """Forward the job's queues while the context is open."""
     forwarder = NullForwarder(job)
     await forwarder.open()
     try:

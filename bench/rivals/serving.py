@@ -1,4 +1,4 @@
-"""The part that all rivals share: a process that forwards until it is told to stop."""
+"""The main loop that all rivals share: forward messages until the parent sends STOP or END."""
 
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
@@ -8,7 +8,7 @@ from bench.job import ForwardJob
 from bench.processes import END, STATUS_SECONDS, STOP, Commands, report
 
 Forwarding = AbstractAsyncContextManager[Callable[[], str]]
-"""Forwards while it is open. It yields a function that returns why it has failed, or ""."""
+"""A context that forwards while open. It yields a function that returns its failure, or ""."""
 
 
 def main(open_forwarding: Callable[[ForwardJob], Forwarding]) -> None:
@@ -17,8 +17,8 @@ def main(open_forwarding: Callable[[ForwardJob], Forwarding]) -> None:
     async def run(job: ForwardJob, commands: Commands) -> None:
         async with open_forwarding(job) as lost:
             while not (commands.has(STOP) or commands.has(END)):
-                if why := lost():
-                    raise ConnectionError(why)
+                if reason := lost():
+                    raise ConnectionError(reason)
                 report({"connected": 1, "why": "", "done": False})
                 await commands.wait(STATUS_SECONDS)
         report({"connected": 0, "why": "", "done": True})

@@ -1,0 +1,1 @@
+"""Converts messages between model versions, between emergency services, and from JSON to XML."""

@@ -1,5 +1,4 @@
-"""The message that rules change, the fields that they lose or fill, and helpers to reach a
-field."""
+"""Defines the state that the rules of one conversion share, and helpers to access nested fields."""
 
 import re
 from collections.abc import Callable
@@ -8,58 +7,64 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from router.conversions.room import Room
+from router.conversions.size_budget import SizeBudget
 
 Element = dict[str, Any]
-Way = tuple[str, ...]
-"""The path to a field, as its names."""
+FieldPath = tuple[str, ...]
+"""The path to a field, as a tuple of field names."""
 ALERT_NOTES: Final = "initialAlert.notes"
 LATER_CALLS: Final = "newAlert"
 _LETTERS: Final = bytes(b"abcdefghijklmnopqrstuvwxyz0123456789"[byte % 36] for byte in range(256))
-"""Maps each byte to a letter or a digit."""
-MARK: Final = ":hub-"
-"""When one message becomes several, the second and later ones have this mark and their number
-behind its id."""
+"""A translation table that turns the bytes of a hash into lower-case letters and digits."""
+SPLIT_ID_SEPARATOR: Final = ":hub-"
+"""The separator in the ids that the hub creates when one message becomes several.
+
+The second message gets the id `<original id>:hub-2`, the third `<original id>:hub-3`, and so on.
+"""
 _CAN_BEGIN_ID: Final = re.compile(r"[\w-]+(\.[\w-]+){2,7}", re.ASCII).fullmatch
 _NOT_DIGIT: Final = re.compile(r"\D")
-_MADE: Final = re.compile(rf"{MARK}\d+\Z").search
+_MADE: Final = re.compile(rf"{SPLIT_ID_SEPARATOR}\d+\Z").search
 
 
 def own_id(identifier: str) -> str:
-    """Return the id that the sender gave its message, without the hub's mark."""
+    """Return the id that the sender gave its message, without the hub's `:hub-<number>` suffix."""
     found = _MADE(identifier)
     return identifier[: found.start()] if found else identifier
 
 
 def about_call(text: str, call_id: str) -> str:
-    """Return a text that ends with the id of the later call that it is about."""
+    """Append the id of a follow-up call (`newAlert`) to a text about that call."""
     return f"{text} (appel {call_id})"
 
 
 class Context(Struct):
-    """The state of one conversion. `lost` and `filled` are ordered sets of field names, and never
-    hold a value."""
+    """The state that the rules share while they convert one message.
+
+    `lost` and `filled` are dicts used as ordered sets. They hold field names, never payload values.
+    """
 
     root: Element
-    """The body of the use case."""
+    """The body of the use case that is being converted."""
     identifier: str
     sender: str
     recipient: str
     sent: str
-    room: Room
+    budget: SizeBudget
     lost: dict[str, None] = {}
-    """The fields that the target does not have as they were."""
+    """The fields whose values were removed or changed for the recipient."""
     filled: dict[str, None] = {}
-    """The fields whose values the hub made up."""
+    """The fields whose values the hub supplied, because the sender gave none."""
     outer: Element = {}
-    """The element whose list the current rule walks."""
+    """The parent of the list that the current `each` rule iterates over."""
     note_owner: str = ""
-    """Whose ids the hub's medical notes get, while the case names no owner. Default: the sender."""
+    """The prefix of the ids of medical notes that the hub adds, if the case names no owner.
+
+    When it is empty, the sender's id is used.
+    """
     note_ids: tuple[str, str] = ("patientId", "medicalNoteId")
-    """What a medical note calls the id of its patient, and its own."""
+    """The names of two fields of a medical note: the patient's id, and the note's own id."""
     hashes: dict[int, blake2b] = {}
-    """The hash of the message's id, by digest length. A long id is hashed once, not for each
-    note."""
+    """A cache of the hash of the message's id, by digest length, so that an id is hashed once."""
 
     def derive_id(self, place: str, length: int) -> str:
         """Return letters and digits that depend only on the message's id and on `place`."""
@@ -72,8 +77,10 @@ class Context(Struct):
         return hashed.digest().translate(_LETTERS).decode("ascii")
 
     def expand(self, template: str) -> str:
-        """Replace the placeholders `{recipient}` and `{stamp}`. All messages about one case have
-        the same stamp."""
+        """Replace the placeholders `{recipient}` and `{stamp}` in a template.
+
+        The stamp depends on the case's creation time and id, so all messages of a case share it.
+        """
         if "{" not in template:
             return template
         if "{stamp" not in template:
@@ -87,11 +94,18 @@ class Context(Struct):
         )
 
     def write_note(self, element: Element, into: str, text: str) -> None:
-        """Add a text to the field `into` of the element: `x[]` is a list of texts, `../x[]` one of
-        the outer element, `/x[]` one of the use case. Without `into`, or for the notes of an absent
-        alert, add a medical note.
+        """Append a text to the free-text field `into` of an element.
 
-        A text that leaves a patient, a decision or a later call says which one it is about.
+        `into` has one of these forms:
+
+        - `a.b`: a string field, which gets the text as a new line;
+        - `x[]`: a list of texts in the element;
+        - `../x[]`: a list of texts in `outer`;
+        - `/x[]`: a list of texts at the root of the use case.
+
+        If `into` is empty, or names the notes of an absent initial alert, add a medical note
+        instead. A text that is moved out of a patient, a decision or a follow-up call names its
+        origin.
         """
         if into == ALERT_NOTES and type(alert := self.root.get("initialAlert")) is dict:
             alert.setdefault("notes", []).append({"freetext": text})
@@ -122,7 +136,7 @@ class Context(Struct):
         case_owner = self.root.get("owner") or self.note_owner or self.sender
         owner = ".".join(patient.split(".")[:3]) if has_usual_form else case_owner
         owner = owner if _CAN_BEGIN_ID(owner) else self.note_owner or self.sender
-        self.room.take(len(owner) + len(patient))  # each note repeats them
+        self.budget.take(len(owner) + len(patient))  # each note repeats them
         identifier = f"{owner}.medicalNote.{self.derive_id(f'medicalNote[{len(notes)}]', 7)}"
         notes.append(
             {**about, id_field: identifier, "freetext": text, "operator": {"role": "INCONNU"}}
@@ -134,13 +148,13 @@ Rule = Callable[[Element, Context], None]
 
 
 def find_messages(envelope: Element) -> list[Element]:
-    """Return the header and use case of each content of a whole message."""
+    """Return the `message` object (header and use case) of each content element of an envelope."""
     return [
         content["jsonContent"]["embeddedJsonContent"]["message"] for content in envelope["content"]
     ]
 
 
-def get(element: Element, way: Way) -> Any:
+def get(element: Element, way: FieldPath) -> Any:
     """Return the value at a path, or None."""
     value: Any = element
     for name in way:
@@ -150,14 +164,14 @@ def get(element: Element, way: Way) -> Any:
     return value
 
 
-def put(element: Element, way: Way, value: Any) -> None:
+def put(element: Element, way: FieldPath, value: Any) -> None:
     """Write a value, and create the objects on its path."""
     for name in way[:-1]:
         element = element.setdefault(name, {})
     element[way[-1]] = value
 
 
-def take(element: Element, way: Way) -> Any:
+def take(element: Element, way: FieldPath) -> Any:
     """Remove and return the value at a path, or None. Remove the objects that this leaves empty."""
     if len(way) == 1:
         return element.pop(way[0], None)

@@ -1,7 +1,9 @@
-"""Convert a message for a client of another model version or force (docs/concepts/conversions.md).
+"""Converts a message for a recipient that uses another model version or belongs to another force.
 
-Law: the same input gives the same bytes. A value that a conversion makes up depends only on the
-message's id and time. Versions change one step at a time; the force changes at v3.
+A force is an emergency service, such as health or fire. See docs/concepts/conversions.md.
+
+Invariant: the same input gives the same bytes. Any value that a conversion supplies depends only on
+the message's id and time. Versions change one step at a time; the force changes at v3.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -12,13 +14,13 @@ import orjson
 from msgspec import Struct
 
 from router.conversions import ids
-from router.conversions.context import MARK, Context, Element, Rule, find_messages
+from router.conversions.context import SPLIT_ID_SEPARATOR, Context, Element, Rule, find_messages
 from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATE, limit_fields
 from router.conversions.fit import Fitting
 from router.conversions.refusals import NotConvertible, refusal
-from router.conversions.room import Room
 from router.conversions.rules import Compiler, Models, Rules, UseCaseRules
 from router.conversions.site_codes import compile_maps
+from router.conversions.size_budget import SizeBudget
 from router.conversions.vehicles import Fleet, Gathered, gather, leave_out, spread
 from router.conversions.whitelist import keep
 from validators import Pack
@@ -30,7 +32,7 @@ FIRE_PERIMETER: Final = "15-18"
 PERIMETERS: Final = (HEALTH_PERIMETER, FIRE_PERIMETER)
 GENERATIONS: Final = ("v1", "v2", "v3")
 PIVOT: Final = "v3"
-"""The generation at which the force changes."""
+"""The model version at which a message is converted between the health and the fire models."""
 TO_FIRE: Final = f"{HEALTH_PERIMETER}_{FIRE_PERIMETER}"
 TO_HEALTH: Final = f"{FIRE_PERIMETER}_{HEALTH_PERIMETER}"
 _KEEP_STATUS: Final = keep({"caseId": None, "resourceId": None, "state": STATE})
@@ -38,12 +40,14 @@ _VEHICLE_LIST: Final = "resourcesInfoCisu"
 _NOTE_IDS_OF_V1: Final = ("idPat", "idObs")
 _JOINT: Final = ids.JOINT.encode()
 _UNCHECKED_IDS: Final = frozenset(("createCase", "resourcesRequest", "documentLink"))
-"""These have an id that no pattern has checked: v2 leaves it open, or the hub takes it from the
-envelope."""
+"""The use cases with an id that no pattern has checked at the source.
+
+Either v2 has no pattern for the id, or the hub copies the id from the envelope.
+"""
 
 
 class Side(Struct, frozen=True):
-    """The models and the perimeter of one vhost."""
+    """One end of a conversion: a vhost's model version and perimeter (health only, or with fire)."""
 
     generation: str
     perimeter: str = HEALTH_PERIMETER
@@ -60,13 +64,13 @@ class Converted(Struct, frozen=True):
     """The result of a conversion."""
 
     messages: tuple[bytes, ...]
-    """JSON, in the order of delivery. Empty only if `left_out` says why."""
+    """The converted messages as JSON, in delivery order. If empty, `left_out` has the reason."""
     lost: tuple[str, ...]
-    """The fields that the messages do not have as they were."""
+    """The fields whose values were removed or changed for the recipient."""
     fleet: Fleet | None = None
-    """The vehicles to remember."""
+    """The vehicle state to store for the next message about this case, if there is any."""
     filled: tuple[str, ...] = ()
-    """The fields whose values the hub made up."""
+    """The fields whose values the hub supplied, because the sender gave none."""
     left_out: str = ""
     """The cause to report to the sender about vehicles that the target cannot express."""
 
@@ -80,21 +84,26 @@ class _UseCase(Struct, frozen=True):
 
 
 class _Step(Struct, frozen=True):
-    """The compiled rules by root element, and the models to which their results are fitted before
-    the next step."""
+    """One compiled step of a conversion, such as v1 to v2.
+
+    `use_cases` has the rules by root element. Their results are fitted to `models` before the next
+    step.
+    """
 
     use_cases: Mapping[str, _UseCase]
     models: Models
 
 
 class Conversion:
-    """The compiled rules from one side to another. If no way leads there, it refuses each
-    message."""
+    """Converts messages from one `Side` to another, with rules that are compiled once.
+
+    If no sequence of steps connects the two sides, `convert` refuses every message.
+    """
 
     def __init__(
         self, rules: Rules, source: Side, target: Side, pack: Pack, source_pack: Pack
     ) -> None:
-        """Compile the steps. `pack` is the target's."""
+        """Compile the steps. `pack` is the target's model pack, and `source_pack` the source's."""
         self.source = source
         self.target = target
         self.name = f"{source} > {target}"
@@ -116,14 +125,14 @@ class Conversion:
         self._folding = {
             root: ids.compile_folding(model, is_narrow) for root, model in pack.classes()[2].items()
         }
-        # A shortcut: a header without other fields needs no white-list, except in v1, which leaves
-        # its parties open.
+        # Optimisation: a header with only the standard fields can skip the whitelist. This does not
+        # hold in v1, whose schema allows extra fields in `sender` and `recipient`.
         headed = {case.root for case in source_pack.manifest.use_cases if case.header}
         self._closed_header = (
             set() if source.generation == GENERATIONS[0] or target.is_fire else headed
         )
-        # Another: ids fit their own generation, and those of v2 fit each one. `_UNCHECKED_IDS` are
-        # the exceptions.
+        # Optimisation: ids need no folding within one generation, and v2 ids are valid in every
+        # generation. `_UNCHECKED_IDS` lists the exceptions.
         fit = source.generation in (target.generation, ids.NARROW)
         self._ids_fit = headed - _UNCHECKED_IDS if fit else set()
 
@@ -134,18 +143,19 @@ class Conversion:
         max_message_bytes: int = MAX_WRITTEN_BYTES,
         now: float = inf,
     ) -> Converted:
-        """Convert the JSON of a message that is valid at the source. `fleet` is what the last
-        conversion for the same sender, recipient and case returned, and `now` the hub's time in
-        epoch seconds. Raises NotConvertible.
+        """Convert a JSON message that is valid at the source. Raises NotConvertible.
+
+        `fleet` is the vehicle state that the last conversion for the same sender, recipient and
+        case returned. `now` is the hub's clock in epoch seconds.
         """
         if self._changes_nothing:
             return Converted((text,), ())
         envelope = orjson.loads(text)
         recipient = envelope["descriptor"]["explicitAddress"]["explicitAddressValue"]
         identifier = envelope["distributionID"]
-        room = Room(max_message_bytes)
+        budget = SizeBudget(max_message_bytes)
         context = Context(
-            {}, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], room
+            {}, identifier, envelope["senderID"], recipient, envelope["dateTimeSent"], budget
         )
         if self.source == self.target:
             return self._adapt(text, envelope, context)
@@ -167,8 +177,8 @@ class Conversion:
         use_cases, gathered = self._apply_steps(
             root, context, fleet, envelope["distributionKind"] == "Cancel", now
         )
-        for made, body in use_cases:
-            self._enter(made, body, context, root)
+        for new_root, body in use_cases:
+            self._enter(new_root, body, context, root)
         left_out = self._leave_out(*use_cases[0], context, gathered)
         if left_out and not use_cases[0][1]["resource"]:
             use_cases = []
@@ -177,9 +187,9 @@ class Conversion:
             if has_folded_ids or root not in self._ids_fit
             else use_cases
         )
-        messages = _write_messages(envelope, message, folded, room)
+        messages = _write_messages(envelope, message, folded, budget)
         filled = tuple(context.filled)
-        # A medical note of an earlier step has stayed behind.
+        # Medical notes never reach the fire service, so do not report their fields as filled.
         if self.changes_perimeter and self.target.is_fire:
             filled = tuple(name for name in filled if not name.startswith("medicalNote."))
         return Converted(
@@ -187,8 +197,10 @@ class Conversion:
         )
 
     def _adapt(self, text: bytes, envelope: Element, context: Context) -> Converted:
-        """Convert between two packs of one generation and perimeter. A message that needs no change
-        keeps its bytes."""
+        """Convert between two model packs of the same generation and perimeter.
+
+        A message that needs no change is returned byte for byte.
+        """
         messages = find_messages(envelope)
         left_out = ""
         # No step renames the ids of a note that the code maps write.
@@ -205,7 +217,7 @@ class Conversion:
                 if not body["resource"]:
                     return Converted((), tuple(context.lost), left_out=left_out)
         if context.lost or context.filled:
-            text = _encode(envelope, context.room)
+            text = _encode(envelope, context.budget)
         return Converted((text,), tuple(context.lost), None, tuple(context.filled), left_out)
 
     def _find_root(self, message: Element) -> str:
@@ -214,8 +226,10 @@ class Conversion:
     def _apply_steps(
         self, root: str, context: Context, fleet: Fleet | None, cancels: bool, now: float
     ) -> tuple[list[tuple[str, Element]], Gathered | None]:
-        """Return the use cases that the message becomes, and the vehicles of an RC-RI among
-        them."""
+        """Run all steps on a use case.
+
+        Return the resulting (root, body) pairs, and the gathered vehicles if an RC-RI was built.
+        """
         use_cases = [(root, context.root)]
         gathered = None
         for step in self._steps:
@@ -229,7 +243,8 @@ class Conversion:
                 if case.vehicles == "spread":
                     use_cases += spread(body)
                 elif case.vehicles == "gather":
-                    # Else an RS-SR would be told to send its list first.
+                    # Refuse now, or the sender of an RS-SR would be wrongly asked to send its
+                    # vehicle list first.
                     if case.becomes not in self._target_models:
                         raise self._refuse(root)
                     gathered = gather(body, context, fleet or Fleet(), cancels, now)
@@ -242,8 +257,10 @@ class Conversion:
         return use_cases, gathered
 
     def _enter(self, root: str, body: Element, context: Context, sent_root: str) -> None:
-        """Apply the target's code maps to a use case, and fit it to the target's models. Raises
-        NotConvertible."""
+        """Apply the target's code maps to a use case, then fit it to the target's schema.
+
+        Raises NotConvertible.
+        """
         if root not in self._target_models:
             raise self._refuse(sent_root)
         if self.target.generation == GENERATIONS[0]:
@@ -259,8 +276,10 @@ class Conversion:
     def _leave_out(
         self, root: str, body: Element, context: Context, gathered: Gathered | None
     ) -> str:
-        """Remove the vehicles that the target's RC-RI cannot have; return the cause to report, or
-        ""."""
+        """Remove the vehicles that the target's vehicle list (RC-RI) cannot describe.
+
+        Return the cause to report to the sender, or "" if there is nothing to report.
+        """
         if root != _VEHICLE_LIST:
             return ""
         return leave_out(
@@ -270,11 +289,14 @@ class Conversion:
     def _fold_ids(
         self, use_cases: list[tuple[str, Element]], context: Context
     ) -> Iterator[tuple[str, Element]]:
-        """Fold the ids of each use case when its turn comes: a folded id is a copy, and the room
-        may end before."""
-        for made, body in use_cases:
-            _apply(self._folding[made], body, context)
-            yield made, body
+        """Yield each use case with its ids rewritten to match the target's patterns.
+
+        This is lazy because folding copies each id, and the size limit may stop the conversion
+        early.
+        """
+        for root, body in use_cases:
+            _apply(self._folding[root], body, context)
+            yield root, body
 
     def _refuse(self, root: str) -> NotConvertible:
         if root == "createCaseHealthUpdate" and self.changes_perimeter:
@@ -293,35 +315,37 @@ def _apply(rules: Iterable[Rule], body: Element, context: Context) -> None:
         rule(body, context)
 
 
-def _encode(envelope: Element, room: Room) -> bytes:
-    """Encode a whole message and count it. Raises NotConvertible."""
+def _encode(envelope: Element, budget: SizeBudget) -> bytes:
+    """Encode a whole message and charge its size to the budget. Raises NotConvertible."""
     try:
         text = orjson.dumps(envelope)
     except orjson.JSONEncodeError:
         raise refusal("too_deep") from None
-    room.take(len(text))
+    budget.take(len(text))
     return text
 
 
 def _write_messages(
-    envelope: Element, header: Element, use_cases: Iterable[tuple[str, Element]], room: Room
+    envelope: Element, header: Element, use_cases: Iterable[tuple[str, Element]], budget: SizeBudget
 ) -> tuple[bytes, ...]:
-    """Encode a whole message for each use case; all but the first get their own id. Raises
-    NotConvertible."""
+    """Wrap each use case in the envelope and encode it. Raises NotConvertible.
+
+    The first message keeps the original id; the others get a numbered suffix.
+    """
     identifier = envelope["distributionID"]
     written = []
     for number, (root, body) in enumerate(use_cases, 1):
         message = {**header, root: body}
         if number > 1:
-            envelope["distributionID"] = own = f"{identifier}{MARK}{number}"
-            message |= {"messageId": own} if "messageId" in header else {}
+            envelope["distributionID"] = numbered_id = f"{identifier}{SPLIT_ID_SEPARATOR}{number}"
+            message |= {"messageId": numbered_id} if "messageId" in header else {}
         envelope["content"] = [{"jsonContent": {"embeddedJsonContent": {"message": message}}}]
-        written.append(_encode(envelope, room))
+        written.append(_encode(envelope, budget))
     return tuple(written)
 
 
 def _plan_steps(source: Side, target: Side) -> list[str]:
-    """Return the names of the steps from one side to the other; none if no way leads there."""
+    """Return the names of the steps from `source` to `target`, or [] if no conversion exists."""
     if source.generation not in GENERATIONS or target.generation not in GENERATIONS:
         return []
     if source.perimeter == target.perimeter:
@@ -344,12 +368,16 @@ def _plan_versions(source: str, target: str) -> list[str]:
 
 
 def _compile_steps(rules: Rules, names: list[str], target_models: Models) -> list[_Step]:
-    """Compile each step. The last one is not fitted here: the target's code maps come first."""
+    """Compile the named steps.
+
+    The last step's result is fitted later, after the target's code maps have been applied.
+    """
     steps = []
     for at, name in enumerate(names, 1):
         generation = name.rpartition("_")[2] if name not in (TO_FIRE, TO_HEALTH) else PIVOT
         models = rules.between[generation] if at < len(names) else target_models
-        # Before the white-list nothing is fitted: a field that may not leave would leave as text.
+        # Fit nothing before the whitelist has run: fitting could copy a forbidden field into free
+        # text, which the whitelist would let through.
         is_fitted = at < len(names) and TO_FIRE not in names[at:]
         steps.append(_Step(_compile_step(rules, name, models), models if is_fitted else {}))
     return steps

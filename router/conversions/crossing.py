@@ -1,9 +1,10 @@
-"""What may cross from the health force to another force, with its fields
-(docs/reference/shared-fields.md).
+"""Lists the models and fields that may be sent from the health force to another force.
 
-Law: a model that `CROSSING` does not list stays among health actors, and a conversion lets no field
-out that it does not name. The directory, the sharing policy and a model pack can forbid more; they
-cannot allow more.
+See docs/reference/shared-fields.md.
+
+Invariant: a model that is not in `CROSSING` stays among health actors, and a conversion lets out
+only the fields listed here. The directory, the sharing policy and a model pack can forbid more;
+they cannot allow more.
 """
 
 from collections.abc import Mapping
@@ -12,15 +13,17 @@ from typing import Any, Final
 import orjson
 from msgspec import Struct
 
-from router.conversions.context import Context, Element, Rule, Way, find_messages, get
+from router.conversions.context import Context, Element, FieldPath, Rule, find_messages, get
 from router.conversions.refusals import refusal
-from router.conversions.room import Room
+from router.conversions.size_budget import SizeBudget
 from router.conversions.whitelist import Shape, keep
 
 
 class Crossing(Struct, frozen=True):
-    """A model's root element, and the fields that cross. None: the whole model, which has no field
-    for a patient."""
+    """A model that may leave the health force: its root element and the fields that may be sent.
+
+    If `fields` is None, the model has no field for patient data and may be sent whole.
+    """
 
     root: str
     fields: Shape | None = None
@@ -32,7 +35,7 @@ def _fields(plain: str = "", **classes: Shape) -> Shape:
 
 _PARTY: Final = _fields("name URI")
 HEADER: Final = _fields("messageId sentAt kind status", sender=_PARTY, recipient=_PARTY)
-"""The fields beside a use case. The models leave others open, and those could hold anything."""
+"""The header fields that may be sent. The schemas allow extra fields, which could hold anything."""
 
 _CODE: Final = _fields("code label")
 _CONTACT: Final = _fields("channel type detail")
@@ -115,7 +118,7 @@ CROSSING: Final[Mapping[str, Crossing]] = {
     "TECHNICAL_NOREQ": Crossing("technicalNoreq"),
     "customContent": Crossing("customContent"),
 }
-"""By model."""
+"""The models that may leave the health force, by model name."""
 BY_ROOT: Final = {crossing.root: crossing for crossing in CROSSING.values()}
 
 HEALTH_ROOTS: Final = (
@@ -178,24 +181,28 @@ STATUS_NAMES: Final[Mapping[int, str]] = {
     703: "UNKNOWN_SENDER",
     704: "INSUFFICIENT_DATA",
 }
-"""The `statusString` of each code. A client's own one is free text."""
+"""The standard `statusString` of each error code. The string that a client sends is free text."""
 _CUSTOM_MAP: Final = ("additionalInformation", "customMap")
 KEEP_HEADER: Final = keep(HEADER)
 _KEEP_ERROR: Final = keep(BY_ROOT["error"].fields or {})
 
 
 def limit_fields(root: str) -> tuple[Rule, ...]:
-    """Return the rules that reduce a use case to the fields that may leave. Raises KeyError if it
-    may not leave."""
+    """Return the rules that reduce a use case to the fields that may leave the health force.
+
+    Raises KeyError if the use case may not leave at all.
+    """
     if root == "error":
         return (reduce_report,)
     fields = BY_ROOT[root].fields
     return () if fields is None else (keep(fields),)
 
 
-def may_become_text(root: str, way: Way, value: Any) -> bool:
-    """Return whether a value may be written as text. In a model that can leave, only a field that
-    may leave does: no later check would find the others there.
+def may_become_text(root: str, way: FieldPath, value: Any) -> bool:
+    """Return whether the value at the path `way` may be copied into a free-text field.
+
+    In a model that can leave the health force, only whitelisted fields may be copied: no later
+    check would detect forbidden data inside free text.
     """
     for name in reversed(way):
         value = {name: value}
@@ -213,18 +220,18 @@ def _may_leave(value: Any, shape: Shape | None) -> bool:
 
 
 def stays_in_case(root: str, field: str) -> bool:
-    """Return whether this part of a SAMU's case never leaves the health force, as the patients and
-    the notes."""
+    """Return whether this field of a health case (patients, notes…) may not reach another force."""
     return root in ("createCaseHealth", "createCaseHealthUpdate") and field not in _CASE
 
 
 def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]]:
-    """Remove from a valid message the texts of error reports, each case's `customMap`, and the
-    unknown fields around each use case. Return the message with the lost and the filled fields.
-    Raises NotConvertible.
+    """Strip a valid message of the unstructured content that may not leave the health force.
+
+    That content is the texts of error reports, each case's `customMap`, and unknown fields around
+    each use case. Return the message, the lost fields and the filled fields. Raises NotConvertible.
     """
     envelope = orjson.loads(text)
-    context = Context({}, "", "", "", "", Room(0))
+    context = Context({}, "", "", "", "", SizeBudget(0))
     messages = find_messages(envelope)
     for message in messages:
         case = message.get("createCase")
@@ -250,8 +257,10 @@ def reduce_message(text: bytes) -> tuple[bytes, tuple[str, ...], tuple[str, ...]
 
 
 def reduce_report(error: Element, context: Context) -> None:
-    """Reduce a client's error report to its code and id, and fill the two texts that the model
-    requires."""
+    """Reduce a client's error report to its code and the id of the message that it refers to.
+
+    The two texts that the model requires are replaced by standard texts.
+    """
     code = error.get("errorCode") or {}
     name = STATUS_NAMES.get(code.get("statusCode", 0), "ERROR")
     if code.get("statusString") == name:

@@ -1,8 +1,8 @@
-"""Fit a use case to the schema of its target (docs/concepts/conversions.md#fitting).
+"""Adjusts a use case until the target's schema accepts it (docs/concepts/conversions.md#fitting).
 
-Law: the schema decides. A value that it refuses becomes more general or text, and is named as lost.
-A field is filled only where the schema requires it. What cannot be fitted stays as it is, and the
-check at the target refuses it.
+Invariant: the schema decides. A value that the schema refuses is replaced by a more general code or
+moved to free text, and is reported as lost. A field is filled only where the schema requires it. A
+value that cannot be fitted stays unchanged, and validation at the target refuses the message.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -12,7 +12,7 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from router.conversions.context import ALERT_NOTES, LATER_CALLS, Context, Element, Way, get
+from router.conversions.context import ALERT_NOTES, LATER_CALLS, Context, Element, FieldPath, get
 from router.conversions.crossing import may_become_text, stays_in_case
 from router.conversions.ids import KINDS
 from router.conversions.notes import UNREADABLE, Names, label_of, name_code, render
@@ -24,8 +24,10 @@ from validators.patterns import matcher
 _TEXT_FIELDS: Final = ("freetext", "FREETEXT")
 _MEDICAL_NOTES: Final = "medicalNote"
 _MEDICAL_OWNERS: Final = ("patient", "decision")
-"""Text about these never goes to the general free text of a case, where nobody could tell whom it
-concerns."""
+"""The parts of a case whose text never goes to the case's general free text.
+
+A reader could not tell there which patient the text concerns.
+"""
 _Check = Callable[[Any], object]
 _IS_TEXT: Final = str.__instancecheck__
 _Holder = tuple[Element, Object]
@@ -33,8 +35,7 @@ _Holder = tuple[Element, Object]
 
 
 class Fill(Struct, frozen=True, forbid_unknown_fields=True):
-    """The value of a required field that the sender did not give. `fit.toml` explains the
-    options."""
+    """The default for a required field that the sender omitted. `fit.toml` explains the options."""
 
     value: str = ""
     label: str = ""
@@ -55,8 +56,8 @@ class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
     vital: Mapping[str, tuple[str | bool, ...]]
     flags: Mapping[str, str]
 
-    def find_fill(self, way: Way) -> Fill | None:
-        """Return the row that names the longest end of a path."""
+    def find_fill(self, way: FieldPath) -> Fill | None:
+        """Return the default whose key matches the longest suffix of the path, or None."""
         for start in range(len(way)):
             end = ".".join(way[start:])
             if end in self.fill:
@@ -64,19 +65,22 @@ class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
         return None
 
     def is_vital(self, field: str, value: Any) -> bool:
-        """Return whether a value, or one inside it, says refused, urgent, exercise or cancelled."""
+        """Return whether a value, or a nested one, means refused, urgent, exercise or cancelled.
+
+        Dropping such a "vital" value would change the meaning of the message.
+        """
         pending = [(field, value)]  # no recursion: free content may be nested deeply
-        for name, each in pending:
-            if type(each) is dict:
-                pending += each.items()
-            elif type(each) is list:
-                pending += ((name, item) for item in each)
-            elif each in self.vital.get(name, ()):
+        for name, inner in pending:
+            if type(inner) is dict:
+                pending += inner.items()
+            elif type(inner) is list:
+                pending += ((name, item) for item in inner)
+            elif inner in self.vital.get(name, ()):
                 return True
         return False
 
     def generalise(self, field: str, code: str) -> Iterator[str]:
-        """Yield the codes that say less than this one, the most exact first."""
+        """Yield the more general codes that can replace `code`, the most specific first."""
         parent, _, last = code.rpartition(".")
         # The lists of facts and motives were renumbered, so only the nearest parent is certain.
         if last.isdigit():
@@ -90,8 +94,11 @@ class Meanings(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Fitting:
-    """Fits one use case, once. With `fills` it also adds the required fields; a later step may not
-    require them."""
+    """Fits one use case to a schema. Create a new instance for each use case.
+
+    With `fills`, missing required fields are added too. Intermediate steps do not fill, because the
+    final schema may not require those fields.
+    """
 
     def __init__(
         self, meanings: Meanings, names: Names, root: str, context: Context, fills: bool
@@ -102,26 +109,27 @@ class Fitting:
         self._context = context
         self._fills = fills
         self._holders: list[_Holder] = []
-        """From the use case down to the object that is being fitted."""
+        """The stack of objects from the root of the use case down to the object being fitted."""
         self._texts: dict[tuple[int, str], tuple[Element, list[str]]] = {}
-        """The texts for each element and field. They wait, since no object may grow while it is
-        walked."""
-        self._others: dict[Way, str | None] = {}
-        """What `_find_other` has found: a list may have thousands of codes that the target
-        lacks."""
+        """The texts to append, by element and field.
+
+        They are written at the end, because a dict may not grow during iteration.
+        """
+        self._others: dict[FieldPath, str | None] = {}
+        """A cache for `_find_other`: a list may hold thousands of codes that the target lacks."""
 
     def fit(self, model: Object) -> None:
-        """Change `context.root` in place. Raises NotConvertible."""
+        """Change `context.root` in place so that it matches `model`. Raises NotConvertible."""
         try:
             self._fit_object(self._context.root, model, ())
         except RecursionError:
             raise refusal("too_deep") from None
         for (_, into), (element, texts) in self._texts.items():
-            # One by one, each line would copy all before it.
+            # Join the lines first: appending them one by one would take quadratic time.
             for text in ["\n".join(texts)] if into in _TEXT_FIELDS else texts:
                 self._context.write_note(element, into, text)
 
-    def _fit_object(self, element: Element, model: Object, way: Way) -> None:
+    def _fit_object(self, element: Element, model: Object, way: FieldPath) -> None:
         self._holders.append((element, model))
         checks = _compile_field_checks(model)
         for name, value in tuple(element.items()):
@@ -145,8 +153,8 @@ class Fitting:
             self._fill_object(element, model, way)
         self._holders.pop()
 
-    def _fit_value(self, value: Any, node: Node, way: Way, is_required: bool) -> Any:
-        """Return what the target takes for a value that failed its check, or None to drop it."""
+    def _fit_value(self, value: Any, node: Node, way: FieldPath, is_required: bool) -> Any:
+        """Return a replacement for a value that the target refuses, or None to drop the value."""
         if type(node) is Text and type(value) is str:
             return self._fit_code(value, node, way, is_required)
         if type(node) is Array and type(value) is list:
@@ -161,11 +169,11 @@ class Fitting:
             was_empty = not value
             self._fit_object(value, node, way)
             return value if value or was_empty or is_required or _find_text_field(node) else None
-        # A list for a single value, or the like.
+        # The value has the wrong type, for example a list where a single value is expected.
         return value if is_required else self._lose(value, way)
 
     def _fit_list(
-        self, items: list[Any], node: Array, way: Way, is_required: bool
+        self, items: list[Any], node: Array, way: FieldPath, is_required: bool
     ) -> list[Any] | None:
         fits = _compile_check(node.items, way[-1])
         kept = []
@@ -179,8 +187,8 @@ class Fitting:
             self._lose(surplus, way)
         return kept if kept or not items else items if is_required else None
 
-    def _can_fit(self, element: Element, model: Object, way: Way) -> bool:
-        """Return whether each required code of an object has a form in the target's models."""
+    def _can_fit(self, element: Element, model: Object, way: FieldPath) -> bool:
+        """Return whether each required code of an object is valid or has a substitute."""
         checks = _compile_field_checks(model)
         for name in model.required:
             node = model.fields.get(name)
@@ -192,7 +200,7 @@ class Fitting:
                     return False
         return True
 
-    def _fit_code(self, code: str, node: Text, way: Way, is_required: bool) -> str | None:
+    def _fit_code(self, code: str, node: Text, way: FieldPath, is_required: bool) -> str | None:
         element = self._holders[-1][0]
         becomes = self._find_general(code, node, way[-1])
         if not becomes and is_required:
@@ -211,8 +219,8 @@ class Fitting:
             None,
         )
 
-    def _find_other(self, node: Text, way: Way) -> str | None:
-        """Return the least committal code of a closed list, if it has one."""
+    def _find_other(self, node: Text, way: FieldPath) -> str | None:
+        """Return the field's code for "unknown" or "other", or None if its enum has no such code."""
         if way not in self._others:
             fill = self._meanings.find_fill((self._root, *way))
             choices = (*self._meanings.unknown, *((fill.value,) if fill else ()))
@@ -221,9 +229,11 @@ class Fitting:
 
     # ---- what the target lacks -------------------------------------------------------------------
 
-    def _lose(self, value: Any, way: Way) -> Any:
-        """Name a value as lost, write it as text, and return None. Raises NotConvertible if a vital
-        one has no form."""
+    def _lose(self, value: Any, way: FieldPath) -> Any:
+        """Report a value as lost, keep it as free text where possible, and return None.
+
+        Raises NotConvertible if the value is vital and the target cannot express it.
+        """
         if value is None:
             return None
         name = way[-1]
@@ -244,15 +254,15 @@ class Fitting:
             raise refusal("meaning_lost", field=".".join(way))
         return None
 
-    def _forget_filled(self, way: Way) -> None:
-        """Take back what an earlier rule has told as filled in a field that the target lacks."""
+    def _forget_filled(self, way: FieldPath) -> None:
+        """Remove from `context.filled` a field that the target lacks, and all fields below it."""
         gone = ".".join((*way, ""))
         self._context.filled = {
             name: None for name in self._context.filled if not f"{name}.".startswith(gone)
         }
 
-    def _set_flag(self, way: Way) -> bool:
-        """Set the flag that says the same as a vital value; return whether the target has one."""
+    def _set_flag(self, way: FieldPath) -> bool:
+        """Replace a vital value by the equivalent boolean field; return False if there is none."""
         (element, model) = self._holders[-1]
         flag = self._meanings.flags.get(way[-1], "")
         if flag not in model.fields:
@@ -262,9 +272,11 @@ class Fitting:
         element[flag] = True
         return True
 
-    def _find_place(self, way: Way) -> tuple[Element, str] | None:
-        """Return the element and the field for a text: the nearest free text, else a medical note,
-        else the free text of the use case's main part. Return None if the model has none of these.
+    def _find_place(self, way: FieldPath) -> tuple[Element, str] | None:
+        """Return the element and the field that should receive a lost value as text, or None.
+
+        The choices are, in order: the nearest free-text field, a medical note, and the free-text
+        field of a top-level object of the use case.
         """
         for element, model in reversed(self._holders[1:]):
             if into := _find_text_field(model):
@@ -278,8 +290,8 @@ class Fitting:
         # The note names the patient of the outermost part, if that has one.
         if _MEDICAL_NOTES in model.fields:
             return self._holders[:2][-1][0], ""
-        # The place's free text leaves with the case. What the fire service wrote (`note_owner`) is
-        # no secret to it.
+        # The location's free text is sent to other forces, so health-only data must not go there.
+        # The exception is data that the fire service wrote itself (`note_owner` is set).
         if stays_in_case(self._root, way[0]) and not self._context.note_owner:
             return None
         for name, node in model.fields.items():
@@ -293,38 +305,37 @@ class Fitting:
 
     # ---- what the target requires ----------------------------------------------------------------
 
-    def _fill_object(self, element: Element, model: Object, way: Way) -> None:
+    def _fill_object(self, element: Element, model: Object, way: FieldPath) -> None:
         for name, node in model.fields.items():
             if name in model.required and name not in element:
                 if (value := self._make(node, (*way, name))) is not None:
                     element[name] = value
                     self._context.filled[".".join((*way, name))] = None
 
-    def _make(self, node: Node, way: Way) -> Any:
-        """Return the least committal value of a required field, or None if each value would be a
-        fact."""
+    def _make(self, node: Node, way: FieldPath) -> Any:
+        """Return a neutral value for a required field, or None if any value would invent a fact."""
         fill = self._meanings.find_fill((self._root, *way)) or _NO_FILL
         body = self._context.root
         if (
             fill.like
             and not _mentions(body, fill.unless)
-            and (same := get(body, _split(fill.like))) is not None
+            and (copied := get(body, _split(fill.like))) is not None
         ):
-            if type(node) is not Text or _compile_check(node, way[-1])(same):
-                return same
+            if type(node) is not Text or _compile_check(node, way[-1])(copied):
+                return copied
         if type(node) is Object:
-            made = {
+            fields = {
                 name: self._make(node.fields[name], (*way, name))
                 for name in node.fields
                 if name in node.required
             }
             if (
-                "label" in made
+                "label" in fields
                 and (code := self._meanings.find_fill((*way, "code")))
                 and code.label
             ):
-                made["label"] = code.label
-            return None if None in made.values() else made
+                fields["label"] = code.label
+            return None if None in fields.values() else fields
         if type(node) is not Text:
             return None
         if node.codes is not None:
@@ -334,7 +345,7 @@ class Fitting:
         if fill.value or fill.assumed:
             return self._context.expand(fill.value or fill.assumed)
         unknown = self._meanings.unknown[0]
-        # Two unknown ids would be the same one.
+        # Never fill an id with "unknown": two different objects would get the same id.
         is_id = way[-1] in KINDS or way[-1].lower().endswith("id")
         return unknown if not is_id and is_valid_text(unknown, node) else None
 
@@ -383,7 +394,7 @@ def _takes_any_text(node: Node, name: str) -> bool:
 
 @lru_cache(maxsize=16384)
 def _compile_check(node: Node, name: str) -> _Check:
-    """Build the check of a field. Most of a message passes it, and is not walked."""
+    """Build the function that tests whether a value already fits; such values are skipped."""
     if isinstance(node, Object):
         return _compile_object_check(node)
     if isinstance(node, Array):
@@ -427,5 +438,5 @@ def _mentions(body: Element, labels: tuple[str, ...]) -> bool:
     return any(label in note.get("freetext", "") for label in labels for note in notes)
 
 
-def _split(path: str) -> Way:
+def _split(path: str) -> FieldPath:
     return tuple(path.split("."))

@@ -1,8 +1,9 @@
-"""Fold an id that the target's pattern refuses, and unfold it on its way back
-(docs/concepts/conversions.md#ids).
+"""Rewrites ("folds") an id that the target's pattern refuses, and restores it on the way back.
 
-Law: folding needs no state, and `unfold(fold(id)) == id`. So an answer about a folded id finds its
-case.
+See docs/concepts/conversions.md#ids.
+
+Invariant: folding needs no state, and `unfold(fold(id)) == id`. A reply that quotes a folded id
+therefore reaches the original sender with the original id.
 """
 
 import re
@@ -10,16 +11,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from string import ascii_letters, digits
 from typing import Any, Final
 
-from router.conversions.context import Context, Element, Rule, Way
+from router.conversions.context import Context, Element, FieldPath, Rule
 from validators.model import Array, Node, Object, Text
 from validators.patterns import Matcher, matcher
 
 JOINT: Final = "-_-"
-"""Replaces each dot that is too many for v2."""
+"""The text that replaces each dot beyond the number of dots that v2 allows in an id."""
 WRAPPED: Final = f"fr.hub.id{JOINT}."
-"""Begins an id that had to be escaped as a whole. So each folded id has the joint."""
+"""The prefix of an id that had to be escaped as a whole. Every folded id thus contains `JOINT`."""
 NARROW: Final = "v2"
-"""The generation that allows the fewest words in an id."""
+"""The model version whose patterns allow the fewest dot-separated words in an id."""
 KINDS: Final[Mapping[str, str]] = {
     "caseId": "",
     "owner": "",
@@ -36,21 +37,24 @@ _ESCAPED: Final = re.compile(r"_([0-9a-f]{1,5}|10[0-9a-f]{4})_")
 
 
 def fold(identifier: str, field: str, fits: Matcher | None, narrow: bool) -> str:
-    """Return the id as the target can carry it. A field without a pattern follows the fields that
-    have one."""
+    """Return the id in a form that the target accepts.
+
+    `fits` is the field's pattern, and `narrow` says whether the target is v2. A field without a
+    pattern is folded like the fields that have one, so that references still match.
+    """
     candidate = identifier
     if narrow and JOINT not in identifier:
         candidate = _join(identifier, field)
         if fits is None and KINDS[field] not in identifier:
             return identifier
     elif narrow and unfold(identifier, field, narrow) != identifier:
-        # It would be taken for a folded one.
+        # The id only looks folded. Escape it, or `unfold` would change it on the way back.
         return _wrap(identifier, field)
     return candidate if fits is None or fits(candidate) else _wrap(identifier, field)
 
 
 def unfold(identifier: str, field: str, narrow: bool) -> str:
-    """Return the id that `fold` made this one of. Any other id stays as it is."""
+    """Return the original of a folded id. An id that `fold` did not produce is returned as is."""
     if identifier.startswith(WRAPPED):
         escaped = identifier.rpartition(".")[2].removeprefix("x")
         original = _ESCAPED.sub(lambda found: chr(int(found[1], 16)), escaped)
@@ -66,12 +70,15 @@ def unfold(identifier: str, field: str, narrow: bool) -> str:
 
 
 def _join(identifier: str, field: str) -> str:
-    """Join the words that v2 has no room for: it allows five in a case, else four before the kind
-    and two behind."""
+    """Join the surplus words of an id with `JOINT`, so that v2 accepts the id.
+
+    v2 allows five words in a case id. Other ids may have four words before their kind (such as
+    `patient`) and two after it.
+    """
     if not (kind := KINDS[field]):
         return _limit_words(identifier, 5 if field == "caseId" else 4)
-    head, mark, tail = identifier.rpartition(f".{kind}")
-    return f"{_limit_words(head, 4)}{mark}{_limit_words(tail, 2)}" if mark else identifier
+    head, separator, tail = identifier.rpartition(f".{kind}")
+    return f"{_limit_words(head, 4)}{separator}{_limit_words(tail, 2)}" if separator else identifier
 
 
 def _limit_words(text: str, most: int) -> str:
@@ -87,7 +94,7 @@ def _wrap(identifier: str, field: str) -> str:
     return f"{WRAPPED}{KINDS[field]}x{identifier.translate(escapes)}"
 
 
-def unfold_all(body: Element, context: Context, narrow: bool, ways: Iterable[Way]) -> None:
+def unfold_all(body: Element, context: Context, narrow: bool, ways: Iterable[FieldPath]) -> None:
     """Unfold the ids at these paths of a use case."""
     for way in ways:
         holders: Any = body.get(way[0]) if len(way) > 1 else body
@@ -101,20 +108,20 @@ def unfold_all(body: Element, context: Context, narrow: bool, ways: Iterable[Way
                 context.lost[".".join(way)] = None
 
 
-def list_ids(model: Object) -> tuple[Way, ...]:
+def list_ids(model: Object) -> tuple[FieldPath, ...]:
     """Return the paths of a model's ids."""
     return tuple(way for way, _ in _find_ids(model, ()))
 
 
 def compile_folding(model: Object, narrow: bool) -> tuple[Rule, ...]:
-    """Return a rule for each id of a target's model."""
+    """Return the rules that fold the id fields of a target model."""
     found = (
         (way, matcher(node.pattern) if node.pattern else None) for way, node in _find_ids(model, ())
     )
     return tuple(_compile_field(way, fits, narrow) for way, fits in found if fits or narrow)
 
 
-def _find_ids(node: Node, way: Way) -> Iterator[tuple[Way, Text]]:
+def _find_ids(node: Node, way: FieldPath) -> Iterator[tuple[FieldPath, Text]]:
     node = node.items if isinstance(node, Array) else node
     if isinstance(node, Text) and way[-1] in KINDS:
         yield way, node
@@ -123,7 +130,7 @@ def _find_ids(node: Node, way: Way) -> Iterator[tuple[Way, Text]]:
             yield from _find_ids(inner, (*way, name))
 
 
-def _compile_field(way: Way, fits: Matcher | None, narrow: bool) -> Rule:
+def _compile_field(way: FieldPath, fits: Matcher | None, narrow: bool) -> Rule:
     parent = way[0] if len(way) > 1 else None
     field = way[-1]
     name = ".".join(way)

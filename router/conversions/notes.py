@@ -1,5 +1,7 @@
-"""Render a value as labelled French text, for a model that has no field for it
-(docs/concepts/conversions.md#text)."""
+"""Renders a value as labelled French text, for a target model that has no field for the value.
+
+See docs/concepts/conversions.md#text.
+"""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -151,16 +153,18 @@ LABELS: Final[Mapping[str, str]] = {
     ),
     "additionalInformation": "",
 }
-"""Field -> its label. A field that only an imported pack has keeps its name."""
+"""The French label of each field. A field that is not listed is labelled with its own name."""
 UNREADABLE: Final = frozenset(("derefURI", "digest", "sketch", "locID"))
-"""A file's encoded content, its checksum, a drawing, a technical id: they would bury the text that
-people need."""
+"""The fields that are never rendered, because they would bury the text that people need.
+
+They are a file's encoded content, its checksum, a drawing and a technical id.
+"""
 _VAGUE: Final = frozenset(
     ("type", "name", "source", "channel", "datetime", "creation", "id", "value", "label")
 )
-"""The label of such a field says nothing without that of its object."""
+"""The fields whose label is too vague alone, so the label of the parent object is added."""
 Names = Mapping[str, Mapping[str, str]]
-"""Field -> code -> its French name."""
+"""The French names of codes, by field name and then by code."""
 
 
 def label_of(way: tuple[str, ...]) -> str:
@@ -172,7 +176,7 @@ def label_of(way: tuple[str, ...]) -> str:
 
 
 def name_code(names: Names, field: str, value: Any) -> Any:
-    """Return a code with its French name before it. Any other value stays as it is."""
+    """Return "French name (code)" for a known code, and any other value unchanged."""
     name = names.get(field, {}).get(value) if type(value) is str else None
     return f"{name} ({value})" if name and name != value else value
 

@@ -1,5 +1,7 @@
-"""Why a message cannot be converted, in French and English
-(docs/reference/conversion-rules.md#refusals)."""
+"""Defines the reasons why a message cannot be converted, in French and English.
+
+See docs/reference/conversion-rules.md#refusals.
+"""
 
 from typing import Final
 
@@ -7,8 +9,10 @@ from router.cause import Cause
 
 
 class NotConvertible(Exception):
-    """The recipient's models or format cannot carry the message. `cause` is the text for the
-    sender."""
+    """The recipient's models or format cannot carry the message.
+
+    `cause` is the explanation that the sender gets in its error report.
+    """
 
     def __init__(self, cause: str) -> None:
         super().__init__("not convertible")
@@ -100,7 +104,7 @@ SENTENCES: Final[dict[str, tuple[str, str]]] = {
         "distributionKind Update.",
     ),
 }
-"""Name -> French, English."""
+"""The French and the English template of each refusal, by the refusal's name."""
 
 
 def refusal(name: str, **facts: str | int) -> NotConvertible:

@@ -1,5 +1,7 @@
-"""Compile the rules of `schemas/conversions/` into functions
-(docs/reference/conversion-rules.md#rules)."""
+"""Compiles the TOML rules in `schemas/conversions/` into functions.
+
+See docs/reference/conversion-rules.md#rules.
+"""
 
 import re
 import tomllib
@@ -11,7 +13,7 @@ import msgspec
 from msgspec import Struct
 
 from router.conversions import verbs
-from router.conversions.context import Rule, Way
+from router.conversions.context import FieldPath, Rule
 from router.conversions.fit import Meanings
 from router.conversions.notes import Names
 from router.conversions.verbs import CodeMap, Field, Note
@@ -22,7 +24,7 @@ from validators.nomenclatures import Nomenclature
 CODES: Final = "codes.toml"
 MEANINGS: Final = "fit.toml"
 _BETWEEN: Final = ("v2", "v3")
-"""The generations through which a message may pass on its way."""
+"""The model versions that can be an intermediate step of a conversion."""
 Line = Mapping[str, Any]
 """One rule as it is written: a verb with a path, then the verb's options."""
 Models = Mapping[str, Object]
@@ -33,31 +35,35 @@ class UseCaseRules(Struct, frozen=True, forbid_unknown_fields=True):
     """The rules of one use case in one step."""
 
     like: str = ""
-    """Take the `rules` of this other use case."""
+    """The root element of another use case whose `rules` this use case reuses."""
     becomes: str = ""
     """The root element after the step."""
     vehicles: Literal["", "gather", "spread"] = ""
     rules: tuple[dict[str, Any], ...] = ()
     also_in: tuple[str, ...] = ()
-    """Apply the `rules` to the objects in these fields too: an RC-EDA's alerts repeat the fields of
-    the case."""
+    """The fields to whose objects the `rules` also apply.
+
+    For example, the alerts of an RC-EDA repeat the fields of the case.
+    """
 
 
 class Rules(Struct, frozen=True):
-    """All steps, and the tables that they name."""
+    """All conversion rules, and the lookup tables that they refer to."""
 
     steps: Mapping[str, Mapping[str, UseCaseRules]]
-    """By step, from one version or force to the next; then by root element."""
+    """The rules by step name (such as `v1_v2`), then by root element."""
     codes: Mapping[str, Mapping[str, str]]
     meanings: Meanings
     names: Names
     between: Mapping[str, Models]
-    """By generation: the shipped models, which a message has while it passes through."""
+    """The shipped models by version, to which a message is fitted between two steps."""
 
 
 def load_rules(schemas: Path) -> Rules:
-    """Load the rules that ship with the model packs of this folder. Raises OSError, ValueError,
-    PackError."""
+    """Load the conversion rules from the folder that holds the shipped model packs.
+
+    Raises OSError, ValueError or PackError.
+    """
     folder = schemas / "conversions"
     texts = {
         path.name: tomllib.loads(path.read_text("utf-8")) for path in sorted(folder.glob("*.toml"))
@@ -84,7 +90,7 @@ def walk(lines: Sequence[Line], before: str = "") -> Iterator[tuple[str, Line]]:
 
 
 def _read_names(pack: Path, models: Models) -> Names:
-    """Return the French names of the codes that a field of each name may have."""
+    """Return the French names of the codes in a pack's nomenclatures, by field name and code."""
     names: dict[str, dict[str, str]] = {}
     for field, nomenclature in sorted(
         {found for model in models.values() for found in _find_nomenclatures("", model)}
@@ -105,8 +111,10 @@ def _find_nomenclatures(field: str, node: Node) -> Iterator[tuple[str, str]]:
 
 
 class _Options:
-    """The options of one rule. The compiler pops each one that it uses, so those that remain are
-    mistakes."""
+    """The options of one rule.
+
+    The compiler pops each option that it uses, so any option that remains is unknown.
+    """
 
     def __init__(self, line: Line, before: str) -> None:
         self.rest = dict(line)
@@ -120,12 +128,12 @@ class _Options:
         path = self.pop(option)
         return Field(tuple(path.split(".")), f"{self._before}{path}")
 
-    def pop_way(self, option: str) -> Way:
+    def pop_way(self, option: str) -> FieldPath:
         return self.pop_field(option).way
 
 
 class Compiler:
-    """Compiles the rules of one use case in one step. `model` is what the use case becomes."""
+    """Compiles the rules of one use case in one step. `model` is the schema of the step's result."""
 
     def __init__(self, rules: Rules, model: Object | None) -> None:
         self._rules = rules
@@ -186,7 +194,7 @@ class Compiler:
     def _read_back(self, options: _Options) -> Rule:
         form = options.pop("form", "[A-Z]+ ?")  # a code; one of v1 ends with a blank
         if isinstance(node := find_node(self._model, options.field.name), Text) and node.codes:
-            # "Pays : SUISSE" is a person's text, and stays one.
+            # Accept only the target's codes. "Pays : SUISSE" was typed by a person and stays text.
             form = "|".join(map(re.escape, node.codes))
         return verbs.read_back(options.field, options.pop("label"), options.pop_field("from"), form)
 

@@ -1,8 +1,9 @@
-"""Apply a vhost's code maps to the cases that leave and enter it
-(docs/how-to/map-a-sites-codes.md).
+"""Translates a vhost's local codes in the cases that leave and enter the vhost.
 
-Law: a code that changes is named as lost, and its label says what the sender wrote. A code that
-comes back with that label gets its first form again. A code that a map drops becomes text.
+See docs/how-to/map-a-sites-codes.md.
+
+Invariant: a changed code is reported as lost, and its new label quotes what the sender wrote. A
+code that comes back with that label is restored. A code that a map drops is kept as free text.
 """
 
 from collections.abc import Iterator, Mapping
@@ -23,57 +24,61 @@ _FREETEXT: Final = "/freetext[]"
 _MEDICAL_NOTE: Final = ""
 
 
-class _Place(Struct, frozen=True):
-    """The path of the objects that hold codes; the field for the text about a dropped one, and how
-    it says where."""
+class _CodeLocation(Struct, frozen=True):
+    """A place in a use case where codes are translated.
+
+    `path` leads to the objects that hold the codes. `into` is the field that receives a dropped
+    code as text, and `where` is the French phrase that says where the code stood.
+    """
 
     path: str
     into: str | None
     where: str = ""
 
 
-_PATIENT: Final = _Place("patient", _MEDICAL_NOTE)
-_PLACES: Final[Mapping[str, tuple[_Place, ...]]] = {
+_PATIENT: Final = _CodeLocation("patient", _MEDICAL_NOTE)
+_PLACES: Final[Mapping[str, tuple[_CodeLocation, ...]]] = {
     "createCase": (
-        _Place("qualification", _FREETEXT),
-        _Place("initialAlert.qualification", _FREETEXT, " au premier appel"),
-        _Place("newAlert.qualification", _FREETEXT, " d'un nouvel appel"),
+        _CodeLocation("qualification", _FREETEXT),
+        _CodeLocation("initialAlert.qualification", _FREETEXT, " au premier appel"),
+        _CodeLocation("newAlert.qualification", _FREETEXT, " d'un nouvel appel"),
     ),
-    "createCaseHealth": (_Place("qualification", _MEDICAL_NOTE), _PATIENT),
-    "createCaseHealthUpdate": (_Place("qualification", _MEDICAL_NOTE), _PATIENT),
-    "rpis": (_Place("regulation", None),),
+    "createCaseHealth": (_CodeLocation("qualification", _MEDICAL_NOTE), _PATIENT),
+    "createCaseHealthUpdate": (_CodeLocation("qualification", _MEDICAL_NOTE), _PATIENT),
+    "rpis": (_CodeLocation("regulation", None),),
 }
 _PLACES_TO_FIRE: Final = {
     **_PLACES,
-    "createCaseHealth": (_Place("qualification", _FREETEXT), _PATIENT),
+    "createCaseHealth": (_CodeLocation("qualification", _FREETEXT), _PATIENT),
 }
-"""No medical note reaches the fire service. The case's qualification does, so its text goes where
-an RC-EDA has one."""
+"""The places for a case that goes to the fire service, which receives no medical notes.
+
+A dropped qualification code is written to the RC-EDA's free text instead.
+"""
 
 
 def compile_maps(
     source: Pack, target: Pack, meanings: Meanings, to_fire: bool
 ) -> tuple[RulesByRoot, RulesByRoot]:
-    """Return the rules for what leaves the source's vhost, and for what enters the target's. A
-    field for which both have the same maps gets none. `to_fire`: an RS-EDA becomes an RC-EDA on
-    this way.
+    """Return the rules for messages that leave the source vhost, and for those entering the target.
+
+    A field gets no rule if both vhosts have the same maps for it. `to_fire` is set when a health
+    case (RS-EDA) is converted to a fire case (RC-EDA).
     """
     fields = [field for field in FIELDS if _find_maps(source, field) != _find_maps(target, field)]
     leaving = {field: _find_leaving_maps(source, target, field) for field in fields}
     entering = {field: _find_maps(target, field)[::-1] for field in fields}
-    return _compile(leaving, _PLACES_TO_FIRE if to_fire else _PLACES, meanings), _compile(
-        entering, _PLACES, meanings
-    )
+    leaving_places = _PLACES_TO_FIRE if to_fire else _PLACES
+    return _compile(leaving, leaving_places, meanings), _compile(entering, _PLACES, meanings)
 
 
 def _find_maps(pack: Pack, field: str) -> tuple[Rows, Rows]:
-    """Return a field's rows for the way out of the vhost, and for the way in."""
+    """Return a field's two code maps: for messages leaving the vhost, and for those entering it."""
     return pack.code_maps.get(LEAVING[field], {}), pack.code_maps.get(ENTERING[field], {})
 
 
 def _find_leaving_maps(source: Pack, target: Pack, field: str) -> tuple[Rows, Rows]:
-    """Return the source's maps, without each row that turns a code of the target's list into one
-    that it lacks."""
+    """Return the source's maps, without rows that would make a code invalid at the target."""
     rows, back = _find_maps(source, field)
     node = find_node(target.classes()[2].get("createCase"), f"qualification.{field}.code")
     if isinstance(node, Text) and node.codes and not any(_find_maps(target, field)):
@@ -84,11 +89,10 @@ def _find_leaving_maps(source: Pack, target: Pack, field: str) -> tuple[Rows, Ro
 
 def _compile(
     maps: Mapping[str, tuple[Rows, Rows]],
-    places_by_root: Mapping[str, tuple[_Place, ...]],
+    places_by_root: Mapping[str, tuple[_CodeLocation, ...]],
     meanings: Meanings,
 ) -> RulesByRoot:
-    """Compile a rule for each use case and each field that has rows for this way or for the way
-    back."""
+    """Compile a rule for each use case and each field that has a code map in either direction."""
     used = {field: both for field, both in maps.items() if any(both)}
     return {
         root: tuple(_map_field(field, places, *both, meanings) for field, both in used.items())
@@ -98,12 +102,12 @@ def _compile(
 
 
 def _map_field(
-    field: str, places: tuple[_Place, ...], rows: Rows, back: Rows, meanings: Meanings
+    field: str, places: tuple[_CodeLocation, ...], rows: Rows, back: Rows, meanings: Meanings
 ) -> Rule:
     ways = [(place, place.path.split(".")) for place in places]
 
     def rule(body: Element, context: Context) -> None:
-        told = set()  # the calls often repeat the case's qualification
+        written_texts = set()  # the calls often repeat the case's qualification
         for place, way in ways:
             for call_id, holder in _find_holders(body, way):
                 kept = []
@@ -116,13 +120,13 @@ def _map_field(
                     if new is not None:
                         kept.append(new)
                     elif place.into is not None and (
-                        (text := render("", item)) not in told or place is _PATIENT
+                        (text := render("", item)) not in written_texts or place is _PATIENT
                     ):
                         note = f"{label_of((field,))}{place.where} : {text}"
                         if call_id:
                             note = about_call(note, call_id)
                         else:  # two later calls with the same code each get their text
-                            told.add(text)
+                            written_texts.add(text)
                         context.write_note(holder, place.into, note)
                 if kept:
                     holder[field] = kept if type(holder[field]) is list else kept[0]
@@ -133,8 +137,7 @@ def _map_field(
 
 
 def _find_holders(body: Element, way: list[str]) -> Iterator[tuple[str, Element]]:
-    """Yield the objects at a path, each with the id of the later call that it belongs to, or with
-    ""."""
+    """Yield each object at a path with the id of its follow-up call, or "" if it is in no call."""
     for outer in _find_objects(body, way[:1]):
         call_id = outer.get("id", "") if way[0] == LATER_CALLS else ""
         for holder in _find_objects(outer, way[1:]) if way[1:] else (outer,):
@@ -150,14 +153,17 @@ def _find_objects(element: Element, way: list[str]) -> Iterator[Element]:
 
 
 def _translate(item: Element, rows: Rows, back: Rows) -> Element | None:
-    """Return the item with its new code; the item itself if its code stays; None if the map drops
-    it."""
+    """Return a copy of the item with its code translated by `rows`.
+
+    Return the item itself if its code does not change, and None if the map drops the code.
+    """
     code = item.get("code", "")
     own = item.get("label", "")
     if code not in rows:
         return item
     new, label = rows[code]
-    # If the way back changes it, it means something else over there.
+    # Keep an unchanged code only if the reverse map keeps it too. Otherwise the code means
+    # something else at the other end, and the label must name the original.
     if new == code == back.get(code, (code,))[0]:
         return item
     if not new:
@@ -169,18 +175,23 @@ def _translate(item: Element, rows: Rows, back: Rows) -> Element | None:
 def _restore(
     item: Element, rows: Rows, back: Rows, field: str, meanings: Meanings
 ) -> Element | None:
-    """Return the item as it was before `_translate` made it with the rows `back`; None if they did
-    not make it. Fitting may since have given it a more general code, or the one for "other".
+    """Undo an earlier translation by the map `back`; return None if the item is not such a result.
+
+    Fitting may since have replaced the code by a more general code, or by the code for "other".
     """
     label, _, origin = item.get("label", "").partition(_ORIGIN)
-    code, has_label, own = origin.removesuffix(")").partition(" : ")
-    first = {**item, "code": code, "label": own if has_label else label}
+    code, has_label, original_label = origin.removesuffix(")").partition(" : ")
+    original = {**item, "code": code, "label": original_label if has_label else label}
     if (
         not origin
-        or (made := _translate(first, back, rows)) is None
-        or made["label"] != item["label"]
+        or (translated := _translate(original, back, rows)) is None
+        or translated["label"] != item["label"]
     ):
         return None
     other = meanings.find_fill((field, "code"))
-    codes = (made["code"], *meanings.generalise("code", made["code"]), other and other.value)
-    return first if item.get("code") in codes else None
+    codes = (
+        translated["code"],
+        *meanings.generalise("code", translated["code"]),
+        other and other.value,
+    )
+    return original if item.get("code") in codes else None

@@ -15,20 +15,22 @@ _LINE_BREAK: Final = re.compile("[\x0b\x0c]")
 _FORBIDDEN: Final = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff]")
 _REPAIRABLE: Final = ("xml_text", "xml_list")
 _FREE_CONTENT: Final = ("customContent", "sourceMessage")
-"""A client chooses the field names in these, so the names may hold its data and are not told."""
+"""The fields whose inner names a client chooses. Those names may hold data and are not reported."""
 _PATH_MAX_CHARACTERS: Final = 256
-"""No model has so long a path. An open field may, and each field below it would repeat it."""
+"""The length at which a reported path stops growing.
+
+No model has such a long path, but free content may, and every nested field would repeat it.
+"""
 
 
 def write_xml(
     text: bytes, pack: Pack, is_whole: bool = True, max_bytes: int = MAX_WRITTEN_BYTES
 ) -> tuple[bytes, tuple[str, ...]]:
-    """Write a message, or a bare use case, as XML; return it with the fields that had to change.
-    Raises Unwritable.
+    """Write a message, or a bare use case, as XML. Return the XML and the fields that were changed.
 
-    A vertical tab or a form feed becomes a line break, any other forbidden character U+FFFD. An
-    empty list is left out. The envelope never changes: it holds the ids by which the sender knows
-    the message.
+    A vertical tab or a form feed becomes a line break, and any other forbidden character becomes
+    U+FFFD. An empty list is left out. The envelope never changes, because it holds the ids by which
+    the sender knows the message. Raises Unwritable.
     """
     write = pack.xml.write_message if is_whole else pack.xml.write_case
     try:

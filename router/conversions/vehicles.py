@@ -1,11 +1,15 @@
-"""Convert messages about vehicles between the fire service (RC-RI) and the health force (RS-RI,
-RS-SR).
+"""Converts messages about vehicles between the fire service and the health force.
 
-Law (docs/concepts/conversions.md#vehicles): the fire service reads a status only for the engagement
-that the sender gave it for.
-The sender is told of each vehicle that an RC-RI lacks, and of each status that it gave and the
-RC-RI does not have. An RC-RI needs no earlier message. An RS-SR does: it names neither the
-vehicle's type nor the case's other vehicles.
+The fire service sends and reads complete vehicle lists (RC-RI). The health force uses a list
+(RS-RI) and status updates for single vehicles (RS-SR). An engagement is one assignment of a vehicle
+to a case.
+
+Invariant (docs/concepts/conversions.md#vehicles): the fire service receives a status only for the
+engagement that the sender gave it for. The sender is notified of each vehicle and each status that
+is missing from the resulting RC-RI.
+
+Converting an RC-RI needs no earlier message. Converting an RS-SR needs the stored vehicle state,
+because an RS-SR names neither the vehicle's type nor the case's other vehicles.
 """
 
 from collections.abc import Collection, Sequence
@@ -22,22 +26,22 @@ from router.conversions.refusals import SENTENCES, refusal
 from validators.dates import parse_date_time
 
 FLEET_MAX_BYTES: Final = 96 * 1024
-"""The JSON of one case: some 350 vehicles."""
+"""The limit on one case's vehicle state, encoded as JSON. It holds about 350 vehicles."""
 NAME_MAX_CHARACTERS: Final = 64
 CLOCK_TOLERANCE_SECONDS: Final = 60.0
 """Two clocks that are both right may differ by this much."""
 FINAL_STATUSES: Final = frozenset(("ANNULE", "DESTIN", "FINPEC", "RETOUR", "RET-BASE", "REN-BASE"))
-"""After one of these, a vehicle may be engaged anew."""
+"""The statuses that end a mission, after which the vehicle may be engaged again."""
 NAMED_MAX: Final = 10
 NAMED_MAX_CHARACTERS: Final = 256
 """A report names at most this many vehicles for each reason, with ids truncated to this length."""
 
 
 class Vehicle(Struct, frozen=True, array_like=True):
-    """A vehicle's last engagement, without free text. Times are in epoch seconds, by the sender's
-    clock.
+    """The stored state of a vehicle's latest engagement, without free text.
 
-    Workers of two versions share the stream: add a field only at the end, and with a default.
+    Times are in epoch seconds, by the sender's clock. Workers of two hub versions may share the
+    stream that stores this state: add a field only at the end, and with a default.
     """
 
     id: str
@@ -46,19 +50,22 @@ class Vehicle(Struct, frozen=True, array_like=True):
     type: str | None = None
     state: Element | None = None
     is_listed: bool = False
-    """False once the engagement has ended. Then it has only its id and its times."""
+    """False once the engagement has ended; only the vehicle's id and times are kept then."""
     mission_hash: str = ""
-    """A mission's id may be any text."""
+    """A hash of the mission's id. The id itself is not stored, because it may be any text."""
     name: str | None = None
-    """Empty if it was too long to remember."""
+    """The vehicle's name, or "" if the name was too long to store."""
     medical_level: str | None = None
     changed_at: float = 0
-    """When the last message was sent that changed the status, cancelled one, or ended an
-    engagement."""
+    """The send time of the last message that changed or cancelled a status or ended an engagement.
+    """
     began_at: float = 0
-    """An RS-SR dated before this belongs to a former engagement. 0 if there was none."""
+    """When this engagement replaced an earlier engagement, or 0 if there was none.
+
+    An RS-SR dated before this time belongs to the earlier engagement.
+    """
     is_date_credible: bool = False
-    """Whether there is a status, and its date had passed when it was sent."""
+    """Whether the vehicle has a status whose date was not in the future when it was sent."""
 
 
 class Fleet(Struct, frozen=True, array_like=True):
@@ -70,35 +77,42 @@ class Fleet(Struct, frozen=True, array_like=True):
 
 
 class Gathered(Struct, frozen=True):
-    """The body of an RC-RI, which `leave_out` must still see, and the fleet to remember."""
+    """The result of `gather`: an RC-RI body to pass to `leave_out`, and the vehicle state to store."""
 
     body: Element
     fleet: Fleet
     passed_over: tuple[str, ...] = ()
-    """The ids of the vehicles for which the hub did not take what the message said."""
+    """The ids of the vehicles whose data in the message was ignored, for example as outdated."""
 
 
 class _Clock(Struct, frozen=True):
-    """When a message was sent, and the latest time that a right clock can show now. Both are in
-    epoch seconds."""
+    """The times by which a message is judged to be late, in epoch seconds.
+
+    `sent_at` is the message's send time. `horizon` is the latest time that a correct clock can show
+    now.
+    """
 
     sent_at: float
     horizon: float
 
-    def is_before(self, time: float, mark: float) -> bool:
-        """Return whether a time precedes a remembered one. No real time precedes that of a clock
-        that was ahead."""
-        return time < mark and not time <= self.horizon < mark
+    def is_before(self, time: float, stored_time: float) -> bool:
+        """Return whether `time` precedes a stored time.
 
-    def is_late(self, mark: float) -> bool:
-        """Return whether the message was sent before a remembered time, as a retried or replayed
-        one may be."""
-        return self.is_before(self.sent_at, mark)
+        A stored time beyond `horizon` came from a clock that was ahead, so a plausible `time` does
+        not count as earlier.
+        """
+        return time < stored_time and not time <= self.horizon < stored_time
+
+    def is_late(self, stored_time: float) -> bool:
+        """Return whether the message was sent before a stored time, as after a retry or a replay."""
+        return self.is_before(self.sent_at, stored_time)
 
 
 def spread(body: Element) -> list[tuple[str, Element]]:
-    """Return an RS-RI and one RS-SR for each of its vehicles. `body` is an RC-RI that has the
-    fields of RS-RI."""
+    """Split a fire service's vehicle list into an RS-RI and one RS-SR for each vehicle.
+
+    `body` is an RC-RI whose fields have already been converted to those of RS-RI.
+    """
     statuses = [
         {
             "caseId": body["caseId"],
@@ -113,34 +127,36 @@ def spread(body: Element) -> list[tuple[str, Element]]:
 def gather(
     body: Element, context: Context, known: Fleet, cancels: bool, now: float = inf
 ) -> Gathered:
-    """Make an RC-RI of an RS-RI or an RS-SR that has the fields of RC-RI. Raises NotConvertible.
+    """Build a complete vehicle list (RC-RI) from an RS-RI or RS-SR and the stored state `known`.
 
-    `now` is the hub's time in epoch seconds. Without it, the sender's clock counts as right.
+    The fields of `body` have already been converted to those of RC-RI. `now` is the hub's clock in
+    epoch seconds; without it, the sender's clock is trusted. Raises NotConvertible.
     """
     case = _Case(
         known, context, _Clock(parse_date_time(context.sent), now + CLOCK_TOLERANCE_SECONDS)
     )
     if "resource" in body:
-        told = (case.cancel_list if cancels else case.take_list)(body["resource"])
+        resources = (case.cancel_list if cancels else case.take_list)(body["resource"])
     else:
         vehicle = case.vehicles.get(body["resourceId"])
         if vehicle is None or not vehicle.is_listed:
             raise refusal("unannounced_vehicle", vehicle=body["resourceId"][:NAMED_MAX_CHARACTERS])
-        told = (case.cancel_status if cancels else case.take_status)(vehicle, body["state"])
+        resources = (case.cancel_status if cancels else case.take_status)(vehicle, body["state"])
     if case.passed_over:
         context.lost["resource.state" if "resource" in body else "state"] = None
     fleet = _bound(Fleet(tuple(case.vehicles.values()), case.listed_at))
-    return Gathered({"caseId": body["caseId"], "resource": told}, fleet, tuple(case.passed_over))
+    return Gathered(
+        {"caseId": body["caseId"], "resource": resources}, fleet, tuple(case.passed_over)
+    )
 
 
 def leave_out(
     body: Element, context: Context, types: Collection[str] | None, passed_over: Sequence[str] = ()
 ) -> str:
-    """Remove from an RC-RI each vehicle without a status, or whose type is not in `types` (None:
-    any).
+    """Remove from an RC-RI each vehicle that has no status or whose type is not in `types`.
 
-    Return the cause for the sender's report about these vehicles and those of `passed_over`, or ""
-    if there is none.
+    If `types` is None, any type is allowed. Return the cause to report to the sender about the
+    removed vehicles and those in `passed_over`, or "" if there are none.
     """
     kept = []
     missing = []
@@ -172,8 +188,10 @@ def leave_out(
 
 
 class _Case:
-    """The vehicles of a case while one message changes them. Each public method returns the
-    vehicles to tell."""
+    """Applies one message to the vehicle state of a case.
+
+    Each public method returns the vehicles to put in the outgoing RC-RI.
+    """
 
     def __init__(self, known: Fleet, context: Context, clock: _Clock) -> None:
         self._context = context
@@ -183,26 +201,28 @@ class _Case:
         self.passed_over: dict[str, None] = {}
 
     def take_list(self, elements: list[Element]) -> list[Element]:
-        """Apply an RS-RI. A late one begins and ends no engagement, and the listed vehicles
-        complete it."""
+        """Apply a vehicle list (RS-RI).
+
+        A list older than the stored list neither begins nor ends a stored engagement, and the
+        stored vehicles that it omits are added to the result.
+        """
         clock = self._clock
         known = dict(self.vehicles)
         is_late = self._clock.is_late(self.listed_at)
         if not is_late:
             self.listed_at = clock.sent_at
             self.vehicles |= {each.id: self._end(each) for each in known.values() if each.is_listed}
-        told = {}
-        # A vehicle may be listed once for each of its engagements: the record keeps the last.
+        outgoing = {}
+        # A vehicle may be listed once for each of its engagements: the state keeps the last.
         order = sorted(
             enumerate(elements), key=lambda each: (_parse_date(each[1]), "state" not in each[1])
         )
-        for place, element in order:
+        for position, element in order:
             vehicle = _read(element)
             before = known.get(vehicle.id)
-            if (twin := self.vehicles.get(vehicle.id)) is not None and _is_same_engagement(
-                twin, vehicle
-            ):
-                before = twin  # this list has the engagement twice
+            current = self.vehicles.get(vehicle.id)
+            if current is not None and _is_same_engagement(current, vehicle):
+                before = current  # this list has the engagement twice
             if before is not None and _is_same_engagement(before, vehicle):
                 vehicle = before if is_late else _describe(before, vehicle)
             elif before is not None and (
@@ -213,24 +233,26 @@ class _Case:
             elif vehicle.id in self.vehicles:
                 vehicle = self._begin_anew(vehicle, element.get("state", ()))
             if states := self._pop_states(element):
-                # One that is dated ahead would hide the real ones, of this list or of an earlier
-                # message.
+                # A status dated in the future would hide the real statuses, whether they come from
+                # this list or from an earlier message.
                 limit = clock.sent_at + CLOCK_TOLERANCE_SECONDS
-                real = [each for each in states if _parse_date(each) <= limit]
-                if real or not vehicle.is_date_credible:
-                    vehicle = self._give(vehicle, (real or states)[-1])
-                self._check_told(vehicle, states[-1])
+                plausible = [each for each in states if _parse_date(each) <= limit]
+                if plausible or not vehicle.is_date_credible:
+                    vehicle = self._give(vehicle, (plausible or states)[-1])
+                self._note_if_ignored(vehicle, states[-1])
             if before is not None or not is_late:
                 self.vehicles[vehicle.id] = vehicle
-            told[place] = _with_state(element, vehicle.state)
-        named = {element["resourceId"] for element in told.values()}
-        return [told[place] for place in sorted(told)] + self._recall_listed(but=named)
+            outgoing[position] = _with_state(element, vehicle.state)
+        named = {element["resourceId"] for element in outgoing.values()}
+        return [outgoing[position] for position in sorted(outgoing)] + self._recall_listed(
+            but=named
+        )
 
     def cancel_list(self, elements: list[Element]) -> list[Element]:
         """End the engagements that a cancelled RS-RI names, unless a newer list has them."""
         clock = self._clock
         known = dict(self.vehicles)
-        told = []
+        outgoing = []
         for element in elements:
             vehicle = _read(element)
             states = self._pop_states(element)
@@ -241,34 +263,36 @@ class _Case:
             )
             # Else a later RC-RI would repeat the cancelled status.
             if is_former and before.state not in states:
-                told.append(_with_state(element, state))
+                outgoing.append(_with_state(element, state))
                 continue
-            # RC-RI cannot name a vehicle without one.
+            # RC-RI requires a status for each vehicle, so use the stored status.
             if state is None and before.state is not None:
                 element = element | {"datetime": before.engaged_at}
                 state = before.state
-            told.append(_with_state(element, state))
+            outgoing.append(_with_state(element, state))
             if not clock.is_late(self.listed_at):
                 self.vehicles[vehicle.id] = self._end(before)
             elif vehicle.id in known and not clock.is_late(before.changed_at):
                 self.vehicles[vehicle.id] = self._forget_status(before)
-        return told
+        return outgoing
 
     def take_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
-        """Apply an RS-SR."""
+        """Apply a status update (RS-SR), and return all vehicles that are still engaged."""
         if not self._is_outdated(vehicle, state):
             self.vehicles[vehicle.id] = vehicle = self._give(vehicle, state)
-        self._check_told(vehicle, state)
+        self._note_if_ignored(vehicle, state)
         return self._recall_listed()
 
     def cancel_status(self, vehicle: Vehicle, state: Element) -> list[Element]:
-        """Apply a cancelled RS-SR. Its RC-RI has this vehicle alone, or it would cancel the others
-        too."""
-        own = vehicle.state or {}
+        """Apply the cancellation of a status update (RS-SR).
+
+        Return this vehicle alone, because a cancelled RC-RI cancels every vehicle that it lists.
+        """
+        stored_state = vehicle.state or {}
         is_outdated = self._is_outdated(vehicle, state)
         # A Cancel may have the date of its own sending.
-        delay = _parse_date(state) - _parse_date(own)
-        if own.get("status") == state.get("status") and (
+        delay = _parse_date(state) - _parse_date(stored_state)
+        if stored_state.get("status") == state.get("status") and (
             delay == 0 or (delay > 0 and not is_outdated)
         ):
             self.vehicles[vehicle.id] = self._forget_status(vehicle)
@@ -280,8 +304,7 @@ class _Case:
         return [_with_state(self._recall(vehicle), state)]
 
     def _give(self, vehicle: Vehicle, state: Element) -> Vehicle:
-        """Return the vehicle with this status, or as it is if the message is late or the status
-        older than its own."""
+        """Return the vehicle with the new status, unless the message or status is outdated."""
         clock = self._clock
         date = _parse_date(state)
         is_older = vehicle.is_date_credible and date < _parse_date(vehicle.state or {})
@@ -292,13 +315,13 @@ class _Case:
             vehicle, state=dict(state), changed_at=clock.sent_at, is_date_credible=is_credible
         )
 
-    def _check_told(self, vehicle: Vehicle, given: Element) -> None:
+    def _note_if_ignored(self, vehicle: Vehicle, given: Element) -> None:
+        """Add the vehicle to `passed_over` if the status `given` by the sender was not stored."""
         if vehicle.state != given:
             self.passed_over[vehicle.id] = None
 
     def _is_outdated(self, vehicle: Vehicle, state: Element) -> bool:
-        """Return whether an RS-SR was sent before the vehicle's last change, or belongs to a former
-        engagement."""
+        """Return whether an RS-SR predates the vehicle's last change or its current engagement."""
         clock = self._clock
         return clock.is_late(vehicle.changed_at) or clock.is_before(
             _parse_date(state), vehicle.began_at
@@ -311,8 +334,10 @@ class _Case:
         return structs.replace(vehicle, state=None, changed_at=changed_at, is_date_credible=False)
 
     def _begin_anew(self, vehicle: Vehicle, states: Sequence[Element]) -> Vehicle:
-        """Return an engagement that follows another one. A time that both have does not say when it
-        began."""
+        """Return the vehicle with the start time of an engagement that follows an earlier one.
+
+        `engaged_at` is ignored if both engagements have the same value.
+        """
         engaged_at = _parse_time(vehicle.engaged_at)
         sent_at = self._clock.sent_at
         is_own_time = engaged_at != _parse_time(self.vehicles[vehicle.id].engaged_at)
@@ -323,7 +348,7 @@ class _Case:
         return Vehicle(vehicle.id, vehicle.engaged_at, changed_at=self._clock.sent_at)
 
     def _pop_states(self, element: Element) -> list[Element]:
-        """Remove a vehicle's states, of which RC-RI takes one, and return them by date."""
+        """Remove a vehicle's statuses and return them sorted by date. RC-RI has space for only one."""
         states = sorted(element.pop("state", ()), key=_parse_date)
         if len(states) > 1:
             self._context.lost["resource.state"] = None
@@ -334,7 +359,7 @@ class _Case:
         return [_with_state(self._recall(each), each.state) for each in listed]
 
     def _recall(self, vehicle: Vehicle) -> Element:
-        """Return what the record has of a vehicle, without its status."""
+        """Build an RC-RI vehicle from its stored state, without the status."""
         if vehicle.name == "":
             self._context.lost["resource.name"] = None
         fields = {
@@ -359,7 +384,7 @@ def _read(element: Element) -> Vehicle:
         element.get("vehicleType"),
         is_listed=True,
         mission_hash=blake2b(mission.encode(), digest_size=6).hexdigest() if mission else "",
-        # A part of a name may be another vehicle's.
+        # Do not truncate a long name: the shortened name could be another vehicle's.
         name="" if name and len(name) > NAME_MAX_CHARACTERS else name,
         medical_level=get(element, ("team", "medicalLevel")),
     )
@@ -375,8 +400,10 @@ def _describe(known: Vehicle, listed: Vehicle) -> Vehicle:
 
 
 def _is_same_engagement(known: Vehicle, listed: Vehicle) -> bool:
-    """Return whether a list goes on with an engagement. An id may come later, but not once the
-    vehicle has finished."""
+    """Return whether a listed vehicle continues the stored engagement.
+
+    A request or mission id may be added later, but after a final status it means a new engagement.
+    """
     has_new_id = any(new and not old for old, new in _pair_ids(known, listed))
     is_anew = _have_other_ids(known, listed) or (
         has_new_id and (known.state or {}).get("status") in FINAL_STATUSES
@@ -397,8 +424,10 @@ def _pair_ids(known: Vehicle, listed: Vehicle) -> tuple[tuple[str | None, str | 
 
 
 def _with_state(element: Element, state: Element | None) -> Element:
-    """Return a vehicle with a copy of the status: later rules change the message in place, and not
-    the record."""
+    """Return the vehicle with a copy of the status.
+
+    Later rules change the message in place, and must not change the stored state.
+    """
     return element if state is None else element | {"state": dict(state)}
 
 
@@ -407,7 +436,7 @@ def _parse_date(element: Element) -> float:
 
 
 def _parse_time(text: str | None) -> float:
-    """Return epoch seconds, or 0 for what is no date: an imported pack may not check it."""
+    """Return epoch seconds, or 0 for an invalid date, which an imported pack may let through."""
     try:
         return parse_date_time(text or "")
     except ValueError:
@@ -421,8 +450,10 @@ def _enumerate(names: Sequence[str]) -> str:
 
 
 def _bound(fleet: Fleet) -> Fleet:
-    """Forget the vehicles that are no longer listed if the fleet is too large. Raises
-    NotConvertible if it still is."""
+    """Drop vehicles that are no longer listed if the state exceeds `FLEET_MAX_BYTES`.
+
+    Raises NotConvertible if the state is still too large.
+    """
     if len(msgspec.json.encode(fleet)) <= FLEET_MAX_BYTES:
         return fleet
     fleet = Fleet(tuple(each for each in fleet.vehicles if each.is_listed), fleet.listed_at)

@@ -1,8 +1,10 @@
-"""The verbs of the rules (docs/reference/conversion-rules.md#rules). Each builds a function that
-changes one element.
+"""Implements the operations ("verbs") that conversion rules can use.
 
-Law: a rule that removes a value or makes it coarser names the field in `Context.lost`. A rule that
-makes up a value names the field in `Context.filled`.
+Each function builds a rule, which changes one element of a message in place. See
+docs/reference/conversion-rules.md#rules.
+
+Invariant: a rule that removes a value or makes it less precise adds the field to `Context.lost`. A
+rule that supplies a value adds the field to `Context.filled`.
 """
 
 import re
@@ -11,23 +13,29 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from router.conversions.context import Context, Element, Rule, Way, get, own_id, put, take
+from router.conversions.context import Context, Element, FieldPath, Rule, get, own_id, put, take
 from router.conversions.notes import UNREADABLE, Names, name_code, render
 
 _NUMBER: Final = re.compile(r"-?\d{1,15}(\.\d{1,15})?", re.ASCII).fullmatch
 
 
 class Field(Struct, frozen=True):
-    """`way` leads to a field from the rule's element. `name` is its path from the use case, for
-    `lost` and `filled`."""
+    """A field that a rule reads or writes.
 
-    way: Way
+    `way` is the path from the rule's element. `name` is the dotted path from the root of the use
+    case, as reported in `lost` and `filled`.
+    """
+
+    way: FieldPath
     name: str
 
 
 class Note(Struct, frozen=True):
-    """How a value becomes text: its label, the field that takes the text, and the French names of
-    its codes."""
+    """Describes how to keep a value as free text.
+
+    `label` precedes the value, `into` is the field that receives the text, and `names` has the
+    French names of the codes of `field`.
+    """
 
     label: str
     into: str = ""
@@ -41,8 +49,11 @@ class Note(Struct, frozen=True):
 
 
 class CodeMap(Struct, frozen=True):
-    """`coarser` are the codes that say more than what they become. `closed`: a code without a row
-    is removed."""
+    """A table that translates codes.
+
+    `coarser` lists the codes whose translation loses precision. If `closed` is set, a code without
+    a row is removed.
+    """
 
     rows: Mapping[str, str]
     coarser: frozenset[str] = frozenset()
@@ -50,7 +61,7 @@ class CodeMap(Struct, frozen=True):
 
 
 def map_code(field: Field, codes: CodeMap, note: Note | None, beside: str | None) -> Rule:
-    """Replace a code. `beside` is a neighbour field whose value tells equal codes apart."""
+    """Build a rule that translates a code. `beside` names a sibling field that refines the lookup."""
     parents = field.way[:-1]
     leaf = field.way[-1]
     rows = codes.rows
@@ -80,8 +91,11 @@ def map_code(field: Field, codes: CodeMap, note: Note | None, beside: str | None
 
 
 def move(field: Field, to: Field, note: Note | None) -> Rule:
-    """Move a value to another field. A value that it replaces there is lost, or becomes the
-    note."""
+    """Build a rule that moves a value to another field.
+
+    A different value that is overwritten there is reported as lost, and kept as text if `note` is
+    set.
+    """
     way = field.way
     to_way = to.way
 
@@ -100,7 +114,7 @@ def move(field: Field, to: Field, note: Note | None) -> Rule:
 
 
 def drop(field: Field) -> Rule:
-    """Remove a value."""
+    """Build a rule that removes a field and reports it as lost."""
     way = field.way
 
     def rule(element: Element, context: Context) -> None:
@@ -111,9 +125,10 @@ def drop(field: Field) -> Rule:
 
 
 def to_text(field: Field, note: Note, unless: Any, one_each: bool) -> Rule:
-    """Replace a field by text, or each element of a list by its own text. The value `unless` needs
-    no text, except where the sender's own text has a line with this label, which `read_back` would
-    take for the hub's.
+    """Build a rule that moves a value to free text; with `one_each`, one text per list item.
+
+    The default value `unless` is normally not written. It is written if the sender's own text has a
+    line with the same label, because `read_back` would otherwise mistake that line for the hub's.
     """
     way = field.way
     into = tuple(note.into.split("."))
@@ -132,9 +147,11 @@ def to_text(field: Field, note: Note, unless: Any, one_each: bool) -> Rule:
     return rule
 
 
-def differ(field: Field, like: Way, note: Note, rows: Mapping[str, str] | None) -> Rule:
-    """Remove a value that repeats the one at `like`, or that follows from it by `rows`. Make text
-    of what differs."""
+def differ(field: Field, like: FieldPath, note: Note, rows: Mapping[str, str] | None) -> Rule:
+    """Build a rule that removes a redundant field, and keeps as text only what differs.
+
+    The value is compared with the value at the path `like`, translated by `rows` if given.
+    """
 
     def rule(element: Element, context: Context) -> None:
         value = get(element, field.way)
@@ -155,10 +172,10 @@ def differ(field: Field, like: Way, note: Note, rows: Mapping[str, str] | None) 
 
 
 def read_back(field: Field, label: str, source: Field, form: str) -> Rule:
-    """Give a field the value that an earlier conversion wrote as text, and take that line out. The
-    last one counts.
+    """Build a rule that restores a field from the line of text that an earlier conversion wrote.
 
-    The value matches the pattern `form`. It stands alone, or in brackets behind its French name.
+    The last matching line is used and removed. Its value must match the pattern `form`, and stands
+    alone or in brackets after its French name.
     """
     line = re.compile(
         rf"^{re.escape(label)} : (?:.{{1,80}} \((?=.{{1,80}}\)$))?({form})\)?$",
@@ -166,10 +183,12 @@ def read_back(field: Field, label: str, source: Field, form: str) -> Rule:
     )
 
     def rule(element: Element, context: Context) -> None:
-        found = get(element, source.way)
-        items = found if type(found) is list else [found] if found else []
-        for at in reversed(range(len(items))):
-            text = items[at].get("freetext", "") if type(items[at]) is dict else items[at]
+        source_value = get(element, source.way)
+        items = (
+            source_value if type(source_value) is list else [source_value] if source_value else []
+        )
+        for index in reversed(range(len(items))):
+            text = items[index].get("freetext", "") if type(items[index]) is dict else items[index]
             if matches := list(line.finditer(text)):
                 break
         else:
@@ -178,19 +197,19 @@ def read_back(field: Field, label: str, source: Field, form: str) -> Rule:
         put(element, field.way, last[1])
         context.filled[field.name] = context.lost[source.name] = None
         if rest := f"{text[: last.start()]}{text[last.end() + 1 :]}".removesuffix("\n"):
-            items[at] = items[at] | {"freetext": rest} if type(items[at]) is dict else rest
+            items[index] = items[index] | {"freetext": rest} if type(items[index]) is dict else rest
         else:
-            del items[at]
+            del items[index]
         if not items:
             del get(element, source.way[:-1])[source.way[-1]]
-        elif items is not found:
+        elif items is not source_value:
             put(element, source.way, items[0])
 
     return rule
 
 
 def erase(field: Field, label: str) -> Rule:
-    """Remove from a list of texts those that an earlier conversion wrote under this label."""
+    """Build a rule that removes the texts that an earlier conversion wrote under `label`."""
 
     def rule(element: Element, context: Context) -> None:
         if type(texts := get(element, field.way)) is not list:
@@ -204,8 +223,8 @@ def erase(field: Field, label: str) -> Rule:
     return rule
 
 
-def each(way: Way, rules: Sequence[Rule]) -> Rule:
-    """Apply rules to each element of a list, or to one object."""
+def each(way: FieldPath, rules: Sequence[Rule]) -> Rule:
+    """Build a rule that applies `rules` to each item of a list, or to a single object."""
     leaf = way[0] if len(way) == 1 else None
 
     def rule(element: Element, context: Context) -> None:
@@ -219,8 +238,8 @@ def each(way: Way, rules: Sequence[Rule]) -> Rule:
     return rule
 
 
-def derive(way: Way, to: Field, rows: Mapping[str, str]) -> Rule:
-    """Fill an empty field, which the next version requires, from another field's code."""
+def derive(way: FieldPath, to: Field, rows: Mapping[str, str]) -> Rule:
+    """Build a rule that derives a missing required field from the code in another field."""
 
     def rule(element: Element, context: Context) -> None:
         if get(element, to.way) is None:
@@ -231,12 +250,15 @@ def derive(way: Way, to: Field, rows: Mapping[str, str]) -> Rule:
 
 
 def _follow(code: str | None, rows: Mapping[str, str]) -> str:
-    """Return the row of a code's first word. `rows[""]` is for a code without a row."""
+    """Look up the first dot-separated word of a code in `rows`; `rows[""]` is the default."""
     return rows.get((code or "").partition(".")[0]) or rows[""]
 
 
-def flag(way: Way, to: Field, rows: Mapping[str, str], note: Note) -> Rule:
-    """Raise the flag that a code implies. If the flag's object is absent, write it as text."""
+def flag(way: FieldPath, to: Field, rows: Mapping[str, str], note: Note) -> Rule:
+    """Build a rule that sets the field `to` when the code at `way` implies a value for it.
+
+    If the parent object of `to` is absent, the value is written as text instead.
+    """
 
     def rule(element: Element, context: Context) -> None:
         if (raised := rows.get(get(element, way))) is None:
@@ -250,8 +272,8 @@ def flag(way: Way, to: Field, rows: Mapping[str, str], note: Note) -> Rule:
     return rule
 
 
-def add_entry(way: Way, key: str, label: str) -> Rule:
-    """Copy a value into a new entry of `additionalInformation.customMap`."""
+def add_entry(way: FieldPath, key: str, label: str) -> Rule:
+    """Build a rule that copies a value into a new entry of `additionalInformation.customMap`."""
 
     def rule(element: Element, context: Context) -> None:
         if (value := get(element, way)) is not None:
@@ -262,8 +284,10 @@ def add_entry(way: Way, key: str, label: str) -> Rule:
 
 
 def join(field: Field) -> Rule:
-    """Join several notes into one, each on its own line with its time: some recipients show only
-    the first note."""
+    """Build a rule that joins several notes into one, because some recipients show only the first.
+
+    Each note becomes one line, which begins with the note's time.
+    """
 
     def rule(element: Element, context: Context) -> None:
         notes = get(element, field.way)
@@ -282,8 +306,8 @@ def join(field: Field) -> Rule:
     return rule
 
 
-def restore_id(way: Way) -> Rule:
-    """Restore the id that a message had before the hub made several of it."""
+def restore_id(way: FieldPath) -> Rule:
+    """Build a rule that removes the suffix that the hub adds to an id when it splits a message."""
 
     def rule(element: Element, context: Context) -> None:
         if type(value := get(element, way)) is str:
@@ -293,7 +317,7 @@ def restore_id(way: Way) -> Rule:
 
 
 def reshape(field: Field, wanted: str) -> Rule:
-    """Change the form of a value: a list or its first element, a number or its text."""
+    """Build a rule that converts between a list and a single value, or a number and a text."""
     way = field.way
     form = _FORMS[wanted]
 
@@ -324,4 +348,4 @@ _FORMS: Final[Mapping[str, Callable[[Any], tuple[Any, bool]]]] = {
     "text": lambda number: (str(number), True),
     "number": _parse_number,
 }
-"""Each returns the new value, and whether it says all that the old one said."""
+"""The conversions of `reshape`. Each returns the new value and whether it is lossless."""

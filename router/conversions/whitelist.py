@@ -1,4 +1,4 @@
-"""The white-list: remove each field that a shape does not name, and tell it as lost."""
+"""Removes each field that a whitelist (`Shape`) does not name, and reports the field as lost."""
 
 import re
 from collections.abc import Mapping
@@ -7,7 +7,7 @@ from typing import Final
 from router.conversions.context import Context, Element, Rule
 
 Shape = Mapping[str, "Shape | None"]
-"""The fields of a class that pass. None: a plain value, or a list of plain values."""
+"""The allowed fields of an object, each with its own shape, or None for scalars and their lists."""
 _PLAIN_NAME: Final = re.compile(r"[A-Za-z]\w{0,63}", re.ASCII).fullmatch
 _PLAIN: Final = frozenset((str, int, float, bool))
 _OBJECTS: Final = frozenset((dict,))

@@ -1,5 +1,4 @@
-"""The XML form of a model pack's messages: read into JSON text, written from it. Derived from the
-nodes alone."""
+"""Converts a model pack's messages between XML and JSON, using only the pack's JSON Schemas."""
 
 from validators.xml.form import XmlForm, XmlReading
 from validators.xml.paths import in_elements

@@ -23,16 +23,20 @@ _HINTS = frozenset(
 """Attributes that every schema allows and that say nothing of the message."""
 
 _LINK_TEXTS = frozenset(f"{{{XLINK}}}{name}" for name in ("role", "title", "label"))
-"""What EDXL-DE takes beside `xlink:type`."""
+"""The XLink attributes that the EDXL-DE envelope allows beside `xlink:type`."""
 
 _NONE = frozenset[str]()
 _NAMED_LEVELS = 8
-"""A path names so many levels of free content. Whole paths would make megabytes of warnings of a
-small message."""
+"""The maximum number of levels of free content that a warning's path names.
 
-Way = str | tuple["Way", str, int | None]
-"""The location of an element: a path, or (parent's location, field, index). It is formatted only
-for a fault."""
+With full paths, a small message could produce megabytes of warnings.
+"""
+
+Location = str | tuple["Location", str, int | None]
+"""The location of an element: a JSON path, or (parent's location, field, index).
+
+It is formatted as a path only when a fault needs it.
+"""
 
 
 def explain(
@@ -55,18 +59,17 @@ class _Walk:
         self.findings = Findings()
         self.warnings: list[Fault] = []
 
-    def add(self, way: Way, rule: str, expected: str, found: str) -> None:
+    def add(self, way: Location, rule: str, expected: str, found: str) -> None:
         """Record a fault. Its path is formatted only if the fault will be listed."""
         self.findings.add("$" if self.findings.full() else _path(way), rule, expected, found)
 
-    def warn(self, way: Way, rule: str, expected: str, found: str) -> None:
+    def warn(self, way: Location, rule: str, expected: str, found: str) -> None:
         """Record a warning."""
         if len(self.warnings) < MAX_FAULTS:
             self.warnings.append(Fault(_path(way), rule, expected, found))
 
-    def namespace_of(self, element: etree._Element, slot: Slot, way: Way) -> str | None:
-        """Check the element's namespace. Return None if it is the slot's; otherwise report it and
-        return it."""
+    def namespace_of(self, element: etree._Element, slot: Slot, way: Location) -> str | None:
+        """Return None if an element's namespace is as expected; else report and return it."""
         found = etree.QName(element).namespace or ""
         if found == slot.namespace:
             return None
@@ -78,7 +81,9 @@ class _Walk:
             self.warn(way, "namespace_alias", slot.namespace, "alias")
         return found
 
-    def element(self, element: etree._Element, slot: Slot, way: Way, read_as: str | None) -> Any:
+    def element(
+        self, element: etree._Element, slot: Slot, way: Location, read_as: str | None
+    ) -> Any:
         free = slot.inner is not None and slot.inner.open
         if keys := element.keys():
             if free:
@@ -98,13 +103,13 @@ class _Walk:
             return self._open(element, slot.inner.lists, way) if len(element) else {}
         return self._class(element, slot.inner, way, read_as)
 
-    def _text(self, element: etree._Element, way: Way) -> str:
+    def _text(self, element: etree._Element, way: Location) -> str:
         if element in self.torn:
             self.add(way, "torn", "", "text")
         return element.text or ""
 
     def _attributes(
-        self, element: etree._Element, keys: Sequence[str | bytes], link: str | None, way: Way
+        self, element: etree._Element, keys: Sequence[str | bytes], link: str | None, way: Location
     ) -> None:
         # Never `items()`: lxml looks each value up by its name, which is quadratic.
         allowed = f"xlink:type={link}" if link else ""
@@ -120,7 +125,9 @@ class _Walk:
             if not known and name not in _HINTS:
                 self.add((way, f"@{name!s}", None), "attribute", allowed, "attribute")
 
-    def _class(self, element: etree._Element, made: Class, way: Way, read_as: str | None) -> Any:
+    def _class(
+        self, element: etree._Element, xml_class: Class, way: Location, read_as: str | None
+    ) -> Any:
         children = list(element)
         if _has_text_between(element, children):
             self.add(way, "text", "", "text")
@@ -132,14 +139,14 @@ class _Walk:
         repeated = _repeated(names)
         seen = Counter[str]()
         for child, tag, local in zip(children, tags, names, strict=True):
-            slot = made.by_element.get(local)
+            slot = xml_class.by_element.get(local)
             many = local in repeated or (slot is not None and slot.many)
             index = None
             if many:
                 index = seen[local]
                 seen[local] = index + 1
-            if slot is None and self._is_part(tag, local, made):
-                place = made.parts.index(local)
+            if slot is None and self._is_part(tag, local, xml_class):
+                place = xml_class.parts.index(local)
                 if place < last:
                     self.add((way, local, index), "order", last_name, "element")
                 else:
@@ -148,42 +155,48 @@ class _Walk:
                 self.warn((way, local, index), LEFT_OUT, "", "element")
                 continue
             if slot is None:
-                self.add((way, local, index), "unknown", made.allowed, "element")
+                self.add((way, local, index), "unknown", xml_class.allowed, "element")
                 continue
-            where: Way = (way, "" if made.wrapped is not None else slot.name, index)
+            where: Location = (way, "" if xml_class.wrapped is not None else slot.name, index)
             if slot.position < last:
                 self.add(where, "order", last_name, "element")
             else:
                 last = slot.position
                 last_name = slot.element
             child_read_as: str | None = None
-            if made.by_tag.get(tag) is not slot:
-                inherited = slot.namespace == made.namespace and _namespace(tag) == read_as
+            if xml_class.by_tag.get(tag) is not slot:
+                inherited = slot.namespace == xml_class.namespace and _namespace(tag) == read_as
                 child_read_as = read_as if inherited else self.namespace_of(child, slot, where)
             _put(out, slot.name, many, self.element(child, slot, where, child_read_as))
-        self._header_where_due(out, made, way)
-        return out.get(made.wrapped, []) if made.wrapped else out
+        self._header_where_due(out, xml_class, way)
+        return out.get(xml_class.wrapped, []) if xml_class.wrapped else out
 
     @staticmethod
-    def _is_part(tag: str, local: str, made: Class) -> bool:
-        """Return whether EDXL-DE allows this element in the class `made`."""
-        return local in made.parts and _namespace(tag) == (
-            EXTENSION_NAMESPACE if local == EXTENSION else made.namespace
+    def _is_part(tag: str, local: str, xml_class: Class) -> bool:
+        """Return whether the EDXL-DE standard allows this child element in the given class."""
+        return local in xml_class.parts and _namespace(tag) == (
+            EXTENSION_NAMESPACE if local == EXTENSION else xml_class.namespace
         )
 
-    def _header_where_due(self, out: dict[str, Any], made: Class, way: Way) -> None:
-        cases = made.unheaded & out.keys()
+    def _header_where_due(self, out: dict[str, Any], xml_class: Class, way: Location) -> None:
+        cases = xml_class.unheaded & out.keys()
         if not cases:
             return
-        for slot in made.order:
-            if slot.name in out and slot.namespace == made.namespace and slot.name not in cases:
+        for slot in xml_class.order:
+            if (
+                slot.name in out
+                and slot.namespace == xml_class.namespace
+                and slot.name not in cases
+            ):
                 self.add((way, slot.name, None), "unknown", ", ".join(sorted(cases)), "element")
 
     def _open(
-        self, element: etree._Element, lists: frozenset[str], way: Way, level: int = 0
+        self, element: etree._Element, lists: frozenset[str], way: Location, level: int = 0
     ) -> Any:
-        """Read free content, dropping attributes, foreign namespaces and text between elements with
-        a warning."""
+        """Read content that has no schema.
+
+        Attributes, foreign namespaces and text between elements are dropped with a warning.
+        """
         children = list(element)
         if level and _has_text_between(element, children):
             self.warn(way, LEFT_OUT, "", "text")
@@ -194,7 +207,7 @@ class _Walk:
         own = element.tag[: -len(_local(element.tag))]
         for child, tag, name in zip(children, tags, names, strict=True):
             many = name in repeated or name in lists
-            where: Way = (
+            where: Location = (
                 (way, name, len(out.get(name, ())) if many else None)
                 if level < _NAMED_LEVELS
                 else way
@@ -235,7 +248,7 @@ def _put(out: dict[str, Any], name: str, many: bool, value: Any) -> None:
         out[name] = value
 
 
-def _path(way: Way) -> str:
+def _path(way: Location) -> str:
     """Format a location as a JSON path."""
     steps: list[str] = []
     while not isinstance(way, str):

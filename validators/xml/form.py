@@ -18,10 +18,10 @@ from validators.xml.writing import MAX_WRITTEN_BYTES, Unwritable, Writer
 
 
 class XmlReading(msgspec.Struct, frozen=True):
-    """The result of reading XML. The message is valid if there are no `faults` and the pack accepts
-    `json`.
+    """The result of converting XML to JSON.
 
-    `json` is as much as could be converted. `faults` and `warnings` are the XML-specific ones only.
+    `json` is as much as could be converted. `faults` and `warnings` are the XML-specific ones only:
+    the message is valid if there are no `faults` and the pack also accepts `json`.
     """
 
     json: bytes
@@ -29,20 +29,18 @@ class XmlReading(msgspec.Struct, frozen=True):
     warnings: tuple[Fault, ...]
 
     def all_faults(self, judged: Sequence[Fault]) -> tuple[Fault, ...]:
-        """Return the XML faults followed by the pack's faults `judged`, without repeating a path
-        and rule."""
+        """Return the XML faults, then the schema faults `judged` that have another path or rule."""
         named = {(fault.path, fault.rule) for fault in self.faults}
         return (*self.faults, *(fault for fault in judged if (fault.path, fault.rule) not in named))
 
 
 class XmlForm:
-    """Reads and writes the XML of a pack. Safe to share: nothing changes after it is made."""
+    """Reads and writes the XML of a model pack. Instances are immutable and safe to share."""
 
     def __init__(
         self, manifest: Manifest, envelope: Object, header: Object, cases: dict[str, Object]
     ) -> None:
-        """Build the reader and the writer from the root classes of the envelope, the header and
-        each use case."""
+        """Build the reader and the writer from the nodes of the envelope, header and use cases."""
         tables = Tables(manifest, envelope, header, cases)
         self._root = tables.root
         self._cases = tables.cases
@@ -51,8 +49,7 @@ class XmlForm:
         self._writer = Writer(slots)
 
     def read_message(self, body: bytes) -> XmlReading:
-        """Read a whole message. Raises ContentFaults for malformed XML, a DOCTYPE or a wrong root
-        element."""
+        """Read a whole message. Raises ContentFaults for malformed XML, a DOCTYPE or a wrong root."""
         parsed = parse(body, self._root.namespace)
         self._known(parsed.root, {self._root.element: self._root})
         return self._read(parsed, self._root, "$")

@@ -1,10 +1,11 @@
-"""Texts and values: XML Schema's lexical forms of numbers, booleans and date-times, and the
-characters that XML 1.0 carries. The types are those of the published schemas: `decimal`, `int`,
-`boolean`, `dateTime`, `date`, `string`, and for the texts of the envelope `token`.
+"""Converts between XML text and JSON scalars, following the lexical rules of XML Schema.
 
-A text that is no number, boolean or date-time stays a text, so that the pack's own check names it.
-Blanks around these, and around a text of the envelope, are no part of them (`whiteSpace` collapse);
-every other text is taken as it stands.
+The types are those of the published schemas: `decimal`, `int`, `boolean`, `dateTime`, `date`,
+`string`, and `token` for the texts of the envelope.
+
+An invalid number, boolean or date-time stays a string, so that schema validation reports it. White
+space around these types and around envelope texts is removed (`whiteSpace` collapse); every other
+text is kept exactly.
 """
 
 import re
@@ -14,7 +15,7 @@ from typing import Final
 from validators.dates import to_the_second
 
 BLANKS: Final = " \t\r\n"
-"""XML's white space; Python's `strip` alone would take more."""
+"""The characters that XML treats as white space. Python's default `strip` would remove more."""
 
 _INTEGER: Final = re.compile(r"[+-]?[0-9]{1,400}").fullmatch
 _DECIMAL: Final = re.compile(r"[+-]?(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)").fullmatch
@@ -32,7 +33,7 @@ _NAME_START: Final = (
 is_name: Final = re.compile(
     f"[{_NAME_START}][{_NAME_START}0-9.\u00b7\u0300-\u036f\u203f\u2040-]*"
 ).fullmatch
-"""Whether a field's name can be an element's (XML 1.0 fifth edition, without the colon)."""
+"""Tests whether a field name is a valid element name (XML 1.0 fifth edition, without colons)."""
 
 
 def integer(text: str) -> int | str:
@@ -48,8 +49,7 @@ def is_int(value: int) -> bool:
 
 
 def number(text: str) -> int | float | str:
-    """Parse an `xs:decimal` (no exponent); return the text itself if it is invalid or too large for
-    a double."""
+    """Parse an `xs:decimal`; return the text itself if it is invalid or too large for a double."""
     stripped = text.strip(BLANKS)
     if _INTEGER(stripped):
         value = int(stripped)
@@ -62,8 +62,7 @@ def number(text: str) -> int | float | str:
 
 
 def decimal(value: float) -> str:
-    """Format a number as `xs:decimal`. A float keeps its point, so that it is read back as a
-    float."""
+    """Format a number as `xs:decimal`. A float keeps its point, so it is read back as a float."""
     text = repr(value)
     if "e" not in text:
         return text
@@ -72,8 +71,7 @@ def decimal(value: float) -> str:
 
 
 def date_time(text: str) -> str:
-    """Normalize an `xs:dateTime` to the national models' format; return the text itself if it is
-    invalid."""
+    """Normalize an `xs:dateTime` to the national models' format; an invalid text stays a text."""
     if len(text) == _MODEL_DATE_TIME_LENGTH and text[19] in "+-":
         return text
     stripped = text.strip(BLANKS)
@@ -96,8 +94,7 @@ def token(text: str) -> str:
 
 
 def language(text: str) -> str | None:
-    """Return the text as an `xs:language`, or None. `fr_FR`, which many libraries write, becomes
-    `fr-FR`."""
+    """Return the text as an `xs:language`, or None. The common mistake `fr_FR` becomes `fr-FR`."""
     if _LANGUAGE(text):
         return text
     plain = text.replace("_", "-")

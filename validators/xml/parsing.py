@@ -22,8 +22,9 @@ from validators.reading import (
 _PROLOG: Final = re.compile(rb"(?:\xef\xbb\xbf)?(?:\s+|<\?.*?\?>|<!--.*?-->)*", re.DOTALL)
 _ENCODING: Final = re.compile(rb"(?:\xef\xbb\xbf)?<\?xml\s[^>]*?encoding\s*=\s*[\"']([^\"']*)[\"']")
 _READ_AS_UTF8: Final = (b"utf-8", b"utf8", b"us-ascii", b"utf-16")
-"""The declarations accepted on a UTF-8 body: Python writes `utf8`, and .NET writes `utf-16` even
-when it sends UTF-8.
+"""The encoding declarations that are accepted on a UTF-8 body.
+
+Python writes `utf8`, and .NET writes `utf-16` even when it sends UTF-8.
 """
 BLANKS_FIRST: Final = "blanks"
 _LATE_DECLARATION: Final = re.compile(rb"(?:\xef\xbb\xbf)?\s+<\?xml\s").match
@@ -31,10 +32,12 @@ _SURROGATE_REFERENCE: Final = re.compile(
     rb"&#(?:x0{0,4}[dD][89a-fA-F][0-9a-fA-F]{2}|5529[6-9]|55[3-9]\d\d|56\d{3}|57[0-2]\d\d|"
     rb"573[0-3]\d|5734[0-3]);"
 ).search
-"""A character reference from U+D800 to U+DFFF. XML forbids these, even in pairs."""
+"""Finds a character reference from U+D800 to U+DFFF. XML forbids these, even in pairs."""
 MAX_NAMESPACE_BYTES: Final = 512
-"""lxml prefixes every element's name with its namespace, so a long one is costly. The models'
-longest has 45 bytes."""
+"""The maximum length of a namespace in a large body. The models' longest has 45 bytes.
+
+lxml prefixes every element's name with its namespace, so a long namespace is costly.
+"""
 _SPARE_BYTES: Final = 32 * 1024  # a shorter body costs about 20 ms at most, whatever its namespaces
 _LONG_NAMESPACE: Final = re.compile(
     # Runs in linear time: the repeated parts cannot start another match, and a quote ends one.
@@ -44,8 +47,11 @@ _LONG_NAMESPACE: Final = re.compile(
 
 
 class Parsed(NamedTuple):
-    """A parsed tree. `torn` are the elements whose text is interrupted, which some readers would
-    truncate."""
+    """A parsed XML tree.
+
+    `torn` has the elements whose text is split, for example by a comment. Some XML readers would
+    truncate such a text.
+    """
 
     root: etree._Element
     torn: frozenset[etree._Element] = frozenset()
@@ -75,8 +81,10 @@ _TORN: Final = etree.XPath(
     "preceding-sibling::comment() or preceding-sibling::processing-instruction()"
     " or (namespace-uri(..) = $envelope and preceding-sibling::text())]]"
 )
-"""Finds text that continues after a comment or processing instruction, and in the envelope also
-after CDATA. CDATA may split text elsewhere, since text that contains `]]>` needs two sections.
+"""Finds text that continues after a comment or processing instruction.
+
+In the envelope, it also finds text that continues after CDATA. Elsewhere CDATA may split a text,
+since a text that contains `]]>` needs two sections.
 """
 
 
@@ -133,8 +141,7 @@ def _has_processing_instruction(body: bytes) -> bool:
 
 
 def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:
-    """Parse the body and refuse any namespace error. lxml alone overlooks one if a warning follows
-    it."""
+    """Parse the body and refuse any namespace error, even one that lxml hides behind a warning."""
     root = etree.fromstring(body, parser)
     if parser.error_log:
         # The log may have been another thread's.
@@ -145,8 +152,10 @@ def _tree(body: bytes, parser: etree.XMLParser) -> etree._Element:
 
 
 def _split(body: bytes, envelope: str) -> Parsed:
-    """Parse twice, with and without comments and CDATA, to find torn texts. Return the tree without
-    them."""
+    """Parse a body that has comments or CDATA, and find the texts that they split.
+
+    The body is parsed twice, with and without these nodes. The returned tree does not have them.
+    """
     root = _tree(body, _EXACT)
     whole = etree.fromstring(body, _WHOLE)
     torn = set(cast("list[etree._Element]", _TORN(whole, envelope=envelope)))

@@ -1,5 +1,4 @@
-"""Turns the JSON paths of faults into XPath (`/edxlDistribution/descriptor/language`), for senders
-of XML."""
+"""Turns the JSON paths of faults into XPath, for clients that send XML."""
 
 import re
 from collections.abc import Iterable
@@ -14,8 +13,7 @@ _STEP: Final = re.compile(r"""\.([\w-]+)|\[([0-9]+)\]|\["(@?)(?:\{[^}]*\})?((?:[
 
 
 def in_elements(faults: Iterable[Fault], root: str = "") -> tuple[Fault, ...]:
-    """Rewrite the faults' paths as XPath. `root` is the envelope's element, or "" for a bare use
-    case."""
+    """Rewrite the faults' paths as XPath. `root` is the envelope's element, or "" for a use case."""
     return tuple(replace(fault, path=element_path(fault.path, root)) for fault in faults)
 
 

@@ -1,8 +1,7 @@
-"""The fast XML reader: it turns a tree that matches the tables exactly into plain values, in one
-walk.
+"""The fast XML reader, which turns a tree that matches the tables exactly into plain values.
 
 Anything unexpected raises `Irregular`, and the slow reader (`explaining`) starts over. Tests check
-that the slow reader gives the same value, without faults, for whatever this one accepts.
+that the slow reader gives the same value, without faults, for whatever the fast reader accepts.
 """
 
 from collections.abc import Callable, Iterable
@@ -16,14 +15,17 @@ from validators.xml.tables import XLINK_TYPE, Class, Convert, Slot
 
 Finish = Callable[[dict[str, Any]], Any]
 Entry = tuple[str, int, bool, Convert | None, Any, str | None, Finish | None]
-"""Field, position, whether it repeats, text converter, nested `Quick`, `xlink:type`, final
-transformation."""
+"""How to read one element.
+
+The items are: JSON field, position, whether it repeats, text converter, table of its children,
+expected `xlink:type`, and a function to apply to the finished value.
+"""
 Quick = dict[str, Entry]
-"""The entries of a class, by tag."""
+"""How to read each child element of a class, by qualified tag."""
 
 
 class Irregular(Exception):
-    """The tree needs the slow reader."""
+    """Raised when the fast reader meets something unexpected, so that the slow reader takes over."""
 
 
 class QuickReader:
@@ -48,12 +50,12 @@ class QuickReader:
         finish = None if slot.inner is None else _finish(slot.inner)
         return (slot.name, slot.position, slot.many, slot.convert, inner, slot.link, finish)
 
-    def _quick(self, made: Class) -> Quick:
-        if id(made) not in self._made:
-            quick = self._made[id(made)] = {}
+    def _quick(self, xml_class: Class) -> Quick:
+        if id(xml_class) not in self._made:
+            quick = self._made[id(xml_class)] = {}
             # An open class has no entries, so its content goes to the slow reader.
-            quick.update({tag: self._entry(slot) for tag, slot in made.by_tag.items()})
-        return self._made[id(made)]
+            quick.update({tag: self._entry(slot) for tag, slot in xml_class.by_tag.items()})
+        return self._made[id(xml_class)]
 
 
 def _read(element: etree._Element, table: Quick) -> dict[str, Any]:
@@ -98,11 +100,13 @@ def _attributes_differ(element: etree._Element, link: str | None) -> bool:
     )
 
 
-def _finish(made: Class) -> Finish | None:
-    if made.wrapped is not None:
-        wrapped = made.wrapped
+def _finish(xml_class: Class) -> Finish | None:
+    if xml_class.wrapped is not None:
+        wrapped = xml_class.wrapped
         return lambda value: value.get(wrapped, [])
-    return (lambda value: _header_where_due(value, made.unheaded)) if made.unheaded else None
+    return (
+        (lambda value: _header_where_due(value, xml_class.unheaded)) if xml_class.unheaded else None
+    )
 
 
 def _header_where_due(value: dict[str, Any], unheaded: frozenset[str]) -> dict[str, Any]:

@@ -1,8 +1,8 @@
-"""A pack's elements, derived once from its nodes: which elements an element takes, in which order,
-and what each is.
+"""Derives from a pack's JSON Schemas which children each XML element has, and in which order.
 
-Arrays are repeated elements. The envelope differs from its JSON in names and in one level:
-`content` holds a `contentObject` for each item of the JSON list (docs/protocol.md#formats).
+JSON arrays become repeated elements. The envelope differs from its JSON form in some names and in
+one level: `content` holds a `contentObject` for each item of the JSON list
+(docs/protocol.md#formats).
 """
 
 from collections.abc import Callable, Mapping
@@ -59,8 +59,10 @@ ENVELOPE_PARTS: Final[Mapping[str, tuple[str, ...]]] = {
     CONTENT_OBJECT: ("contentDescriptor", "contentXML", "other"),
     "contentXML": ("keyXMLContent", "embeddedXMLContent"),
 }
-"""What EDXL-DE 2.0 takes in its elements, in their order. JSON has no place for most of it: it is
-not mapped."""
+"""The children that EDXL-DE 2.0 allows in each envelope element, in order.
+
+Most of them have no JSON equivalent and are not converted.
+"""
 ERROR_NAMESPACES: Final = ("urn:emergency:",)
 """The namespace prefixes under which the national libraries 3.x write an error report."""
 SOURCE_MESSAGE: Final = "sourceMessage"
@@ -85,10 +87,12 @@ class Class:
     lists: frozenset[str] = frozenset()
     unheaded: frozenset[str] = frozenset()
     parts: tuple[str, ...] = ()
-    """For an envelope element, all children that EDXL-DE allows, in order. Those without a slot are
-    skipped."""
+    """For an envelope element, all children that EDXL-DE allows, in order.
+
+    A child that has no slot is skipped when reading.
+    """
     wrapped: str | None = None
-    """The field whose list is this element's whole value."""
+    """The name of the JSON list, if this element only wraps that list's items."""
 
     def add(self, slot: "Slot") -> None:
         self.order.append(slot)
@@ -125,12 +129,14 @@ class Slot:
     kind: Node
     aliases: tuple[str, ...] = ()
     link: str | None = None
-    """The value of `xlink:type`, the one attribute: written always, read where it is there."""
+    """The value of the `xlink:type` attribute, which is always written but optional on input."""
 
 
 class Tables:
-    """The elements of a pack. `root`: the message's; `cases`: each use case's, by its root's
-    name."""
+    """The XML structure of a pack.
+
+    `root` is the slot of the envelope, and `cases` has the slot of each use case by root element.
+    """
 
     def __init__(
         self, manifest: Manifest, envelope: Object, header: Object, cases: dict[str, Object]
@@ -153,13 +159,15 @@ class Tables:
         self.root.link = "extended"
 
     def _message_class(self, header: Object) -> Class:
-        made = Class(self._manifest.base_namespace)
+        xml_class = Class(self._manifest.base_namespace)
         for position, (name, node) in enumerate(header.fields.items()):
-            made.add(self._slot(name, node, made.namespace, position))
+            xml_class.add(self._slot(name, node, xml_class.namespace, position))
         for slot in self.cases.values():
-            made.add(slot)
-        made.unheaded = frozenset(case.root for case in self._manifest.use_cases if not case.header)
-        return made
+            xml_class.add(slot)
+        xml_class.unheaded = frozenset(
+            case.root for case in self._manifest.use_cases if not case.header
+        )
+        return xml_class
 
     def _slot(self, name: str, node: Node, namespace: str, position: int) -> Slot:
         many = isinstance(node, Array)
@@ -194,14 +202,14 @@ class Tables:
         key = (id(node), namespace, source)
         if key not in self._made:
             # Before its fields: a class may contain itself.
-            made = self._made[key] = Class(namespace)
+            xml_class = self._made[key] = Class(namespace)
             if not node.fields and not node.closed:
-                made.open = True
-                made.lists = self._lists if source else frozenset()
+                xml_class.open = True
+                xml_class.lists = self._lists if source else frozenset()
             for position, (field_name, inner) in enumerate(node.fields.items()):
-                made.add(self._slot(field_name, inner, namespace, position))
+                xml_class.add(self._slot(field_name, inner, namespace, position))
             if namespace == self._manifest.envelope.namespace:
-                made.set_parts(ENVELOPE_PARTS.get(XML_NAMES.get(name, name), ()))
+                xml_class.set_parts(ENVELOPE_PARTS.get(XML_NAMES.get(name, name), ()))
         return self._made[key]
 
 

@@ -1,10 +1,11 @@
-"""Writes a valid message as XML, with the order, namespaces and attributes of the tables. It drops
-nothing.
+"""Writes a valid JSON message as XML, without dropping anything.
 
-What XML cannot carry, or would give back as something else, is Unwritable: characters outside XML
-1.0, names that are no XML names, empty lists, the free fields of open classes. Free content
-(`customContent`, `sourceMessage`) is carried whole, but has no types in XML: its numbers come back
-as texts, and a list of one as its item.
+The order, namespaces and attributes come from `tables.py`. Content that XML cannot carry, or that
+would be read back differently, raises Unwritable: characters outside XML 1.0, invalid element
+names, empty lists, and extra fields of open classes.
+
+Free content (`customContent`, `sourceMessage`) is written whole, but has no types in XML: a number
+is read back as a string, and a list of one item as that item.
 """
 
 from collections.abc import Callable, Iterable
@@ -27,19 +28,22 @@ from validators.xml.tables import XLINK, Class, Slot
 
 DECLARATION: Final = '<?xml version="1.0" encoding="UTF-8"?>\n'
 MAX_LEVELS: Final = 200
-"""How deep an open object may be: XML readers, ours too, refuse 256 levels."""
+"""The maximum depth of free content. XML readers, including ours, refuse 256 levels."""
 MAX_WRITTEN_BYTES: Final = 16 * 1024 * 1024
-"""The longest message that tools and pages write. A worker gives its own limit."""
+"""The default size limit of written XML, for tools and web pages. A worker passes its own limit."""
 
 Leaf = Callable[[Any], str]
 Content = Callable[[Any, list[str]], None]
 Entry = tuple[str, str, str, bool, Leaf | None, Content]
-"""Field, start tag, end tag, whether it repeats, the writer of its text or else of its children."""
+"""How to write one element.
+
+The items are: JSON field, start tag, end tag, whether it repeats, the writer of its text (None if
+it has children), and the writer of its children.
+"""
 
 
 class Unwritable(Exception):
-    """A message that XML cannot carry. `faults`: the place and why, never empty; no value is in
-    it."""
+    """XML cannot carry the message. `faults` gives the place and the reason, without any value."""
 
     def __init__(self, rule: str, expected: str, found: str) -> None:
         super().__init__(rule)
@@ -48,7 +52,7 @@ class Unwritable(Exception):
 
     @property
     def faults(self) -> tuple[Fault, ...]:
-        """The first thing that cannot be written."""
+        """A tuple with one fault, for the first value that cannot be written."""
         path = "$"
         for step in reversed(self._way):
             path = f"{path}[{step}]" if isinstance(step, int) else field_path(path, step)
@@ -97,15 +101,17 @@ class Writer:
             return (slot.name, *tags, slot.many, _leaf(slot), _no_name)
         return (slot.name, *tags, slot.many, None, self._content(slot.inner))
 
-    def _content(self, made: Class) -> Content:
-        if made.open:
-            return lambda value, out: _free(value, out, may_be_empty=bool(made.lists))
-        if id(made) not in self._made:
+    def _content(self, xml_class: Class) -> Content:
+        if xml_class.open:
+            return lambda value, out: _free(value, out, may_be_empty=bool(xml_class.lists))
+        if id(xml_class) not in self._made:
             entries: list[Entry] = []
-            content = _wrapped(entries) if made.wrapped is not None else _object(entries)
-            self._made[id(made)] = _alone(made.unheaded, content) if made.unheaded else content
-            entries += [self._entry(slot, made.namespace) for slot in made.order]
-        return self._made[id(made)]
+            content = _wrapped(entries) if xml_class.wrapped is not None else _object(entries)
+            self._made[id(xml_class)] = (
+                _alone(xml_class.unheaded, content) if xml_class.unheaded else content
+            )
+            entries += [self._entry(slot, xml_class.namespace) for slot in xml_class.order]
+        return self._made[id(xml_class)]
 
 
 def _object(entries: list[Entry]) -> Content:
@@ -140,8 +146,7 @@ def _object(entries: list[Entry]) -> Content:
 
 
 def _alone(unheaded: frozenset[str], content: Content) -> Content:
-    """Wrap a message's writer so that it refuses other fields beside a use case without a
-    header."""
+    """Wrap a message's writer so that it refuses other fields beside a header-less use case."""
 
     def checked(value: Any, out: list[str]) -> None:
         if type(value) is dict and len(value) > 1 and not unheaded.isdisjoint(value):

@@ -23,7 +23,7 @@ from router.observe.audit import Audit
 from router.observe.events import Action
 from router.settings.strict import SettingsError
 from validators import Pack
-from validators.documents import Format, convert_document, judge, verdict
+from validators.documents import Format, convert_document, judge, validation_result
 from validators.xml.writing import Unwritable
 from watch.state import State, Status
 from web.operators.operations import operations, overview
@@ -263,7 +263,7 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
             texts[other] = convert_document(pack, judged, other).decode()
         except Unwritable:
             pass  # the page says that there is none
-    verdicts = {lang: verdict(judged, lang) for lang in ("fr", "en")}
+    verdicts = {lang: validation_result(judged, lang) for lang in ("fr", "en")}
     return {
         "format": judged.format,
         "model": summary(body).use_case,

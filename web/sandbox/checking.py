@@ -11,7 +11,7 @@ from clientlib.connect import ClientError
 from clientlib.messages import summary
 from router.settings.strict import SettingsError
 from validators import Pack
-from validators.documents import Document, convert_document, judge, verdict
+from validators.documents import Document, convert_document, judge, validation_result
 from validators.xml.writing import Unwritable
 from web.sandbox.case.warnings import contradictions_in
 from web.sandbox.preview import preview_of
@@ -24,7 +24,7 @@ async def check(request: Request) -> Response:
     A guest is also warned if the hub would refuse the message, unless `only=models` is asked.
     """
     judged, lang = await _judged(request)
-    result = verdict(judged, lang)
+    result = validation_result(judged, lang)
     pack = _pack(request)
     result["warnings"] += await off_loop(
         request, lambda: contradictions_in(judged, pack, time.time(), lang)
@@ -64,7 +64,7 @@ async def convert(request: Request) -> Response:
     """Convert a valid body to the other format."""
     judged, lang = await _judged(request)
     if judged.faults:
-        return answer(verdict(judged, lang), 422)
+        return answer(validation_result(judged, lang), 422)
     pack = _pack(request)
     try:
         text = await off_loop(

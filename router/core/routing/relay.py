@@ -13,7 +13,7 @@ import orjson
 
 from router.conversions.crossing import reduce_message
 from router.conversions.refusals import NotConvertible, refusal
-from router.conversions.room import Room
+from router.conversions.size_budget import SizeBudget
 from router.conversions.vehicles import Fleet
 from router.core.message.answers import FREE_TEXTS
 from router.core.message.envelope import Unread, ValidMessage, read_json
@@ -85,7 +85,7 @@ def convert_for_reader(
     facts = convert.facts
     wanted = convert.reader.wire_format
     bodies = []
-    room = Room(rules.max_message_bytes)
+    budget = SizeBudget(rules.max_message_bytes)
     # A conversion to the fire service's models reduces a message itself. Another force may also
     # read the health models.
     is_leaving = must_reduce(convert.reading, convert.client, convert.reader)
@@ -111,7 +111,7 @@ def convert_for_reader(
             if (kept := _kept(found, convert, rules)) is not None:
                 return _refuse(convert, kept)
             body, changed = convert_format(text, wanted, other.pack, rules.max_message_bytes)
-            room.take(len(body))  # XML is longer than the JSON that the conversion has counted
+            budget.take(len(body))  # XML is longer than the JSON that the conversion has counted
             bodies.append(body)
             lost += changed
             if (too_large := refused_size(body, convert.reader)) is not None:

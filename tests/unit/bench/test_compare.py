@@ -24,7 +24,7 @@ def latency(microseconds: int, count: int) -> Latency:
     return summarize(histogram)
 
 
-def test_the_comparison_table_merges_all_formats_and_adds_the_losses_of_drains_and_load() -> None:
+def test_the_comparison_table_merges_latencies_and_sums_lost_messages_over_all_rounds() -> None:
     drains = a_result(
         a_round(1, ROUTER, 0.5, lost=1),
         a_round(2, ROUTER, 0.25),

@@ -10,25 +10,25 @@ from bench.micro.instructions import CountError, compare_with_last_release, coun
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
-def test_each_scenario_ends_with_its_expected_outcome(name: str) -> None:
+def test_each_instruction_count_scenario_ends_with_its_expected_outcome(name: str) -> None:
     with closing(DataPath(SCENARIOS[name])) as path:
         path.process(make_batches(SCENARIOS[name], 1))
         path.check_outcomes(BATCH_MESSAGES)
 
 
-def test_refused_messages_fail_a_scenario_that_expects_forwards() -> None:
+def test_a_benchmark_scenario_fails_if_its_messages_are_refused_instead_of_forwarded() -> None:
     with closing(DataPath(SCENARIOS["json"])) as path:
         path.process(make_batches(SCENARIOS["refused"], 1))
         with pytest.raises(WrongOutcome, match="refused"):
             path.check_outcomes(BATCH_MESSAGES)
 
 
-def test_the_comparison_has_a_released_count_for_each_scenario() -> None:
+def test_each_scenario_has_an_instruction_count_from_the_last_release() -> None:
     _, *rows = compare_with_last_release(list(SCENARIOS), [1000.0] * len(SCENARIOS))
     assert [(row[0], row[-2]) for row in rows] == [(name, "1") for name in SCENARIOS]
 
 
-def test_counting_without_valgrind_says_what_to_install(
+def test_counting_instructions_without_valgrind_says_what_to_install(
     monkeypatch: pytest.MonkeyPatch,
     tmp_path: Path,
 ) -> None:

@@ -180,7 +180,7 @@ def test_the_loss_check_counts_a_message_both_delivered_and_refused_as_a_duplica
     assert (verdict.unmarked_duplicates, verdict.marked_duplicates) == (1, 1)
 
 
-def test_the_loss_check_does_not_count_a_delivery_after_a_500_report_as_a_duplicate() -> None:
+def test_the_loss_check_does_not_count_a_delivery_after_a_dead_letter_report_as_duplicate() -> None:
     """Parked and reported, then replayed: both are promised."""
     ledger = run(1)
     ledger.reported(A, 1, 500, marked=False)
@@ -211,9 +211,7 @@ def test_the_order_check_counts_each_overtaken_message_once() -> None:
     )
 
 
-def test_the_order_check_tolerates_and_counts_a_late_message_marked_as_a_possible_duplicate() -> (
-    None
-):
+def test_the_order_check_tolerates_and_counts_a_late_message_with_the_duplicate_flag() -> None:
     ledger = run(3)
     arrive(ledger, 1, 3)
     arrive(ledger, 2, marked=True)
@@ -236,7 +234,7 @@ def test_the_redelivered_flag_excuses_a_late_arrival_but_not_a_duplicate_in_the_
     )
 
 
-def test_the_order_check_fails_an_unmarked_message_overtaken_by_a_marked_one() -> None:
+def test_the_order_check_fails_if_a_flagged_duplicate_overtakes_an_unflagged_message() -> None:
     ledger = run(2)
     arrive(ledger, 2, marked=True)
     arrive(ledger, 1)
@@ -265,7 +263,7 @@ def test_the_order_check_counts_reordered_refusals_separately_without_failing() 
     assert verdict.ok and verdict.in_order and verdict.refused_disorder == 1
 
 
-def test_the_order_check_ignores_500_reports() -> None:
+def test_the_order_check_ignores_dead_letter_reports() -> None:
     ledger = run(2)
     ledger.reported(A, 2, 500, marked=False)
     ledger.reported(A, 1, 500, marked=False)

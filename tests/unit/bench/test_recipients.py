@@ -74,7 +74,7 @@ def test_the_bench_records_a_delivery_with_its_inbox_and_duplicate_flag(
     assert recipients.job.inboxes[record.place] == f"{B}.in.message" and record.digest
 
 
-def test_the_bench_records_an_error_report_as_such_only_in_the_inbox_of_the_sender(
+def test_the_bench_credits_an_error_report_only_if_it_reaches_the_original_sender(
     recipients: Recipients,
 ) -> None:
     body = report_body(

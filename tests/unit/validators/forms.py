@@ -147,7 +147,8 @@ DATE_TIMES = [
 FREE_CONTENTS = ['<a id="1"/>', "<a>x<b/></a>", '<a><b xmlns="urn:x"/></a>']
 RARE_NAMES = [
     "<prix€>1 €</prix€><xmlns>l'un</xmlns><\U0001f691/><a\u203f/>",
-    """<€:a xmlns:€="urn:x" b='">' c€="" c_x20ac_=""/><?€ '>?><!-- " --><d><![CDATA[<']]></d><€/>""",
+    """<€:a xmlns:€="urn:x" b='">' c€="" c_x20ac_=""/>"""
+    """<?€ '>?><!-- " --><d><![CDATA[<']]></d><€/>""",
 ]
 """Right by the fifth edition of XML 1.0, which the parsers of Python and Java do not follow."""
 LINK_TEXTS = ["title", "role", "label"]

@@ -181,5 +181,5 @@ def test_a_pattern_that_would_backtrack_refuses_a_long_text_without_a_stall(patt
 
 
 @pytest.mark.parametrize("pattern", PACK_PATTERNS + OTHER_PATTERNS)
-def test_the_shortest_match_of_a_pattern_matches_it(pattern: str) -> None:
+def test_the_example_generated_for_a_pattern_matches_that_pattern(pattern: str) -> None:
     assert ecma_search(pattern, shortest_match(pattern))

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from clientlib.messages import USE_CASES, strip_bom
 from examples import MESSAGES
 from validators import Pack
-from validators.documents import Document, judge, verdict
+from validators.documents import Document, judge, validation_result
 from web.sandbox.recette.values import (
     MOST_DEPTH,
     is_searchable,
@@ -243,7 +243,7 @@ def _read_step(
         return None, [f"{step.file} is missing"]
     judged = min(by_pack.values(), key=lambda each: len(each.faults))
     if judged.faults:
-        errors = verdict(judged, "en")["errors"]
+        errors = validation_result(judged, "en")["errors"]
         return None, [
             f"{step.file} is not valid: {each['path']}: {each['message']}" for each in errors
         ]

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 import orjson
 
-from router.conversions.context import Way
+from router.conversions.context import FieldPath
 from router.conversions.convert import PIVOT, TO_FIRE, TO_HEALTH, Conversion, Side
 from router.conversions.crossing import BY_ROOT
 from router.conversions.rules import Line, walk
@@ -263,7 +263,7 @@ class _UseCase:
         )
         return sent, read
 
-    def _list_values(self, path: str, way: Way, node: Node) -> dict[Any, Any]:
+    def _list_values(self, path: str, way: FieldPath, node: Node) -> dict[Any, Any]:
         """Return the values to try, each under its code or under a word of `UNLISTED`."""
         if isinstance(node, Text) and node.codes:
             return {code: code for code in node.codes}
@@ -382,7 +382,7 @@ class _UseCase:
             self._root, path, sent, ", ".join(dict.fromkeys(names)) or "an empty one", "filled"
         )
 
-    def _explain_flag(self, path: str, way: Way) -> Iterator[Row]:
+    def _explain_flag(self, path: str, way: FieldPath) -> Iterator[Row]:
         flag, target = (
             rules().meanings.flags.get(way[-1]),
             self._step.read_models[self._step.rename(self._root)],

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from router.conversions.context import Way
+from router.conversions.context import FieldPath
 from router.conversions.convert import Conversion
 from router.conversions.ids import KINDS
 from tests.unit.router.conversions.generating import (
@@ -43,7 +43,7 @@ class Probe(NamedTuple):
         return ", ".join(word for word, told in names.items() if path.startswith(told))
 
 
-def list_fields(node: Node, way: Way = ()) -> Iterator[tuple[Way, Node]]:
+def list_fields(node: Node, way: FieldPath = ()) -> Iterator[tuple[FieldPath, Node]]:
     """Yield the path of each field that holds a plain value, with its node."""
     node = node.items if isinstance(node, Array) else node
     if isinstance(node, Object):
@@ -71,7 +71,7 @@ def make_distinct(node: Node, name: str) -> Any:
     return True if isinstance(node, Boolean) else generator.make(node, name)
 
 
-def make_least(node: Node, name: str, way: Way | None, value: Any) -> Any:
+def make_least(node: Node, name: str, way: FieldPath | None, value: Any) -> Any:
     """Return a value that has the required fields, and `value` at the path `way`."""
     if isinstance(node, Array):
         return [make_least(node.items, name, way, value)]

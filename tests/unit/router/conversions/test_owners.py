@@ -65,7 +65,7 @@ def converted(way: Conversion, root: str, body: dict[str, Any]) -> list[dict[str
 
 
 @pytest.mark.parametrize(("source", "target"), list(permutations(SIDES, 2)), ids=str)
-def test_the_owner_of_every_converted_value_can_be_read_from_the_result(
+def test_a_converted_value_still_shows_which_part_of_the_case_it_belongs_to(
     source: Side, target: Side
 ) -> None:
     way, checked, orphans = conversion(source, target), 0, set()
@@ -96,7 +96,7 @@ def test_the_owner_of_every_converted_value_can_be_read_from_the_result(
 
 
 @pytest.mark.parametrize(("source", "target"), list(permutations(SIDES[:3], 2)), ids=str)
-def test_patients_and_decisions_add_nothing_to_the_general_text_of_an_update(
+def test_conversion_keeps_patient_and_decision_data_out_of_the_free_text_of_a_case_update(
     source: Side, target: Side
 ) -> None:
     """This also covers codes, which are no markers."""

@@ -170,7 +170,7 @@ def test_a_message_keeps_its_bytes_when_no_code_map_changes_its_codes(
     assert (made.messages, made.lost) == ((making.whole({"createCase": sent}),), ())
 
 
-def test_a_code_map_turns_a_dropped_risk_into_text_and_may_give_two_risks_one_code(
+def test_a_code_map_keeps_a_dropped_risk_code_as_text_and_may_merge_two_risk_codes(
     packs: dict[str, Pack],
 ) -> None:
     risks = [{"code": "R01", "label": "Couteau"}, CROWD, {"code": "R02", "label": "Arme"}]

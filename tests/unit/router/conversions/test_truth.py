@@ -194,7 +194,7 @@ def test_a_failed_acknowledgement_is_converted_to_a_refusal_when_the_target_has_
     assert (answer.get("refused"), set(made.lost), made.filled) == (refused, said.keys(), ())
 
 
-def test_the_vehicle_status_destination_known_becomes_assessment_in_older_schemas() -> None:
+def test_older_schemas_get_the_vehicle_status_assessment_in_place_of_destination_known() -> None:
     state = {"datetime": CREATED, "status": "ORIENTAT"}
     status, made = convert(
         V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}}

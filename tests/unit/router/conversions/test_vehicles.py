@@ -149,7 +149,7 @@ def test_a_vehicle_name_is_stored_whole_or_reported_as_lost_if_too_long(excess: 
     )
 
 
-def test_a_vehicle_list_with_a_changed_state_and_an_equal_timestamp_takes_effect() -> None:
+def test_a_vehicle_list_updates_a_status_even_if_the_timestamp_is_unchanged() -> None:
     made = to_fire(TWO, listed(vehicle("a", LEFT | {"availability": False})))
     assert b'"availability":false' in made.messages[0]
 
@@ -324,7 +324,7 @@ def test_a_vehicle_status_from_a_sender_with_a_fast_clock_does_not_hide_the_real
         assert (statuses(made), made.left_out) == ({"a": "ARRIVEE"}, "")
 
 
-def test_stored_vehicle_records_are_compatible_with_version_1_0_0_in_both_directions() -> None:
+def test_stored_vehicle_state_is_compatible_with_version_1_0_0_in_both_directions() -> None:
     class Former(msgspec.Struct, array_like=True):
         id: str
         engaged_at: str | None
@@ -381,7 +381,7 @@ def test_a_vehicle_without_a_status_is_reported_and_then_delivered_with_its_firs
     assert statuses(to_fire(announced, changed("a", "DEPART", 1))) == {"a": "DEPART"}
 
 
-def test_an_oversized_vehicle_record_drops_unlisted_vehicles_or_the_message_is_refused() -> None:
+def test_oversized_vehicle_state_drops_unlisted_vehicles_or_the_message_is_refused() -> None:
     third = "x" * (FLEET_MAX_BYTES // 3)
     made = to_fire(*(listed(vehicle(f"{third}{number}", LEFT)) for number in range(6)))
     assert made.messages and len(msgspec.json.encode(made.fleet)) <= FLEET_MAX_BYTES
@@ -390,7 +390,7 @@ def test_an_oversized_vehicle_record_drops_unlisted_vehicles_or_the_message_is_r
     assert "too many vehicles" in refused.value.cause
 
 
-def test_a_case_with_350_typical_vehicles_fits_in_the_vehicle_record() -> None:
+def test_the_state_of_350_typical_vehicles_fits_within_the_size_limit() -> None:
     usual = {
         "requestId": f"{SDIS}.request.2026-000123",
         "missionId": "M1",

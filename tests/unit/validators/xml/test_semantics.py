@@ -425,7 +425,9 @@ def test_equivalent_xml_spellings_are_read_as_the_same_message(spell: Callable[[
 
 
 @pytest.mark.parametrize("wrong", ["<unbound:a/>", "<a:b:c/><!-- a -->"])
-def test_a_wrong_prefix_is_refused_also_when_the_parser_warns_after_it(wrong: str) -> None:
+def test_an_xml_namespace_prefix_error_is_rejected_even_if_a_parser_warning_follows(
+    wrong: str,
+) -> None:
     body = in_message(f'<customContent>{wrong}<a xmlns="relative"/></customContent>')
     assert [fault.rule for fault in judge(pack(), body).faults] == ["xml"]
     assert not judge(pack(), body.replace(wrong.encode(), b"")).faults

@@ -1,8 +1,7 @@
-"""The slow path of validation: one fastjsonschema function per model, compiled from its JSON
-Schema.
+"""The slow path of validation: one fastjsonschema function for each model.
 
-Patterns and dates are handed to our own functions (`patterns`, `dates`) as formats, so that they
-mean the same on all paths.
+Patterns and dates are checked by our own functions (`patterns`, `dates`), registered as formats, so
+that the fast and the slow path agree.
 """
 
 from collections.abc import Callable, Mapping
@@ -33,8 +32,7 @@ class ModelValidator:
         self._formats: dict[str, Matcher] = {}
 
     def __call__(self, value: Any) -> bool:
-        """Return whether the value is valid. Raises only RecursionError, for a value that is nested
-        too deeply."""
+        """Return whether the value is valid. Raises RecursionError if it is nested too deeply."""
         try:
             self.function(value)
         except fastjsonschema.JsonSchemaValueException:
@@ -47,14 +45,13 @@ class ModelValidator:
         schema = self._translated(self._schema)
         schema["$schema"] = "http://json-schema.org/draft-07/schema#"
         schema.pop("$id", None)
-        made: Callable[[Any], Any] = fastjsonschema.compile(
+        validate: Callable[[Any], Any] = fastjsonschema.compile(
             schema, formats=self._formats, use_default=False, detailed_exceptions=False
         )
-        return made
+        return validate
 
     def _translated(self, schema: Schema) -> dict[str, Any]:
-        """Return the schema for fastjsonschema, with code lists inlined and patterns replaced by
-        formats."""
+        """Return the schema with code lists inlined and patterns replaced by custom formats."""
         reference = schema.get("$ref")
         if reference is not None:
             return (
