@@ -124,9 +124,7 @@ class Publisher(_Connection, Generic[Note]):
         self._confirmed_up_to = 0
         self._heard_at = 0.0
         self.returned: set[str] = set()
-        """The routing keys of returned messages. The broker returns a message before it confirms
-        it.
-        """
+        """The routing keys of unroutable messages, which are returned before their confirm."""
 
     async def open(self) -> None:
         """Connect and be ready to publish. Raises BrokerError."""

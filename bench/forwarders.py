@@ -132,7 +132,7 @@ class RouterForwarder(Forwarder):
         return self._folder / f"router-{index}.log"
 
     def wait_until_settled(self) -> None:
-        """Wait until queues stop moving between workers, and the workers poll for consumers rarely."""
+        """Wait until queues stop moving between workers, and workers rarely list consumers."""
         deadline = time.monotonic() + SETTLE_MAX_SECONDS
         assignment = self._assignment_metrics()
         changed_at = time.monotonic()

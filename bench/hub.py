@@ -171,7 +171,7 @@ class BenchHub:
         return _are_empty({queue["name"]: queue.get("messages") for queue in queues})
 
     def is_idle_by_ctl(self) -> bool:
-        """Like `is_idle`, but through rabbitmqctl, which also works with killed or cut-off nodes."""
+        """Like `is_idle`, but through rabbitmqctl, which works with killed or cut-off nodes."""
         try:
             return _are_empty(self.cluster.depths(self.vhost))
         except LocalClusterError:

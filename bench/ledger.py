@@ -77,7 +77,7 @@ class LedgerResult(Struct, frozen=True, kw_only=True):
 
     @property
     def in_order(self) -> bool:
-        """Whether no message was overtaken, even with the duplicate flag. For runs without faults."""
+        """Whether no message was overtaken, flagged or not. Use it for runs without faults."""
         return not (self.disorder or self.marked_disorder)
 
 
@@ -243,7 +243,7 @@ class Ledger:
                 yield client, number, publish
 
     def _overtaken(self, client: str, inbox: str, number: int) -> bool:
-        """Return whether a later publish has already arrived; if not, remember this one as newest."""
+        """Return whether a later publish has arrived; if not, remember this one as newest."""
         newest = self._newest.get((client, inbox), -1)
         if number < newest:
             return True

@@ -42,7 +42,7 @@ class Arrival(NamedTuple):
 
     @property
     def entry(self) -> tuple[int, int, int, bool]:
-        """A key for the queue entry, which is equal for a redelivery but differs for a duplicate."""
+        """A key for the queue entry: the same for a redelivery, but different for a duplicate."""
         return self.publish, self.first_seen, self.digest, self.marked
 
 

@@ -44,7 +44,7 @@ class Sample(Struct, frozen=True):
 
 
 class Soak(ResultFile, frozen=True, kw_only=True):
-    """The result of a soak: one round for each segment, the samples, and the growth found in them."""
+    """The result of a soak: one round for each segment, the samples, and any growth found."""
 
     result: Result
     samples: tuple[Sample, ...]

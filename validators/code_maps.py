@@ -129,7 +129,7 @@ def _read_national(lines: _Lines) -> ParsedCodeMap:
 
 
 def find_faults(maps: CodeMaps, use_cases: Mapping[str, Object]) -> list[str]:
-    """Return an error line for each code map that is unknown or produces codes the models refuse."""
+    """Return an error line for each code map that is unknown or produces invalid codes."""
     faults = []
     for name, rows in maps.items():
         if name not in _FIELD_OF:

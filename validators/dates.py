@@ -37,7 +37,7 @@ REMEMBERED: Final = 4096
 
 
 def parse_date_time(text: str) -> float:
-    """Parse an RFC 3339 date-time into epoch seconds. Raises ValueError, without quoting the text."""
+    """Parse an RFC 3339 date-time into epoch seconds. Its ValueError never quotes the text."""
     return _parsed_once(text) if len(text) <= REMEMBERED_CHARACTERS else _parsed(text)
 
 

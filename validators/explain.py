@@ -41,7 +41,7 @@ def expected_kind(node: Node) -> str:
 
 @cache
 def _step_to(name: str) -> str:
-    """Return the JSON path segment of a field. Pass only a model's names: the cache is unbounded."""
+    """Return a field's JSON path segment. Pass only a model's names: the cache is unbounded."""
     return field_path("", name)
 
 

@@ -84,7 +84,7 @@ def import_models(
 
 
 class _Branch(NamedTuple):
-    """One use case of an envelope: its root element, its schema file, and its header's file if any."""
+    """One use case of an envelope: its root element, schema file, and header file if any."""
 
     root: str
     file: str
@@ -163,7 +163,7 @@ class _Import:
         return ""
 
     def _made_envelope(self, published: Schema, header: str, cases: list[_Branch]) -> Schema:
-        """Rewrite the envelope's schema to require exactly one use case, valid for its own model."""
+        """Rewrite the envelope's schema to require exactly one use case, valid for its model."""
         envelope = self._codes.model(ENVELOPE_MODEL, {**published, "type": "object"})
         definitions = envelope["definitions"]
         for place in (envelope, *definitions.values()):
@@ -295,7 +295,7 @@ def _branches(schema: Any, header: str | None, envelope: Schema, depth: int) -> 
 
 
 def _header(part: Any) -> str | None:
-    """Return the header's file if this part of an `allOf` refers to it, directly or via `message`."""
+    """Return the header's file if this `allOf` part refers to it, directly or via `message`."""
     return _other_file(part) or _other_file(_field(part, "message"))
 
 

@@ -8,7 +8,7 @@ MANIFEST: Final = "manifest.json"
 
 
 class ModelEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The manifest's entry for the envelope or the header: schema file, root element and namespace."""
+    """The manifest's entry for the envelope or the header: file, root element and namespace."""
 
     model: str
     file: str
@@ -17,7 +17,7 @@ class ModelEntry(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class UseCase(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The manifest's entry for one use case. `header` says whether its messages carry the header."""
+    """The manifest's entry for one use case. `header` says whether its messages have a header."""
 
     model: str
     file: str

@@ -28,7 +28,7 @@ from validators.xml import XmlForm, XmlReading
 
 
 class Model(NamedTuple):
-    """One model: its name, its tree of nodes, and the function that validates a value against it."""
+    """One model: its name, its tree of nodes, and its slow-path validator."""
 
     name: str
     node: Object

@@ -87,7 +87,8 @@ class Release:
         by_file = own or by_file
         if len(set(by_file.values())) > 1:
             self.faults.append(
-                f"{root}: the XSDs disagree: {', '.join(f'{f} has {n}' for f, n in by_file.items())}"
+                f"{root}: the XSDs disagree: "
+                f"{', '.join(f'{f} has {n}' for f, n in by_file.items())}"
             )
         elif "" in by_file.values():
             self.faults.append(f"{root}: {min(by_file)} has no targetNamespace")

@@ -16,7 +16,7 @@ CHUNK_BYTES = 65_536
 
 
 class RelayJob(Struct, frozen=True):
-    """The address that the proxy forwards to. The proxy reports its listening port to its parent."""
+    """The address that the proxy forwards to. The proxy reports its own port to its parent."""
 
     host: str
     port: int

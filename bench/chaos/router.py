@@ -65,7 +65,7 @@ class RouterUnderTest:
         return int(unsettled), int(unconfirmed)
 
     def directory_number(self) -> int:
-        """Return the directory version shown in the router's health report, or 0 if there is none."""
+        """Return the directory version in the router's health report, or 0 if there is none."""
         report = self.running.health()
         parts = (part for part in report.parts if part.kind is PartKind.DIRECTORY) if report else ()
         return next(

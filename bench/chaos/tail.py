@@ -69,8 +69,7 @@ class Tail:
         self._waits = [wait for wait in self._waits if wait[1] >= start]
 
     def gaps(self, begin: int, end: int) -> tuple[float, float]:
-        """Return two gaps in seconds: the longest without any arrival, and one inbox's longest
-        wait.
+        """Return the longest time without any arrival, and one inbox's longest wait (seconds).
 
         An inbox waits only while a message for it is due, so the second gap depends neither on the
         rate nor on the length of a backlog. A gap that began before `begin` counts from its own
@@ -115,9 +114,7 @@ class Tail:
             self._progress(record)
 
     def _progress(self, arrival: Record) -> None:
-        """End an inbox's wait when a message arrives. A duplicate of an older message does not
-        count.
-        """
+        """End an inbox's wait at an arrival, unless it is a duplicate of an older message."""
         awaited = self._awaited[arrival.place]
         if not awaited or awaited[0][0] > arrival.number:
             return

@@ -128,7 +128,7 @@ def _build_rules(home: str) -> Rules:
 
 
 def make_batches(scenario: Scenario, batches: int) -> list[bytes]:
-    """Return the bytes of `batches` socket reads, each with `BATCH_MESSAGES` different deliveries."""
+    """Return the bytes of `batches` socket reads, each with `BATCH_MESSAGES` deliveries."""
     mix = dict.fromkeys(scenario.samples, 1.0)
     templates = make_templates(1, _SENT_AT, mix, batches * BATCH_MESSAGES)
     deliveries = []

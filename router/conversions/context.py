@@ -16,14 +16,14 @@ ALERT_NOTES: Final = "initialAlert.notes"
 LATER_CALLS: Final = "newAlert"
 _LETTERS: Final = bytes(b"abcdefghijklmnopqrstuvwxyz0123456789"[byte % 36] for byte in range(256))
 """A translation table that turns the bytes of a hash into lower-case letters and digits."""
-SPLIT_ID_SEPARATOR: Final = ":hub-"
-"""The separator in the ids that the hub creates when one message becomes several.
+PART_SUFFIX: Final = ":hub-"
+"""The suffix, followed by a number, in the ids of the parts of a message that was split.
 
 The second message gets the id `<original id>:hub-2`, the third `<original id>:hub-3`, and so on.
 """
 _CAN_BEGIN_ID: Final = re.compile(r"[\w-]+(\.[\w-]+){2,7}", re.ASCII).fullmatch
 _NOT_DIGIT: Final = re.compile(r"\D")
-_MADE: Final = re.compile(rf"{SPLIT_ID_SEPARATOR}\d+\Z").search
+_MADE: Final = re.compile(rf"{PART_SUFFIX}\d+\Z").search
 
 
 def own_id(identifier: str) -> str:

@@ -14,7 +14,7 @@ import orjson
 from msgspec import Struct
 
 from router.conversions import ids
-from router.conversions.context import SPLIT_ID_SEPARATOR, Context, Element, Rule, find_messages
+from router.conversions.context import PART_SUFFIX, Context, Element, Rule, find_messages
 from router.conversions.crossing import BY_ROOT, HEADER, KEEP_HEADER, STATE, limit_fields
 from router.conversions.fit import Fitting
 from router.conversions.refusals import NotConvertible, refusal
@@ -47,7 +47,7 @@ Either v2 has no pattern for the id, or the hub copies the id from the envelope.
 
 
 class Side(Struct, frozen=True):
-    """One end of a conversion: a vhost's model version and perimeter (health only, or with fire)."""
+    """One end of a conversion: a vhost's model version and perimeter (health, or health-fire)."""
 
     generation: str
     perimeter: str = HEALTH_PERIMETER
@@ -337,7 +337,7 @@ def _write_messages(
     for number, (root, body) in enumerate(use_cases, 1):
         message = {**header, root: body}
         if number > 1:
-            envelope["distributionID"] = numbered_id = f"{identifier}{SPLIT_ID_SEPARATOR}{number}"
+            envelope["distributionID"] = numbered_id = f"{identifier}{PART_SUFFIX}{number}"
             message |= {"messageId": numbered_id} if "messageId" in header else {}
         envelope["content"] = [{"jsonContent": {"embeddedJsonContent": {"message": message}}}]
         written.append(_encode(envelope, budget))

@@ -220,7 +220,7 @@ class Fitting:
         )
 
     def _find_other(self, node: Text, way: FieldPath) -> str | None:
-        """Return the field's code for "unknown" or "other", or None if its enum has no such code."""
+        """Return the field's code for "unknown" or "other", or None if its enum has neither."""
         if way not in self._others:
             fill = self._meanings.find_fill((self._root, *way))
             choices = (*self._meanings.unknown, *((fill.value,) if fill else ()))

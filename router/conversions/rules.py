@@ -133,7 +133,7 @@ class _Options:
 
 
 class Compiler:
-    """Compiles the rules of one use case in one step. `model` is the schema of the step's result."""
+    """Compiles the rules of one use case in one step. `model` is the schema of the result."""
 
     def __init__(self, rules: Rules, model: Object | None) -> None:
         self._rules = rules

@@ -77,7 +77,7 @@ class Fleet(Struct, frozen=True, array_like=True):
 
 
 class Gathered(Struct, frozen=True):
-    """The result of `gather`: an RC-RI body to pass to `leave_out`, and the vehicle state to store."""
+    """The result of `gather`: an RC-RI body for `leave_out`, and the vehicle state to store."""
 
     body: Element
     fleet: Fleet
@@ -104,7 +104,7 @@ class _Clock(Struct, frozen=True):
         return time < stored_time and not time <= self.horizon < stored_time
 
     def is_late(self, stored_time: float) -> bool:
-        """Return whether the message was sent before a stored time, as after a retry or a replay."""
+        """Return whether the message was sent before a stored time, as after a retry or replay."""
         return self.is_before(self.sent_at, stored_time)
 
 
@@ -348,7 +348,7 @@ class _Case:
         return Vehicle(vehicle.id, vehicle.engaged_at, changed_at=self._clock.sent_at)
 
     def _pop_states(self, element: Element) -> list[Element]:
-        """Remove a vehicle's statuses and return them sorted by date. RC-RI has space for only one."""
+        """Remove a vehicle's statuses and return them sorted by date. RC-RI allows only one."""
         states = sorted(element.pop("state", ()), key=_parse_date)
         if len(states) > 1:
             self._context.lost["resource.state"] = None

@@ -61,7 +61,7 @@ class CodeMap(Struct, frozen=True):
 
 
 def map_code(field: Field, codes: CodeMap, note: Note | None, beside: str | None) -> Rule:
-    """Build a rule that translates a code. `beside` names a sibling field that refines the lookup."""
+    """Build a rule that translates a code. `beside` is a sibling field that refines the lookup."""
     parents = field.way[:-1]
     leaf = field.way[-1]
     rows = codes.rows

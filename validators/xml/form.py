@@ -49,7 +49,7 @@ class XmlForm:
         self._writer = Writer(slots)
 
     def read_message(self, body: bytes) -> XmlReading:
-        """Read a whole message. Raises ContentFaults for malformed XML, a DOCTYPE or a wrong root."""
+        """Read a whole message. Raises ContentFaults for bad XML, a DOCTYPE or a wrong root."""
         parsed = parse(body, self._root.namespace)
         self._known(parsed.root, {self._root.element: self._root})
         return self._read(parsed, self._root, "$")

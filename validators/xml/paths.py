@@ -13,7 +13,7 @@ _STEP: Final = re.compile(r"""\.([\w-]+)|\[([0-9]+)\]|\["(@?)(?:\{[^}]*\})?((?:[
 
 
 def in_elements(faults: Iterable[Fault], root: str = "") -> tuple[Fault, ...]:
-    """Rewrite the faults' paths as XPath. `root` is the envelope's element, or "" for a use case."""
+    """Rewrite fault paths as XPath. `root` is the envelope's element, or "" for a use case."""
     return tuple(replace(fault, path=element_path(fault.path, root)) for fault in faults)
 
 

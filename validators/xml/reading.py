@@ -25,7 +25,7 @@ Quick = dict[str, Entry]
 
 
 class Irregular(Exception):
-    """Raised when the fast reader meets something unexpected, so that the slow reader takes over."""
+    """The fast reader met something unexpected, so the slow reader must take over."""
 
 
 class QuickReader:

@@ -21,7 +21,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from router.conversions.context import SPLIT_ID_SEPARATOR, own_id
+from router.conversions.context import PART_SUFFIX, own_id
 from router.core.protocol.message_ids import redact
 from router.names import dispatch_queue
 from router.observe.events import Action, MessageEvent
@@ -86,7 +86,9 @@ _OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELEC
 """A client's messages. One that reuses the id of a delivered one is shown only to its publisher, so
 it cannot replace another.
 """
-_IS_LISTED: Final = f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{SPLIT_ID_SEPARATOR}[0-9]*')"
+_IS_LISTED: Final = (
+    f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{PART_SUFFIX}[0-9]*')"
+)
 """Leaves out the further messages that a conversion made of one. They have no events, and are shown
 with that one."""
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
@@ -465,11 +467,7 @@ class History:
             " AND id >= :whole AND id < :after AND (id = :whole OR id > :parts)"
             " AND publisher = :publisher AND client = :holder ORDER BY length(id), id LIMIT :most",
             # ":" follows the digits.
-            {
-                "whole": whole,
-                "parts": whole + SPLIT_ID_SEPARATOR,
-                "after": f"{whole}{SPLIT_ID_SEPARATOR}:",
-            }
+            {"whole": whole, "parts": whole + PART_SUFFIX, "after": f"{whole}{PART_SUFFIX}:"}
             | {"publisher": message.publisher, "holder": holder, "most": MOST_PARTS},
         )
         return [Copy(vhost, bytes(body), by_robot) for vhost, body in rows]

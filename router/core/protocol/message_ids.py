@@ -14,7 +14,7 @@ from typing import Final
 import msgspec
 from msgspec import Raw, Struct
 
-from router.conversions.context import SPLIT_ID_SEPARATOR, own_id
+from router.conversions.context import PART_SUFFIX, own_id
 from router.core.protocol.error_codes import MAX_ID_CHARACTERS, cut
 from router.core.protocol.reference import Reference
 from router.names import ACK, INFO, KIND_OF_DISTRIBUTION
@@ -37,7 +37,7 @@ def redact(identifier: str) -> str:
     # A recipient of XML does not see them, and answers without them.
     identifier = identifier.strip(BLANKS)
     own = own_id(identifier)
-    return redact_own(own) + identifier[len(own) :][: len(SPLIT_ID_SEPARATOR) + 3]
+    return redact_own(own) + identifier[len(own) :][: len(PART_SUFFIX) + 3]
 
 
 def redact_own(identifier: str) -> str:

@@ -1,5 +1,7 @@
-"""A load process that only obeys, for the tests of how it is steered:
-`python -m tests.unit.bench.obedient`."""
+"""A child process that only follows commands, for testing `ChildProcess`.
+
+Run it as `python -m tests.unit.bench.obedient`.
+"""
 
 from bench.job import SendJob
 from bench.processes import END, FENCE, STOP, Commands, main, report

@@ -1,5 +1,4 @@
-"""The load's connections on a made-up link: confirms in every form, deliveries acknowledged once
-they are handed on."""
+"""Tests the load generator's publisher and consumer on a fake connection."""
 
 import asyncio
 from collections.abc import Callable
@@ -19,7 +18,7 @@ URL_ = URL("amqp://127.0.0.1:1/v")
 
 
 class FakeLink:
-    """Hands its callbacks to the test and keeps what is written."""
+    """A fake connection that exposes its callbacks and records the bytes written."""
 
     made: "list[FakeLink]" = []
 
@@ -75,7 +74,7 @@ def test_the_router_parses_the_properties_encoded_by_the_load_generator() -> Non
 async def published(
     count: int,
 ) -> tuple[Publisher[int], FakeLink, list[tuple[int, bool]], list[str]]:
-    """A publisher with publishes 1 to `count` in flight."""
+    """Return a publisher with publishes 1 to `count` in flight, its link, and its callback logs."""
     answers: list[tuple[int, bool]] = []
     losses: list[str] = []
     publisher: Publisher[int] = Publisher(

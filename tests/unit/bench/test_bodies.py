@@ -1,5 +1,4 @@
-"""The load's bodies: many, different, of the size they say, and each recognisable when it
-arrives."""
+"""Tests that generated bodies are varied, have the requested size and can be identified."""
 
 import json
 import re

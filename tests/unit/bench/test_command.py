@@ -1,4 +1,4 @@
-"""`hubex bench` refuses what it cannot do, in one line."""
+"""Tests that `hubex bench` refuses invalid arguments with a one-line error."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""The table of `bench compare`, and the realistic mix that it leads with."""
+"""Tests the table of `hubex bench compare` and its realistic mix."""
 
 from collections import Counter
 from pathlib import Path

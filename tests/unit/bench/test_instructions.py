@@ -1,4 +1,4 @@
-"""The benchmark of instruction counts still fits the data path. These tests need no valgrind."""
+"""Tests the instruction-count benchmark against the current data path, without valgrind."""
 
 from contextlib import closing
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Who sends what to whom: keys and inboxes of both naming styles."""
+"""Tests the routes, clients and job descriptions of a load."""
 
 import msgspec
 

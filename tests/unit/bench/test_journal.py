@@ -1,4 +1,4 @@
-"""Journals: what is written is read, half records are not, and the ledger hears it all."""
+"""Tests writing and reading journals, and passing their records to the ledger."""
 
 from pathlib import Path
 

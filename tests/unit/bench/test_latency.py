@@ -1,5 +1,4 @@
-"""Latencies: from due to the first copy, only of what was due in the window, in a histogram that
-adds up."""
+"""Tests the latency histograms, which measure from the scheduled send to the first delivery."""
 
 import pytest
 
@@ -33,8 +32,7 @@ def test_latency_counts_only_messages_scheduled_within_the_measurement_window() 
 
 
 def test_latency_measurement_does_not_suffer_from_coordinated_omission() -> None:
-    """A hub that stands for a second delays a thousand messages of a load at 1000/s, not the one in
-    its hand."""
+    """At 1000 messages/s, a stall of one second delays a thousand messages, not just one."""
     sent = [record(RecordKind.PUBLISHED, number, number) for number in range(2000)]
     read = [
         record(RecordKind.RECEIVED, number, max(number + 1, 1000 + number / 1000))

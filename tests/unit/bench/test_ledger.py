@@ -1,4 +1,4 @@
-"""The ledger against its law, and its three controls: a run with a broken router must fail."""
+"""Tests the ledger's rules, and that the ledger detects three simulated router defects."""
 
 import ast
 from collections.abc import Callable
@@ -14,7 +14,7 @@ INBOX, OTHER = "fr.health.z.in.message", "fr.health.y.in.message"
 
 
 def run(count: int = 10, client: str = A, inbox: str = INBOX) -> Ledger:
-    """`count` confirmed publishes, none of them arrived."""
+    """Return a ledger with `count` confirmed publishes, none of which has arrived."""
     ledger = Ledger()
     for number in range(1, count + 1):
         ledger.published(client, number, inbox, digest=number)
@@ -51,12 +51,12 @@ def healthy(ledger: Ledger, numbers: list[int]) -> None:
 
 
 def acknowledges_before_the_confirm(ledger: Ledger, numbers: list[int]) -> None:
-    """Its worker is killed at 5: what it had acknowledged and not yet published is gone."""
+    """Simulate a worker killed at message 5, which loses what it acknowledged too early."""
     arrive(ledger, *(number for number in numbers if number not in (5, 6)))
 
 
 def omits_the_mark(ledger: Ledger, numbers: list[int]) -> None:
-    """Its worker is killed at 6: 5 and 6 are redelivered and published again."""
+    """Simulate a worker killed at message 6, which republishes 5 and 6 without a duplicate flag."""
     arrive(ledger, *numbers[:6])
     arrive(ledger, *numbers[4:])
 
@@ -181,7 +181,7 @@ def test_the_loss_check_counts_a_message_both_delivered_and_refused_as_a_duplica
 
 
 def test_the_loss_check_does_not_count_a_delivery_after_a_dead_letter_report_as_duplicate() -> None:
-    """Parked and reported, then replayed: both are promised."""
+    """A parked message is reported and later replayed, so report and delivery are both expected."""
     ledger = run(1)
     ledger.reported(A, 1, 500, marked=False)
     arrive(ledger, 1)
@@ -274,8 +274,7 @@ def test_the_order_check_ignores_dead_letter_reports() -> None:
 
 
 def test_the_loss_check_treats_a_resend_as_a_separate_publish() -> None:
-    """The broker died before it confirmed 2, the client sent it again as 3; the broker had stored
-    both."""
+    """The broker stores message 2 but dies before the confirm, and the client resends it as 3."""
     ledger = run(1)
     ledger.published(A, 2, INBOX)
     ledger.resent(A, 3, INBOX)
@@ -379,8 +378,7 @@ def test_the_loss_check_result_has_a_counter_for_each_kind_of_fault() -> None:
 
 
 def test_the_loss_check_module_imports_no_io_and_no_router_code() -> None:
-    """No loop, socket, clock, logger, chance or process may come near the ledger; nor the router it
-    judges."""
+    """The ledger must be deterministic, and independent of the router that it checks."""
     imported: set[str] = set()
     for node in ast.walk(ast.parse(Path(module.__file__).read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):

@@ -1,4 +1,4 @@
-"""Markers: where a drain begins and ends, and how many messages lie between."""
+"""Tests the marker messages that time the draining of a backlog."""
 
 import time
 from collections.abc import Iterator

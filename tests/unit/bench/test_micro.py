@@ -1,4 +1,4 @@
-"""The micro-benchmarks still fit the code that they time."""
+"""Tests that the micro-benchmarks still run against the current code."""
 
 import pytest
 

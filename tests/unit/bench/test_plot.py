@@ -1,4 +1,4 @@
-"""The page with the latencies: all of them, no script, no network."""
+"""Tests the HTML page that plots latencies."""
 
 import re
 from xml.etree import ElementTree

@@ -1,5 +1,4 @@
-"""Load processes: told their job whole, steered by words, never outliving their parent, and loud
-when they die."""
+"""Tests how the bench starts, controls and ends its child processes."""
 
 import subprocess
 import sys

@@ -1,4 +1,4 @@
-"""CPU of a tree and RSS, against real processes."""
+"""Tests the CPU and memory readings against real processes."""
 
 import os
 import subprocess

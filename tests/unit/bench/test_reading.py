@@ -1,4 +1,4 @@
-"""What a recipient reads: number, mark and status, from messages and from the hub's reports."""
+"""Tests how the bench extracts number, duplicate flag and status code from a delivery."""
 
 import pytest
 
@@ -21,7 +21,7 @@ BODIES = Bodies(1, 1_800_000_000.0, MIXES["all"], count=300)
 
 
 def headers(**more: int | bool | str) -> bytes:
-    """Headers as the hub writes them; good enough for a property list."""
+    """Encode headers as the hub does. The result can stand in for an AMQP property list."""
     named = {
         "first": HEADER_FIRST_SEEN,
         "publish": HEADER_PUBLISH,
@@ -122,7 +122,7 @@ def entry_of(raw_properties: bytes, number: int = 1) -> tuple[int, int, int, boo
 
 
 def test_the_bench_recognises_a_redelivery_despite_its_delivery_count_header() -> None:
-    """The broker adds a delivery count when it gives an entry again."""
+    """The broker adds a delivery count header when it redelivers a message."""
     assert entry_of(headers(publish=5, first=9)) == entry_of(headers(count=1, publish=5, first=9))
 
 

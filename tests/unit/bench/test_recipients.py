@@ -1,4 +1,4 @@
-"""Recipients without a broker: what is noted of a delivery, and what is only a second reading."""
+"""Tests, without a broker, how recipients record deliveries and recognise redeliveries."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -28,7 +28,7 @@ def headers(publish: int, marked: bool = False, first_seen: int = 9) -> bytes:
 
 
 def again(raw: bytes, delivery_count: int) -> bytes:
-    """As a quorum queue adds to what it gives again."""
+    """Add the delivery count header, as a quorum queue does when it redelivers."""
     return raw + entry("x-delivery-count", delivery_count)
 
 
@@ -120,7 +120,7 @@ def copies(recipients: Recipients) -> int:
 def test_the_bench_does_not_count_a_broker_redelivery_as_a_hub_duplicate(
     recipients: Recipients,
 ) -> None:
-    """On the same connection (its node was frozen, then went on) as on the next one."""
+    """A redelivery may come on the same connection (after a node freeze) or on a new one."""
     queue = f"{B}.in.message"
     recipients._take(queue, headers(1), message(FIRST), False)
     recipients._take(queue, again(headers(1), 1), message(FIRST), True)

@@ -1,5 +1,4 @@
-"""Results: medians with their spread, ratios round by round, and no clean exit beside a broken
-promise."""
+"""Tests the statistics, summary and result file of a bench."""
 
 from pathlib import Path
 

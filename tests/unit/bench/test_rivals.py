@@ -1,4 +1,4 @@
-"""The rivals' own parts: what the null forwarder acknowledges, and that the checking one checks."""
+"""Tests the baseline forwarder's acknowledgements and the FastStream forwarder's validation."""
 
 import pytest
 from fastjsonschema import JsonSchemaValueException

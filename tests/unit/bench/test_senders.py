@@ -1,5 +1,4 @@
-"""Senders on a made-up broker: nothing is forgotten, numbers grow, and the clock makes messages
-due."""
+"""Tests the scheduling and resending of the load's senders against a fake broker."""
 
 import asyncio
 import json
@@ -27,11 +26,11 @@ FIRST = 1000
 
 
 class FakePublisher:
-    """Keeps what is published; the test answers."""
+    """A fake publisher that records publishes, which the test then confirms or nacks."""
 
     made: "list[FakePublisher]" = []
     refuse = 0
-    """How many connections fail from now on."""
+    """The number of upcoming connection attempts that will fail."""
 
     def __init__(
         self, _url: Any, on_confirm: Callable[[Note, bool], None], on_lost: Callable[[str], None]
@@ -93,7 +92,7 @@ def make(folder: Path, clients: int = 2, **options: Any) -> Load:
 
 
 def play(load: Load, act: Callable[[Load, Commands], Coroutine[Any, Any, None]]) -> list[Record]:
-    """Run the load while `act` plays the broker; what the journal says afterwards."""
+    """Run the load while `act` plays the broker, and return what the journal recorded."""
 
     async def both() -> None:
         commands = Commands()

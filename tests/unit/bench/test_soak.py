@@ -1,5 +1,4 @@
-"""A soak fails on a slope, of memory or descriptors, and on a process that went, and not on
-noise."""
+"""Tests that a soak detects leaks and exited processes, but ignores noise."""
 
 from collections.abc import Callable, Iterator
 from random import Random
@@ -11,7 +10,7 @@ from router.settings.sections import MIB
 def samples(
     memory: Callable[[float], float], files: Callable[[float], float] = lambda _: 20
 ) -> Iterator[Sample]:
-    """An hour, a sample every ten seconds; the functions are of the hours past."""
+    """Yield a sample every ten seconds for an hour. The functions take the elapsed hours."""
     for second in range(0, 3600, 10):
         yield Sample(float(second), 7, int(memory(second / 3600) * MIB), int(files(second / 3600)))
 

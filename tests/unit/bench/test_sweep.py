@@ -1,4 +1,4 @@
-"""A sweep: every combination once, and a table that hides neither spread nor losses."""
+"""Tests the combinations and the result table of `hubex bench sweep`."""
 
 from pathlib import Path
 

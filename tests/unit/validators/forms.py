@@ -1,8 +1,8 @@
-"""The forms in which a message may be written (docs/reference/validation.md).
+"""Lists the variants in which a message may be written (docs/reference/validation.md).
 
-Both `test_semantics.py` check the hub with these tables, and the clients are tested with all of
-them that it takes (`accepted`). So put a new form here: then the hub cannot take what its clients
-do not.
+Both `test_semantics.py` files check the hub with these tables, and the clients are tested with
+every variant that the hub accepts (`accepted`). Add a new variant here, so that the hub cannot
+accept something that its clients cannot read.
 """
 
 import json
@@ -28,8 +28,7 @@ TAKEN = ""
 
 
 def whole(message: str, encoding: str = "utf-8") -> bytes:
-    """A message whose `message` object is this JSON text; `HEADER` stands for the header's
-    fields."""
+    """Return a message whose `message` object is this JSON text; `HEADER` stands for the header."""
     text = message.replace("HEADER", json.dumps(header())[1:-1])
     return dumped(envelope_of("@")).decode().replace('"@"', text).encode(encoding)
 
@@ -101,7 +100,7 @@ def own() -> bytes:
 
 
 def in_message(inside: str) -> bytes:
-    """A whole message of a use case written by hand."""
+    """Return a whole message around a hand-written use case."""
     body = pack().xml.write_message(dumped(wrapped("technicalNoreq", {}))).decode()
     return body.replace(f'<technicalNoreq xmlns="{NOREQ}"></technicalNoreq>', inside).encode()
 
@@ -150,7 +149,7 @@ RARE_NAMES = [
     """<€:a xmlns:€="urn:x" b='">' c€="" c_x20ac_=""/>"""
     """<?€ '>?><!-- " --><d><![CDATA[<']]></d><€/>""",
 ]
-"""Right by the fifth edition of XML 1.0, which the parsers of Python and Java do not follow."""
+"""Names that the fifth edition of XML 1.0 allows, but the parsers of Python and Java refuse."""
 LINK_TEXTS = ["title", "role", "label"]
 SECTIONS = [
     ("<![CDATA[a]]>", "a"),
@@ -219,8 +218,10 @@ XML_SPELLINGS: dict[str, Callable[[str], str]] = {
     "references": lambda text: text.replace(">fr.", ">&#102;&#x72;."),
     "blanks in tags": lambda text: re.sub(r"(</?\w+)>", "\\1\n >", text),
 }
-"""Other ways to write the same message. A name begins with its entry of
-docs/reference/validation.md, if it has one."""
+"""Other ways to write the same message.
+
+A variant's name begins with its entry in docs/reference/validation.md, if it has one.
+"""
 
 # ---- all that the hub takes ----------------------------------------------------------------------
 

@@ -1,5 +1,4 @@
-"""Random values of a model, and mutations that may break them: the food of the differential
-tests."""
+"""Generates random values of a model, and mutations of them, for the differential tests."""
 
 import copy
 import re
@@ -54,8 +53,7 @@ ODD = [
 
 
 def odd(rnd: Random) -> Any:
-    """A value of no model; a copy, which further mutations may change without changing the list for
-    all that follow."""
+    """Return a fresh copy of a random unusual value, which later mutations may change safely."""
     return copy.deepcopy(rnd.choice(ODD))
 
 
@@ -63,7 +61,7 @@ ALPHABET = [*map(chr, range(32, 127)), "é"]
 
 
 def text_of(pattern: str, rnd: Random) -> str:
-    """A text in which the pattern occurs (a short one), by Python's own reading of it."""
+    """Return a short text that matches the pattern according to Python's `re`."""
     return _text_of(_parsed(pattern), rnd)
 
 
@@ -112,7 +110,7 @@ def _is_in(char: str, kind: Any, value: Any) -> bool:
 
 
 def value_of(node: Node, rnd: Random) -> Any:
-    """A value that the model accepts."""
+    """Return a random value that the model accepts."""
     match node:
         case Object():
             names = [name for name in node.fields if name in node.required or rnd.random() < 0.4]
@@ -144,7 +142,7 @@ def text_value(node: Text, rnd: Random) -> str:
 
 
 def places(value: Any, found: list[tuple[Any, Any]] | None = None) -> list[tuple[Any, Any]]:
-    """Every (container, key) of a value."""
+    """Return every (container, key) pair in a value."""
     found = [] if found is None else found
     if isinstance(value, (dict, list)):
         for key in list(value) if isinstance(value, dict) else range(len(value)):
@@ -154,8 +152,7 @@ def places(value: Any, found: list[tuple[Any, Any]] | None = None) -> list[tuple
 
 
 def mutated(value: Any, rnd: Random, times: int) -> Any:
-    """The value after so many changes, itself among what may be changed; None when it was
-    dropped."""
+    """Return the value after `times` random mutations, or None if the value itself was dropped."""
     holder = [value]
     for _ in range(times):
         mutate(holder, rnd)
@@ -163,7 +160,7 @@ def mutated(value: Any, rnd: Random, times: int) -> Any:
 
 
 def mutate(value: Any, rnd: Random) -> None:
-    """One change in place: drop, retype, rename, recode, truncate, nest, add."""
+    """Make one change in place: drop, retype, rename, recode, truncate, nest or add a value."""
     spots = places(value)
     if not spots:
         return

@@ -1,4 +1,4 @@
-"""A pack of ours in the form in which the national models are published, to import it again."""
+"""Converts a shipped pack to the form in which the national models are published."""
 
 import json
 from pathlib import Path
@@ -28,8 +28,7 @@ PUBLISHED_ORDER = (
 
 
 def published(pack: Path) -> dict[str, Any]:
-    """Each file of the published form by name: lists within the models, the envelope's use cases as
-    a `oneOf`."""
+    """Return the published files by name, with inline code lists and a `oneOf` of use cases."""
     manifest = read_manifest((pack / "manifest.json").read_bytes())
     lists = {
         f"{CODES_FOLDER}/{path.name}": json.loads(path.read_text())
@@ -94,7 +93,7 @@ def written(files: dict[str, Any], folder: Path) -> Path:
 
 
 def _with_lists(schema: Any, lists: dict[str, Any]) -> Any:
-    """Every list in its place, and the annotations that only a publisher needs."""
+    """Return the schema with its code lists inlined and a publisher's annotations added."""
     if isinstance(schema, list):
         return [_with_lists(item, lists) for item in schema]
     if not isinstance(schema, dict):

@@ -1,5 +1,7 @@
-"""Values as a JSON Schema file suggests them: its leaves by hypothesis-jsonschema, objects and
-lists around them by hypothesis itself (the library's own objects do not work with this hypothesis).
+"""Builds hypothesis strategies from JSON Schema files.
+
+hypothesis-jsonschema generates the leaves. Objects and lists are built here, because that library's
+objects do not work with our version of hypothesis.
 """
 
 import json
@@ -13,7 +15,7 @@ from tests.unit.validators.support import PACK_FOLDER
 
 
 def strategy_of(pack: str, file: str) -> st.SearchStrategy[Any]:
-    """Mostly valid values of a model."""
+    """Return a strategy for mostly valid values of a model."""
     folder = PACK_FOLDER.with_name(pack)
     schema = json.loads((folder / file).read_text("utf-8"))
     definitions = schema.get("definitions", {})

@@ -1,5 +1,6 @@
-"""The reference: the jsonschema library over the pack's files, with our date-time as its format
-check and patterns read by hand-written code that shares nothing with ours.
+"""The reference validator for differential tests: the jsonschema library on a pack's files.
+
+It uses our date-time check, and hand-written pattern checks that share no code with the hub.
 """
 
 import json
@@ -19,7 +20,7 @@ _WORD = re.compile(r"[A-Za-z0-9_-]+\Z")
 
 
 def _is_id(text: str, low: int, high: int) -> bool:
-    """`^([a-zA-Z0-9_-]+\\.?){low,high}$` without its backtracking."""
+    r"""Match `^([a-zA-Z0-9_-]+\.?){low,high}$` without backtracking."""
     words = text[:-1].split(".") if text.endswith(".") else text.split(".")
     return (
         all(_WORD.match(word) for word in words)
@@ -49,7 +50,7 @@ def _is_date_time(value: object) -> bool:
 
 @cache
 def reference(pack: str = "v3", file: str = "EDXL-DE.schema.json") -> Any:
-    """The validator of a whole message, or of one model by its file; `.is_valid(value)`."""
+    """Return the reference validator for a whole message, or for the model in `file`."""
     registry: Registry[Any] = Registry()
     folder = PACK_FOLDER.with_name(pack)
     for path in folder.rglob("*.json"):

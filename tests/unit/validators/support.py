@@ -1,5 +1,4 @@
-"""What the validators' tests share: the pack, messages around a body, and the published samples
-when they are there."""
+"""Helpers for the validators' tests: packs, envelopes, and the published samples if present."""
 
 import json
 from functools import cache
@@ -47,20 +46,20 @@ def header() -> dict[str, Any]:
 
 
 def envelope_of(message: Any, **beside: Any) -> Any:
-    """A whole message around the `message` object; `beside`: fields of embeddedJsonContent."""
+    """Wrap a `message` object in an envelope. `beside` adds fields to embeddedJsonContent."""
     whole = own_message()
     whole["content"] = [{"jsonContent": {"embeddedJsonContent": {**beside, "message": message}}}]
     return whole
 
 
 def wrapped(root: str, body: Any) -> Any:
-    """A whole message of a use-case body, with the header where it is due."""
+    """Wrap a use case's body in a whole message, with the header if the use case has one."""
     headed = next((case.header for case in pack().manifest.use_cases if case.root == root), False)
     return envelope_of({**(header() if headed else {}), root: body})
 
 
 def dumped(value: Any) -> bytes:
-    """JSON of any value, those included that orjson does not write (large numbers)."""
+    """Encode any value as JSON, including large numbers that orjson refuses."""
     return json.dumps(value, ensure_ascii=False).encode("utf-8")
 
 
@@ -69,12 +68,12 @@ def content_bytes(value: Any) -> bytes:
 
 
 def accept(content: bytes, name: str = "v3") -> tuple[str, ...] | None:
-    """What the accept path alone says."""
+    """Return the result of the fast path alone."""
     return pack(name)._accept(content)
 
 
 def slow(content: bytes, name: str = "v3") -> tuple[str, ...] | tuple[Fault, ...]:
-    """What the slow path alone says: the models, or the faults."""
+    """Return the result of the slow path alone: the models, or the faults."""
     try:
         return pack(name)._check_slowly(content)
     except ContentFaults as refused:
@@ -82,7 +81,7 @@ def slow(content: bytes, name: str = "v3") -> tuple[str, ...] | tuple[Fault, ...
 
 
 def faults_of(content: bytes, name: str = "v3") -> tuple[Fault, ...]:
-    """The faults of a content; () when it is accepted."""
+    """Return the faults of a content, or () if it is accepted."""
     try:
         pack(name).check(content)
     except ContentFaults as refused:
@@ -91,7 +90,7 @@ def faults_of(content: bytes, name: str = "v3") -> tuple[Fault, ...]:
 
 
 def at(faults: tuple[Fault, ...]) -> set[tuple[str, str]]:
-    """Path and rule of each fault, the way to the message left out."""
+    """Return the path and rule of each fault, with paths relative to the `message` object."""
     prefix = "$.content[0].jsonContent.embeddedJsonContent.message"
     return {(fault.path.removeprefix(prefix), fault.rule) for fault in faults}
 

@@ -21,7 +21,7 @@ from validators.model import Array, Boolean, Node, Number, Object, Text
 
 
 def decodes(node: Node, text: bytes) -> bool:
-    """Whether the accept path takes it: the decoder, then the check of what it decoded."""
+    """Return whether the fast path (the decoder and the generated check) accepts the text."""
     maker, holder = StructMaker(), Object("holder", {"held": node}, frozenset(("held",)))
     made = maker.type_of(holder)
     if made is None:
@@ -203,8 +203,7 @@ def test_the_fast_validator_defers_use_cases_whose_header_it_cannot_check() -> N
 
 @pytest.mark.parametrize("spoiled", (b"\xff", b"\xc3", b"\xed\xa0\x80"))
 def test_the_fast_validator_rejects_invalid_utf8_at_any_position(spoiled: bytes) -> None:
-    """The decoder looks into every byte, as long as no field is skipped: at each place of a
-    message, by both."""
+    """The decoder checks every byte, as long as it skips no field."""
     content = dumped(own_message()["content"])
     for at in range(len(content)):
         changed = content[:at] + spoiled + content[at + 1 :]
@@ -218,7 +217,7 @@ def test_the_fast_validator_rejects_invalid_utf8_at_any_position(spoiled: bytes)
 
 
 def _texts(value: Any, place: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
-    """The places of all texts in a value."""
+    """Yield the path of each string in a value."""
     if isinstance(value, str):
         yield place
     for key, inner in (
@@ -232,12 +231,11 @@ def _texts(value: Any, place: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]
 
 
 UNLISTED = ("no code of any list", "C99.99.99", "L99.99.99", "R99", "M99.99")
-"""Texts that some field takes and no nomenclature has."""
+"""Texts that some field accepts but no nomenclature lists."""
 
 
 def test_fast_and_full_validation_give_the_same_errors_and_warnings() -> None:
-    """Every text of every sample replaced in turn: the fast judgement is that of `check` and
-    `warnings`."""
+    """Replace each string of each sample in turn: `judge` must equal `check` plus `warnings`."""
     warned = clean = 0
     for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
         for place in _texts(whole["content"]):
@@ -264,6 +262,6 @@ def _replaced(value: Any, place: tuple[Any, ...], text: str) -> Any:
 
 
 def test_the_sample_case_passes_the_fast_validator_including_its_code_lists() -> None:
-    """Else the fast judgement would be two decodings and a walk for every message."""
+    """Otherwise `judge` would decode every message twice and then walk it."""
     raw = dumped(own_message()["content"])
     assert pack()._accept_listed(raw) == ("RC-EDA",)

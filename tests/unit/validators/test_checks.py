@@ -1,4 +1,4 @@
-"""What is refused, where and why; and that nothing but a verdict comes out, whatever the bytes."""
+"""Tests the path and rule of each refusal, and that no input crashes validation."""
 
 import copy
 import json
@@ -31,8 +31,7 @@ JSON_FAULT = {("$", "json")}
 
 
 def refused(whole: Any) -> set[tuple[str, str]]:
-    """Path and rule of the faults of a message; the content's check gives those of the content
-    too."""
+    """Return the path and rule of a message's faults, checking that `Pack.check` agrees."""
     faults = pack().check_message(dumped(whole))
     assert set(faults_of(content_bytes(whole))) <= set(faults)
     return at(faults)
@@ -235,7 +234,7 @@ def test_invalid_json_is_rejected_even_inside_an_open_object(place: bytes) -> No
 
 
 def with_body(root: str, raw: str) -> bytes:
-    """A content whose use-case body is this JSON text."""
+    """Return a content whose use-case body is this JSON text."""
     headed = root not in ("technicalNoreq", "customContent", "error")
     message = {**(header() if headed else {}), root: "@"}
     return content_bytes(envelope_of(message)).replace(b'"@"', raw.encode("utf-8"))
@@ -386,7 +385,7 @@ def _spoil(body: bytearray, rnd: Random) -> None:
 
 
 def test_the_fast_validator_rejects_content_with_any_single_byte_corrupted() -> None:
-    """Whatever single byte is replaced by one that UTF-8 never holds, the content is refused."""
+    """Replace each byte in turn with one that is invalid in UTF-8."""
     content = content_bytes(own_message())
     for index in range(len(content)):
         for bad in (b"\xff", b"\xc3(", b"\x00"):

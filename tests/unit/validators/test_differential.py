@@ -1,9 +1,8 @@
-"""Three verdicts on the same values: the reference library, the accept path, the slow path with its
-faults.
+"""Checks that the reference library, the fast path and the slow path agree.
 
-In the short form 2 000 cases of each model family (a model in all packs) and some hundred whole
-messages of each pack; 200 000 a family in the nightly one. No disagreement is allowed: what
-`docs/reference/validation.md` lists is JSON texts that these generators do not write.
+The short run has 2 000 cases of each model family (a model in all packs) and some hundred whole
+messages of each pack; the nightly run has 200 000 for each family. No disagreement is allowed: the
+generators do not write the JSON texts that `docs/reference/validation.md` lists as exceptions.
 """
 
 import copy
@@ -51,7 +50,7 @@ def content_of(message: Any) -> list[Any]:
 
 @cache
 def header(name: str) -> dict[str, Any]:
-    """A valid header that the accept path takes too: no unknown field anywhere, no 29 February."""
+    """Return a valid header that the fast path accepts: no unknown field, no 29 February."""
     node = pack(name)._header.node
     drawn = (value_of(node, Random(seed)) for seed in range(1_000))
     found: dict[str, Any] = next(value for value in drawn if "beside" not in str(value))
@@ -60,7 +59,7 @@ def header(name: str) -> dict[str, Any]:
 
 @cache
 def samples(name: str, root: str) -> list[Any]:
-    """Bodies that people wrote, ours and the published ones: all of them are v3's."""
+    """Return the hand-written sample bodies, ours and the published ones. All are v3."""
     if name != "v3":
         return []
     bodies = [read(path) for path in sorted((REFERENCE / "samples" / "examples").rglob("*.json"))]
@@ -73,8 +72,7 @@ def samples(name: str, root: str) -> list[Any]:
 
 
 def judge(name: str, case: UseCase, value: Any) -> str:
-    """The one verdict of all on a use case's body: "accepted" (by the accept path), "valid" or
-    "refused"."""
+    """Return the result on which all validators agree: "accepted" (fast), "valid" or "refused"."""
     text = dumped(value)
     expected = reference(name, case.file).is_valid(value)
     faults = pack(name).check_case(case.root, parse(text), "$")
@@ -126,8 +124,7 @@ def test_both_validators_agree_with_the_jsonschema_library_on_each_use_case(
 def test_both_validators_agree_with_jsonschema_on_values_generated_from_the_schemas(
     name: str, scale: Scale
 ) -> None:
-    """Values drawn from the schema files by hypothesis-jsonschema: no code of ours has a say in
-    them."""
+    """hypothesis-jsonschema draws the values from the schema files, independently of our code."""
     count = scale(15, 3_000)
     for case in pack(name).manifest.use_cases:
         seen = suggested(name, case, count)

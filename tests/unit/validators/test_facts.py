@@ -1,5 +1,4 @@
-"""The pack against the tables of facts, and against the published samples, where they are at
-hand."""
+"""Compares the packs with the reference tables and the published samples, where available."""
 
 import csv
 from functools import cache
@@ -29,22 +28,20 @@ BASES = {
     "v2": ("urn:emergency:cisu:2.0", ()),
     "v3": ("urn:emergency:eda:1.9", ("urn:emergency:cisu:3.0",)),
 }
-"""Base namespace and aliases, as deployed."""
+"""The base namespace and the aliases of each pack, as deployed."""
 SHEETS = {
     "RC-EDA": ("RC-EDA", "RS-EDA", "RS-EDA-MAJ"),
     "RS-RI": ("RS-RI", "RC-RI"),
     "RS-BPV": ("RS-BPV", "RS-RPIS", "RPIS"),
 }
-"""The models that a sheet of field_nomenclatures.csv describes, where it is not the one of its
-name."""
+"""The models described by each sheet of field_nomenclatures.csv that is not named after them."""
 RENAMED = {
     "CISU-Code_Nature_de_fait": "HubSante.fait",
     "CISU-Code_Type_de_lieu": "HubSante.lieu",
     "CISU-Code_Motif_patient-victime": "HubSante.motif",
     "CISU-Code_Risque-Menace-Sensibilité": "HubSante.risque",
 }
-"""Lists of v2 under their names in v3, where no row tells which fields draw on them: those of v2
-do."""
+"""The v3 names of v2 code lists that no row assigns to a field; v3 uses the same fields as v2."""
 pytestmark = pytest.mark.skipif(
     not MODELS.is_dir(), reason="the reference facts are not beside this checkout"
 )
@@ -196,7 +193,7 @@ def test_the_use_cases_of_each_schema_pack_match_the_reference_table(name: str) 
 
 
 def lists(pack_name: str) -> dict[str, list[tuple[str, str]]]:
-    """The nomenclatures of the table by name, without the version that v1 and v2 append to it."""
+    """Return the table's nomenclatures by name, without the version that v1 and v2 append."""
     found: dict[str, list[tuple[str, str]]] = {}
     for row in rows(pack_name, "nomenclatures.csv"):
         found.setdefault(
@@ -219,7 +216,7 @@ def test_the_code_lists_of_each_schema_pack_match_the_reference_table(name: str)
 
 
 def field_at(root: Object, path: str) -> Text | None:
-    """The text at a path of field_nomenclatures.csv; of a class with code and label, the code."""
+    """Return the string node at a path of field_nomenclatures.csv; for code and label, the code."""
     node: Node = root
     for step in path.split("/"):
         inner = node.fields.get(step) if isinstance(node, Object) else None
@@ -233,8 +230,7 @@ def field_at(root: Object, path: str) -> Text | None:
 
 
 def drawn(pack_name: str) -> list[tuple[str, str, str]]:
-    """Sheet, path and list of each row of field_nomenclatures.csv; v3's completed as `RENAMED`
-    says."""
+    """Return sheet, path and list of each row of field_nomenclatures.csv, plus `RENAMED` for v3."""
     tables = rows(pack_name, "field_nomenclatures.csv")
     if pack_name == "v3":
         tables += [
@@ -295,7 +291,7 @@ WITH_WARNINGS = {
 
 
 def test_published_valid_samples_pass_validation_with_only_the_expected_warnings() -> None:
-    """They are of v3, all of them."""
+    """All published samples are v3 messages."""
     warned = {}
     paths = sorted(
         path for kind in ("examples", "valid") for path in SAMPLES.glob(f"{kind}/*/*.json")

@@ -1,4 +1,4 @@
-"""Published models make a pack that is the same in every fact."""
+"""Tests that importing published models gives a pack equivalent to the shipped pack."""
 
 import json
 from collections.abc import Callable
@@ -33,8 +33,7 @@ def imported(files: dict[str, Any], like: str = "v3") -> dict[str, Any]:
 
 
 def facts(node: Node, seen: tuple[int, ...] = ()) -> Any:
-    """Everything that a model says, as plain data; nomenclatures are not published with the
-    schemas."""
+    """Return a model as plain data, without nomenclatures, which published schemas lack."""
     if id(node) in seen:
         return "again"
     match node:
@@ -109,8 +108,7 @@ def test_schema_import_extracts_each_code_list_once_and_drops_vendor_annotations
 
 
 def test_schema_import_gives_the_same_manifest_for_equivalent_envelope_layouts() -> None:
-    """`./RC-DE.schema.json#`, the header and the case in one `allOf`, cases below a second
-    `oneOf`."""
+    """The layouts: `./RC-DE.schema.json#`, header and case in one `allOf`, and a nested `oneOf`."""
     plain = published(PACK_FOLDER)
     other = json.loads(json.dumps(plain))
     embedded = other["EDXL-DE-full.schema.json"]["definitions"]["EmbeddedJsonContent"]

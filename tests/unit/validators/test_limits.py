@@ -1,5 +1,4 @@
-"""Lengths, bounds and dates of a site's own model mean the same on every path, in JSON and in
-XML."""
+"""Tests that length, range and date limits mean the same in all validators, for JSON and XML."""
 
 from datetime import date
 from pathlib import Path

@@ -1,5 +1,4 @@
-"""A code outside its nomenclature, where the schema lets it pass, is a warning: a path and a list,
-never the code."""
+"""Tests the warnings for codes that the schema allows but their nomenclature lacks."""
 
 import json
 from pathlib import Path

@@ -218,7 +218,7 @@ def test_a_pack_whose_envelope_schema_has_no_path_to_the_message_is_rejected(cop
 
 
 def places(value: Any) -> list[tuple[Any, Any]]:
-    """Every place of a JSON value: its container and its key."""
+    """Return every (container, key) pair in a JSON value."""
     keys = (
         list(value)
         if isinstance(value, dict)
@@ -245,7 +245,7 @@ JUNK: tuple[Any, ...] = (
 
 
 def test_a_randomly_corrupted_schema_pack_either_loads_or_raises_a_pack_error(copied: Path) -> None:
-    """No other error: a hub that reloads must be able to keep the pack it has."""
+    """Only PackError may be raised, so that a hub that reloads can keep its current pack."""
     chance = random.Random(3)
     refused = 0
     files = [

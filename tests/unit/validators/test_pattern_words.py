@@ -1,4 +1,4 @@
-"""A pattern is explained by words and an example that fits, never by itself."""
+"""Tests that a pattern is explained by words and a matching example, not by the regex itself."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""Patterns: the meaning of ECMA-262, and no text that takes long."""
+"""Tests that patterns follow ECMA-262, and that no text makes matching slow."""
 
 import json
 import re

@@ -1,5 +1,4 @@
-"""An import reads namespaces and generation from a release's files, asks where they do not tell,
-and never guesses."""
+"""Tests that an import takes namespaces and generation from files or options, never by guess."""
 
 from typing import Any
 

@@ -1,5 +1,4 @@
-"""A field that stands twice is refused where the hub judges, however it is written; deeper, the
-last one counts."""
+"""Tests that a duplicate field is refused where routing depends on it; elsewhere the last wins."""
 
 import json
 
@@ -22,8 +21,7 @@ CASES = {case.root for case in pack().manifest.use_cases}
 
 
 def is_judged(place: Place) -> bool:
-    """Whether the hub judges by it: the envelope, its address, the way to the message, the name of
-    the use case."""
+    """Return whether routing depends on this place: envelope, address, wrappers or use case."""
     in_envelope = len(place) == 1 or place[0] == "descriptor"
     return in_envelope or place == WAY[: len(place)] or (place[:-1] == WAY and place[-1] in CASES)
 
@@ -46,7 +44,7 @@ def test_a_duplicate_json_key_is_rejected_exactly_in_the_fields_that_routing_dep
 
 
 def test_the_fast_validator_rejects_a_duplicate_message_or_use_case_key() -> None:
-    """Even an empty one, which the decoder takes and replaces."""
+    """This includes an empty duplicate, which the decoder would accept and overwrite."""
     for whole in (own_message(), *(wrapped(root, body) for root, body in own_bodies().items())):
         content = content_bytes(whole).decode()
         root = next(
@@ -68,7 +66,7 @@ def test_the_fast_validator_rejects_a_duplicate_message_or_use_case_key() -> Non
 
 
 def test_escaped_quotes_do_not_hide_a_duplicate_json_key() -> None:
-    """Two that are written without their sign make up for the name that is there once more."""
+    """Two quotes written as Unicode escapes offset the two quotes of the duplicate name."""
     whole = own_message()
     message_of(whole)["messageId"] = "@@"
     body = doubled(whole, ("distributionStatus",), 1, first=True).replace(b"@@", rb"\u0022\u0022")
@@ -85,7 +83,7 @@ def test_duplicate_json_keys_are_listed_together_with_other_validation_errors() 
 
 
 def test_the_fuzz_helper_detects_a_sender_forged_by_a_duplicate_json_key() -> None:
-    """The helper of the fuzz tests tells a forged sender."""
+    """The fuzz tests rely on this helper to recognise a forged sender."""
     body = doubled(own_message(), ("senderID",), "fr.health.victim")
     assert judged_by(body, first=True) != judged_by(body, first=False)
     assert judged_by(body, first=False)[0]["senderID"] == "fr.health.victim"

@@ -1,4 +1,4 @@
-"""Each entry of docs/reference/validation.md: the reference's verdict, and ours."""
+"""Checks each entry of docs/reference/validation.md against the reference validator and ours."""
 
 import json
 import re
@@ -29,7 +29,7 @@ def test_each_documented_json_edge_case_is_accepted_or_rejected_as_documented(
 
 
 def test_the_published_envelope_schema_accepts_an_invalid_second_use_case() -> None:
-    """Our envelope schema without its first `oneOf` is the published one: it takes the message."""
+    """Without its first `oneOf`, our envelope schema is the published one, which accepts this."""
     schema = json.loads((PACK_FOLDER / "EDXL-DE.schema.json").read_text())
     published = schema["definitions"]["Message"]["allOf"][1]
     message = {"technicalNoreq": {}, "reference": {}}

@@ -1,4 +1,4 @@
-"""What a failed run keeps of each message that came twice without a mark."""
+"""Tests the table of unflagged duplicates that a failed chaos run saves."""
 
 from bench.chaos.evidence import COPIES_HEADING, unmarked_copies
 from bench.journal import NOWHERE, Record, RecordKind

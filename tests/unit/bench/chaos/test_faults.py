@@ -1,4 +1,4 @@
-"""The schedule: the same for a seed, each kind once a round, and victims chosen by it alone."""
+"""Tests the schedule of faults, which depends only on the seed."""
 
 from itertools import islice
 

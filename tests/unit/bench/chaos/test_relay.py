@@ -1,5 +1,4 @@
-"""The way that can be cut: what goes in comes out, whole and in order; frozen it is silent, and
-then goes on."""
+"""Tests the TCP proxy with which a chaos run cuts the router off from the broker."""
 
 import os
 import signal
@@ -18,7 +17,7 @@ MIB = 1024 * 1024
 
 
 class Echo(threading.Thread):
-    """Gives back what it gets, a connection at a time."""
+    """A TCP echo server that serves one connection at a time."""
 
     def __init__(self) -> None:
         super().__init__(daemon=True)
@@ -26,7 +25,7 @@ class Echo(threading.Thread):
         self.port: int = self.server.getsockname()[1]
 
     def stop(self) -> None:
-        """Nobody listens there any more."""
+        """Stop listening."""
         if self.server.fileno() >= 0:
             # A close alone would not wake the one who accepts.
             self.server.shutdown(socket.SHUT_RDWR)

@@ -1,4 +1,4 @@
-"""The verdict of a chaos run: what breaks it, and what is only told."""
+"""Tests which findings fail a chaos run, and which are only reported."""
 
 from typing import Any
 
@@ -42,7 +42,7 @@ EACH = tuple(strike(kind) for kind in KINDS)
 
 
 def chaos(*strikes: Strike, **other: Any) -> Chaos:
-    """All that is asked for, and then `strikes`."""
+    """Return the result of a complete run, with `strikes` appended."""
     usual = Chaos(
         command="chaos",
         started="",
@@ -107,7 +107,7 @@ def test_the_chaos_report_says_when_the_run_ended_before_a_fault_was_injected() 
 
 
 def test_a_chaos_run_that_skips_a_kind_of_fault_is_incomplete_but_not_failed() -> None:
-    """What a run proves must not depend on who reads its first lines."""
+    """The summary must say that a fault was skipped, even though the run passes."""
     kinds = tuple(kind for kind in KINDS if kind is not NODES)
     found = chaos(kinds=kinds, strikes=tuple(map(strike, kinds)))
     assert found.faults == () and found.unshown == (f"{NODES.name}: left out",)
@@ -128,8 +128,7 @@ def test_a_single_node_chaos_run_is_complete_without_the_cluster_faults() -> Non
 
 
 def test_the_chaos_report_flags_the_longest_client_outage_above_its_limit() -> None:
-    """With one worker dead, the other's clients get their messages: what is promised is promised to
-    each."""
+    """The limit applies to each client, even while another worker still serves other clients."""
     found = chaos(strike(client_gap_seconds=2.5))
     assert found.faults == () and found.late == ("kill -9 worker: 2.5 s of at most 2 s",)
     assert "LATE: kill -9 worker: 2.5 s of at most 2 s" in list(summary(found))

@@ -1,5 +1,4 @@
-"""What is owed at a moment, and how long nothing came, from journals that are still being
-written."""
+"""Tests the counting of outstanding messages and delivery gaps from growing journals."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -13,14 +12,14 @@ BEGIN = 10 * NANOSECONDS
 
 
 class Written:
-    """A senders' and a recipients' journal; times in milliseconds since BEGIN."""
+    """A senders' and a recipients' journal, with times in milliseconds since BEGIN."""
 
     def __init__(self, folder: Path) -> None:
         self.paths = folder / "sent", folder / "read"
         self._sent, self._read = (JournalWriter(path) for path in self.paths)
 
     def sent(self, kind: RecordKind, number: int, at: float, client: int = 0) -> None:
-        """Each client writes to the inbox of its own number."""
+        """Write a sender's record. Each client sends to the inbox that has the client's index."""
         self._sent.add(kind, client, number, client, nanoseconds=BEGIN + int(at * 1e6))
         self._sent.flush()
 
@@ -104,8 +103,7 @@ def test_the_chaos_monitor_does_not_wait_for_a_nacked_publish(written: Written) 
 def test_the_chaos_monitor_measures_the_overall_and_the_worst_per_inbox_delivery_gap(
     written: Written,
 ) -> None:
-    """Inbox 1 awaits three messages from 50 ms on, gets a copy of an old one, and then its backlog
-    slowly."""
+    """Inbox 1 awaits three messages from 50 ms on, gets an old duplicate, then a slow backlog."""
     for number, due in ((1, 0), (2, 50), (3, 50), (4, 50)):
         written.sent(RecordKind.PUBLISHED, number, due, client=1)
     arrivals = [(when, 0, when) for when in range(0, 1000, 100)] + [

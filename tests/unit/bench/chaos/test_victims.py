@@ -1,4 +1,4 @@
-"""Who is struck, where the broker's answer is needed to know it."""
+"""Tests the choice of victims that depends on the broker's queue leaders."""
 
 from types import SimpleNamespace
 from typing import Any

@@ -1,4 +1,4 @@
-"""Packs that differ from the shipped ones, as a partner's may."""
+"""Builds model packs that differ from the shipped packs, as a partner's pack may."""
 
 import shutil
 from collections.abc import Callable, Iterator
@@ -18,13 +18,11 @@ RELEASES = {
     "3.3.2": (["SMUR", "SIS", "AUTRE"], ["operationId", "position"]),
     "3.4.1": (["VECTEUR_SANTE", "SIS"], []),
 }
-"""How the published releases differ from v3: the types of a vehicle in RC-RI, and the fields that
-it lacks."""
+"""How each published release's RC-RI differs from v3: its vehicle types and missing fields."""
 
 
 def alter_pack(generation: str, name: str, alter: Callable[[str, Schema], None]) -> Pack:
-    """Load a copy of a shipped pack in which `alter` has changed each use case, given by root
-    element and schema."""
+    """Load a copy of a shipped pack after calling `alter(root, schema)` on each use case."""
     with TemporaryDirectory() as temporary:
         folder = Path(shutil.copytree(SCHEMAS / generation, Path(temporary) / name))
         manifest = orjson.loads((folder / "manifest.json").read_bytes())
@@ -52,9 +50,10 @@ def like_release(release: str) -> Pack:
 
 
 def alter_by_chance(generation: str, seed: int) -> tuple[Pack, dict[str, str]]:
-    """Return a pack in which each use case lacks an optional field or half of a field's codes, or
-    requires one more field. Return also, by root element, the changed field if it is required: only
-    that may make a result invalid.
+    """Return a randomly altered pack, and the changed required field of each root element.
+
+    Each use case loses an optional field or half of a field's codes, or requires one more field.
+    Only a changed required field may make a conversion's result invalid.
     """
     chance, required = Random(seed), {}
 

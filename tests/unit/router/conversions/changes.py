@@ -1,7 +1,7 @@
-"""Each value that a step of the conversions fills or changes, as the rows of a table for people.
+"""Generates the documentation table of each value that a conversion fills or changes.
 
-What happens to a code or a field is found by `probing`. A rule that joins two fields is read from
-its line.
+`probing` finds what happens to a code or a field. A rule that relates two fields is described from
+its TOML line.
 """
 
 import re
@@ -31,7 +31,7 @@ from validators.model import Node, Text
 from web.sandbox.specs.fields import Field, Models
 
 LISTED_MAX = 6
-"""A cell with more codes than this names their families."""
+"""The most codes that a table cell lists. A longer list is summarised by code families."""
 REPEATED = re.compile(r"newAlert\.(?!id\.)|initialAlert\.(location|qualification)\.").match
 """The parts of an RC-EDA that repeat the fields of its case and of its first call."""
 UNLISTED = {
@@ -39,10 +39,10 @@ UNLISTED = {
     "far": "a code of a new family",
     "free": "any other text",
 }
-"""The values that an open field may have beside its codes."""
+"""The values to try in a field that also accepts values outside its code list."""
 A_NOTE = "a value that becomes a medical note"
 FILLED_FROM = {"medicalNote.": A_NOTE, "errorCode.": "any text", "errorCause.": "any text"}
-"""What the sender wrote for a filled field, where it is not "nothing"."""
+"""The table's text for what the sender wrote in a filled field; the default is "nothing"."""
 FILLED_WITH = {
     "owner.": "the recipient",
     "location.locID.": "an id of the hub",
@@ -50,20 +50,22 @@ FILLED_WITH = {
     "medicalNote.medicalNoteId.": "an id of the hub",
     "errorCode.statusString.": "the name of the error's code, such as `INVALID_MESSAGE`",
 }
-"""What the recipient reads, where that is no fixed value."""
+"""The table's text for what the recipient reads, where that is not a fixed value."""
 SHAPES = {
     "first": ("several", "the first"),
     "number": ("a text", "its number, or nothing if it is none"),
 }
 """The forms of the verb `shape` that may lose something."""
 EXPLAINING = ("differ", "join", "shape")
-"""The verbs whose own row says all about their field."""
+"""The verbs whose table row fully describes what happens to their field."""
 Labels = Mapping[str, Sequence[str]]
 
 
 class Row(NamedTuple):
-    """`becomes` gives each code of the row its result, or None. A row without it is about the whole
-    field."""
+    """One row of the table.
+
+    `becomes` maps each code to its result, or to None. A row without it is about the whole field.
+    """
 
     root: str
     path: str
@@ -153,8 +155,10 @@ def name_synonyms(
 
 
 class Step:
-    """One step between two shipped packs. With `fire`, the vehicles between the health force and
-    that pack."""
+    """One conversion step between two shipped packs.
+
+    With `fire`, the step converts vehicles between the health force and that pack.
+    """
 
     def __init__(self, name: str, fire: Pack | None = None) -> None:
         self.name, self._has_only_vehicles = name, fire is not None
@@ -176,7 +180,7 @@ class Step:
         return (self.cases[root].becomes if root in self.cases else "") or root
 
     def list_fields(self, root: str) -> dict[str, Field]:
-        """Return the fields of both sides by their paths, each as the sender has it if it does."""
+        """Return the fields of both sides by path, preferring the sender's definition."""
         return find_fields(self.target.generation, self.rename(root)) | find_fields(
             self.source.generation, root
         )
@@ -427,8 +431,7 @@ class _UseCase:
 
 
 def _say_rule(verb: str, line: Line) -> tuple[str, str, str] | None:
-    """Return what the sender wrote, what the recipient reads and how it is told, for a verb without
-    codes."""
+    """Describe a verb without codes: what is sent, what is received, and how that is reported."""
     match verb:
         case "read":
             return f'the hub\'s line "{line["label"]} : …"', "the value in that line", "filled"

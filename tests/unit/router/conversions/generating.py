@@ -30,8 +30,10 @@ RENAMED = {
     "obsDatime": "datetime",
     "operationId": "missionId",
 }
-"""Fields that have another name in another version. `lost` and `filled` use the name of the step
-that changes them."""
+"""The fields that have another name in another version.
+
+`lost` and `filled` use the name that a field has in the step that changes it.
+"""
 RENAMED_PATHS = {
     "position.id.": "position.resourceId.",
     "resource.id.": "resource.resourceId.",
@@ -49,15 +51,17 @@ TEXTS = (
 )
 """The fields for free text, in which the hub may write."""
 START = datetime.fromisoformat("2025-03-02T10:00:00+01:00")
-"""Generated times follow it, and lie before the time at which the message is sent."""
+"""The earliest generated time. All generated times precede the message's send time."""
 ANNOUNCED = {"datetime": "2000-01-01T00:00:00+01:00", "vehicleType": "SIS"}
-"""What the list before a generated RS-SR says about its vehicle."""
+"""The vehicle's description in the list that precedes a generated RS-SR."""
 Leaves = list[tuple[str, Any]]
 
 
 class Generator:
-    """Makes valid values. `chance` is that of an optional field. With every field, message `number`
-    has code `number` of each list; else its codes are drawn by chance too.
+    """Generates valid values of a model.
+
+    `chance` is the probability of an optional field. When all fields are present, message `number`
+    has code `number` of each list; otherwise codes are random too.
     """
 
     def __init__(self, number: int, chance: float) -> None:
@@ -107,8 +111,10 @@ class Generator:
 
 
 def generate(model: Object, with_all_fields: int, by_chance: int, first: int = 0) -> Iterator[Any]:
-    """Yield bodies with every field, at most one for each code of the longest list, then some with
-    fields by chance."""
+    """Yield bodies with all fields, then bodies with randomly chosen fields.
+
+    There is at most one full body for each code of the longest code list.
+    """
     for number in range(min(with_all_fields, count_codes(model))):
         yield Generator(first + number, 1.0).make(model)
     for number in range(by_chance):
@@ -125,15 +131,17 @@ def count_codes(node: Node) -> int:
 
 
 class Sent(NamedTuple):
-    """A whole message, and the vehicles that the hub knows when it comes."""
+    """A whole message, and the vehicle state that the hub has when the message arrives."""
 
     text: bytes
     fleet: Fleet | None
 
 
 def address(way: Conversion, root: str, body: Any) -> Sent:
-    """Put a body into an envelope for this way. An RS-SR for the fire service follows a list that
-    has its vehicle."""
+    """Wrap a body in an envelope for this conversion.
+
+    An RS-SR for the fire service also gets the state of a list that announced its vehicle.
+    """
     parties = SDIS if way.source.is_fire else SAMU_A, SDIS if way.target.is_fire else SAMU_B
     fleet = None
     if root == "resourcesStatus" and way.target.is_fire and way.changes_perimeter:
@@ -206,7 +214,7 @@ def name_refusal(cause: str) -> str:
 
 
 def is_documented(refusal: str) -> bool:
-    """Return whether the documents give this kind of refusal, or this field as a reason for one."""
+    """Return whether the documentation lists this kind of refusal, or this field as its reason."""
     return (
         f"`{refusal}`" in PAGE.read_text("utf-8").partition("## Refusals")[2].partition("\n## ")[0]
     )

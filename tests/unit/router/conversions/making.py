@@ -40,7 +40,7 @@ def conversion(source: Side, target: Side) -> Conversion:
 def whole(
     use_case: dict[str, Any], sender: str = SAMU_A, recipient: str = SAMU_B, identifier: str = ""
 ) -> bytes:
-    """A whole message around a use case under its root element."""
+    """Return a whole message that contains a use case, given under its root element."""
     identifier = identifier or f"{sender}_1"
     header = {
         "messageId": identifier,
@@ -76,7 +76,7 @@ def whole(
 
 
 def message_in(body: bytes) -> dict[str, Any]:
-    """The message in a whole one, header and use case."""
+    """Return the `message` object (header and use case) of a whole message."""
     found: dict[str, Any] = orjson.loads(body)["content"][0]["jsonContent"]["embeddedJsonContent"][
         "message"
     ]
@@ -84,13 +84,13 @@ def message_in(body: bytes) -> dict[str, Any]:
 
 
 def use_case_in(body: bytes) -> dict[str, Any]:
-    """The use case of a whole message under its root element."""
+    """Return the use case of a whole message under its root element."""
     header = re.compile("messageId|sender|sentAt|kind|status|recipient").fullmatch
     return {name: value for name, value in message_in(body).items() if not header(name)}
 
 
 def after(way: Conversion, history: Sequence[bytes], message: bytes) -> Converted:
-    """The conversion of a message after others, of which some may have been refused."""
+    """Convert `message` after the messages in `history`, some of which may be refused."""
     fleet: Fleet | None = None
     for earlier in history:
         try:

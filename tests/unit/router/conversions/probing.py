@@ -19,8 +19,10 @@ from validators.model import Array, Boolean, Node, Number, Object, Text
 
 
 class Probe(NamedTuple):
-    """The result of one message. `root` is "" if the hub delivers nothing. `lost` has paths,
-    `filled` names."""
+    """The result of converting one probe message.
+
+    `root` is "" if the hub delivers nothing. `lost` has paths, and `filled` has names.
+    """
 
     root: str
     leaves: Leaves
@@ -35,7 +37,7 @@ class Probe(NamedTuple):
         return {line for path, value in self.leaves if is_text(path) for line in value.splitlines()}
 
     def tell(self, path: str) -> str:
-        """Return how a field is told: "lost", "filled", both, or ""."""
+        """Return how a field is reported: "lost", "filled", both, or ""."""
         names = {
             "lost": self.lost,
             "filled": tuple(map(as_path, self.filled if self.find(path) else ())),
@@ -103,7 +105,7 @@ def locate(sent_root: str, path: str) -> str:
 
 
 def probe(conversion: Conversion, root: str, body: Any) -> Probe:
-    """Convert a body; of several results, the first counts. Raises NotConvertible."""
+    """Convert a body and return the first resulting message. Raises NotConvertible."""
     made = conversion.convert(*address(conversion, root, body))
     becomes, result = read_use_case(made.messages[0]) if made.messages else ("", {})
     return Probe(

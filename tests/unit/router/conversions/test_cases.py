@@ -1,5 +1,7 @@
-"""The cases of the national converter: the same outputs, but for
-docs/reference/conversion-rules.md#differences."""
+"""Compares conversions with the national converter's test cases.
+
+The intended differences are in docs/reference/conversion-rules.md#differences.
+"""
 
 import json
 import re
@@ -31,7 +33,7 @@ from validators.model import Array, Node, Object, Text
 HERE = Path(__file__).parent
 CASES: list[dict[str, Any]] = json.loads((HERE / "cases.json").read_text())
 OURS = HERE / "differences.json"
-"""The hub's own answers where it differs. Run this module to write them, then review the change."""
+"""The hub's expected output where it differs. Run this module to regenerate it, then review."""
 PAGE = (HERE.parents[3] / "docs/reference/conversion-rules.md").read_text()
 DIFFERENT = {
     int(number)
@@ -46,19 +48,19 @@ MASKS = {
     "<now>": re.escape(SENT[:-6]),
 }
 NEVER_LOOSE = {"code", "source", "datetime"}
-"""An object stands or falls with these fields."""
+"""The fields that `_loosen` never relaxes, because their object is meaningless without them."""
 FROM_FIRE = ("createCase", "resourcesInfoCisu")
 
 
 def _unwrap_ids(text: bytes) -> bytes:
-    """Undo the folding of ids such as "c": the national cases use them, though no model allows
-    them."""
+    """Undo the folding of ids such as "c", which the national cases use though they are invalid."""
     return re.sub(rb"%b(\w+\.)?x" % re.escape(WRAPPED.encode()), b"", text)
 
 
 def _loosen(node: Node, source: Node | None) -> Node:
-    """Take from a target's model what the source's asks too. The national cases are fragments that
-    no model allows, and the hub, which gets only valid messages, would complete them.
+    """Remove from a target's model the constraints that the source's model has too.
+
+    The national cases are invalid fragments, which the hub would otherwise complete.
     """
     source = source.items if isinstance(source, Array) else source
     if isinstance(node, Array):
@@ -105,8 +107,7 @@ def _conversion(source: Side, target: Side) -> Conversion:
 
 
 def _result(case: dict[str, Any]) -> list[dict[str, Any]] | None:
-    """What the hub makes of it: the use cases, and their ids where the case tells them; None when
-    it is refused."""
+    """Return the converted use cases, with their ids if the case gives ids; None if refused."""
     source, target, sender, recipient = Side(case["from"]), Side(case["to"]), SAMU_A, SAMU_B
     if case.get("perimeter"):
         if next(iter(case["in"])) in FROM_FIRE or case["case"] == 62:

@@ -33,7 +33,7 @@ def list_steps(source: Side, target: Side) -> list[Step]:
 
 
 class Reader:
-    """Reads the table as a person would for one use case on one route: step by step."""
+    """Looks up a use case in the generated table step by step, as a human reader would."""
 
     def __init__(self, source: Side, target: Side, root: str) -> None:
         self._steps = []

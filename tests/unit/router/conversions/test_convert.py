@@ -1,4 +1,4 @@
-"""Which sides have a way between them."""
+"""Tests between which model versions and perimeters a conversion exists."""
 
 import pytest
 

@@ -1,9 +1,10 @@
-"""Generated stories of RS-RI, RS-SR and Cancel: the fire service reads only statuses that the
-sender gave for that engagement and has not taken back, and the sender is told of each omission and
-substitution.
+"""Tests vehicle conversion with generated sequences of RS-RI, RS-SR and Cancel messages.
 
-The checks know what the sender meant, and nothing of the hub's record. Each status has a date of
-its own, and each vehicle a name that says its engagement.
+The fire service must get only statuses that the sender gave for that engagement and has not
+cancelled, and the sender must be notified of each omission and substitution.
+
+The checks know what the sender meant, but nothing of the hub's vehicle state. Each status has a
+unique date, and each vehicle's name identifies its engagement.
 """
 
 import re
@@ -55,9 +56,9 @@ class Message:
     is_list: bool
     cancels: bool = False
     takes_back: frozenset[Status] = frozenset()
-    """The statuses that it cancels, or whose engagement it ends."""
+    """The statuses that this message cancels, or whose engagement it ends."""
     must_count: Status | None = None
-    """A status that is real, the newest, and on time."""
+    """A status that must be delivered, because it is real, the newest, and on time."""
 
 
 @dataclass
@@ -136,8 +137,7 @@ class Sender:
         )
 
     def _former_status(self) -> Message:
-        """Tell only now of an engagement that has ended. Its date is all that can tell it from the
-        next one."""
+        """Send a late status of an ended engagement. Only its date shows that it is outdated."""
         if not self.ended:
             return self._status()
         engagement = self.random.choice(self.ended)
@@ -159,8 +159,10 @@ class Sender:
 
 
 def tell_story(sender: Sender) -> Iterator[tuple[int, Message]]:
-    """Yield the messages as the hub takes them, with its time. Either the sender's clock is ahead
-    at first, or messages come late and again: with both at once, nobody could tell their order.
+    """Yield the messages in the order in which the hub gets them, each with the hub's time.
+
+    Either the sender's clock is ahead at first, or messages are late and repeated. With both at
+    once, their order could not be determined.
     """
     random, now = sender.random, START_SECONDS
     corrected_at = random.choice((0, 0, random.randrange(1, STEPS)))
@@ -227,7 +229,7 @@ def encode(message: Message, generation: str) -> bytes:
 
 
 class Judge:
-    """Follows what the hub has been told, and checks what it makes of each message."""
+    """Tracks the messages that the hub has received, and checks each conversion's result."""
 
     def __init__(self, sender: Sender, seen: Counter[str]) -> None:
         self._sender, self._seen = sender, seen

@@ -1,4 +1,4 @@
-"""A result is fitted to the schema that its recipient really has."""
+"""Tests that a converted message is fitted to the schema that its recipient really has."""
 
 from collections.abc import Callable
 from typing import Any
@@ -42,8 +42,7 @@ FIRE_CASE: Body = {
 
 
 def change(root: str, field: str, how: Callable[[Schema], object], generation: str = "v3") -> Pack:
-    """Return a shipped pack in which `how` has changed each class of one use case that has the
-    field."""
+    """Return a shipped pack after applying `how` to each class of `root` that has the field."""
 
     def alter(own_root: str, schema: Schema) -> None:
         for holder in (schema, *schema.get("definitions", {}).values()):

@@ -1,9 +1,8 @@
-"""Generated valid messages on each route: nothing is dropped or invented untold, and no patient
-leaves.
+"""Tests each conversion with generated messages.
 
-The messages of a use case have every field first, then each code of each list, then fields by
-chance. The check does not read the rules: it follows each value, which is unique where the model
-allows it.
+Every dropped or invented value must be reported, and no patient data may leave the health force.
+The messages of a use case have every field first, then each code of each list, then random fields.
+The check does not read the rules: it follows each value, which is unique where the model allows.
 """
 
 import re
@@ -41,8 +40,7 @@ PRIVATE = {*PATIENT_FIELDS, "decision", "customMap", "errorCause", "statusString
 
 
 def synonyms() -> set[tuple[str, str]]:
-    """Return the pairs of codes that mean the same: the first row that leads to a code, in both
-    directions."""
+    """Return the pairs of equivalent codes, from the first row that leads to each code."""
     pairs = set()
     for name, rows in rules().codes.items():
         if "_of_" not in name:  # those derive one field from another
@@ -64,8 +62,7 @@ class Checker:
         self._same = {code: follow(code, pairs) for code, _ in pairs}
 
     def _is_among(self, path: str, value: Any, others: Leaves, texts: str) -> bool:
-        """Return whether the other message has the value: a code in a field of the same name, any
-        other anywhere."""
+        """Return whether the other message has the value; a code must be in the same field."""
         name = path.split(".")[-2]
         is_unique = bool(re.search(r"\d{4}", str(value))) and not isinstance(value, bool)
         same = self._same.get(value, {value}) if isinstance(value, str) else {value}

@@ -1,4 +1,4 @@
-"""Folded ids fit the target's pattern, and unfold to the id that they were."""
+"""Tests that folded ids match the target's pattern, and unfold to the original id."""
 
 import pytest
 from hypothesis import given

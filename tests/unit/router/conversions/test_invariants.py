@@ -1,4 +1,4 @@
-"""Each message gives the same bytes again, and no field of a patient leaves the health force."""
+"""Tests that conversion is deterministic, and that no patient field leaves the health force."""
 
 from random import Random
 from typing import Any
@@ -27,19 +27,19 @@ seeds = st.integers(0, 2**32)
 
 
 def _random(side: Side, root: str, seed: int) -> dict[str, Any]:
-    """A use case that is valid in the models of a side."""
+    """Return a random use case that is valid in the models of a side."""
     return {root: value_of(pack(side.generation).classes()[2][root], Random(seed))}
 
 
 def _marked(value: Any) -> Any:
-    """The same with a canary in every leaf."""
+    """Return a copy of the value with a canary in every leaf."""
     if isinstance(value, dict):
         return {name: _marked(inner) for name, inner in value.items()}
     return [_marked(inner) for inner in value] if isinstance(value, list) else CANARY
 
 
 def _with_canaries(value: Any) -> Any:
-    """The same with canaries in all that is about a patient."""
+    """Return a copy of the value with canaries in all patient fields."""
     if isinstance(value, dict):
         return {
             name: _marked(inner) if name in ABOUT_PATIENTS else _with_canaries(inner)

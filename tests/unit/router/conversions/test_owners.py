@@ -1,5 +1,7 @@
-"""A value that becomes text stays attached to its patient, decision or vehicle
-(docs/concepts/conversions.md#text)."""
+"""Tests that a value moved to free text still names its patient, decision or vehicle.
+
+See docs/concepts/conversions.md#text.
+"""
 
 import re
 from collections.abc import Iterator
@@ -99,7 +101,7 @@ def test_a_converted_value_still_shows_which_part_of_the_case_it_belongs_to(
 def test_conversion_keeps_patient_and_decision_data_out_of_the_free_text_of_a_case_update(
     source: Side, target: Side
 ) -> None:
-    """This also covers codes, which are no markers."""
+    """This test also covers codes, which are not unique and so cannot be traced as markers."""
     way, root = conversion(source, target), "createCaseHealthUpdate"
     for number in range(MESSAGES_PER_MODEL):
         body = with_two_of_each(pack(source.generation).classes()[2][root], number)

@@ -1,9 +1,9 @@
-"""Generated valid messages on each route and its way back: a value may be lost and told, but it
-never comes back as another definite value, and the hub's reading of a message is kept
-(docs/concepts/conversions.md).
+"""Converts generated messages to another side and back (docs/concepts/conversions.md).
 
-The checks do not read the rules. What they take for "the same" and for "more general" stands in the
-tables below.
+A value may be lost if that is reported, but it must never come back as another definite value. A
+message must keep its meaning of refused, urgent, exercise or cancelled.
+
+The checks do not read the rules. The tables below define "the same" and "more general".
 """
 
 import re
@@ -46,7 +46,7 @@ SAME = {
     "resource.resourceType.": ({"TSU ", "TSU"}, {"FDO", "FSI"}),
     "resource.vehicleType.": ({"TSU ", "TSU"}, {"FDO", "FSI"}),
 }
-"""By the end of a path, the codes that mean the same."""
+"""The groups of equivalent codes, by the suffix of the field's path."""
 MORE_GENERAL = {
     "MSS": "EMAIL",  # secure health mail is mail
     "ORIENTAT": "BILAN",  # a vehicle is told its destination after its report
@@ -54,8 +54,10 @@ MORE_GENERAL = {
     "LIB": "VECTEUR_SANTE",
     "TSU": "VECTEUR_SANTE",
 }
-"""Beside these, a code is more general than those that continue it: `SMUR` and `SMUR.VLM`, `M08.00`
-and `M08.02`."""
+"""The more general codes that do not follow from a code's prefix.
+
+By prefix, `SMUR` is more general than `SMUR.VLM`, and `M08.00` than `M08.02`.
+"""
 UNKNOWN_OR_OTHER = {
     "INCONNU",
     "INCONNUE",
@@ -68,8 +70,7 @@ UNKNOWN_OR_OTHER = {
     "R37",
 }
 MADE_UP_IDS = ("location.locID.", "initialAlert.id.", "medicalNote.medicalNoteId.")
-"""The ids that the hub gives to a place, to a call and to its own note. They say nothing about the
-case."""
+"""The ids that the hub generates for a place, a call and a note. They carry no information."""
 READINGS = {
     "refused": {"refused.": {True}, "step.": {"ERREUR"}, "response.answer.": {"REFUSEE"}},
     "urgent": {
@@ -89,8 +90,7 @@ READINGS = {
         "MSGTYPE.": {"CANCEL"},
     },
 }
-"""What makes the hub read a message as refused, urgent, an exercise or cancelled: values by the end
-of their path."""
+"""The values that mean refused, urgent, exercise or cancelled, by the suffix of their path."""
 REPEATED_BY_CALL = ("location", "qualification")
 KEYS = (
     "patient.patientId.",
@@ -100,15 +100,14 @@ KEYS = (
 )
 """The fields that tell the elements of a list apart."""
 Values = dict[tuple[str, str], list[Any]]
-"""By path and by the id of the list's element that has them."""
+"""The values of a message, by path and by the id of the list element that holds them."""
 
 
 class Vhost(NamedTuple):
     side: Side
     pack: Pack
     may_refuse: dict[str, str] | None = None
-    """By root element, a required field that is not as in the shipped pack: the hub may have no
-    value for it."""
+    """For each root element, an altered required field for which the hub may have no value."""
 
 
 VHOSTS = {
@@ -134,8 +133,7 @@ def is_same(path: str, one: Any, other: Any) -> bool:
 
 
 def list_more_general(path: str, code: Any) -> Iterator[str]:
-    """Yield the codes above one. v1 has only the last word of a code of v3: `VLM` for
-    `SMUR.VLM`."""
+    """Yield more general codes. v1 has only the last word of a v3 code: `VLM` for `SMUR.VLM`."""
     if not isinstance(code, str):
         return
     nodes = (find_node(model, path) for model in pack("v3").classes()[2].values())
@@ -176,7 +174,7 @@ def collect_values(value: Any, found: Values, path: str = "", key: str = "") -> 
 
 
 def read(messages: list[bytes]) -> tuple[set[str], set[str]]:
-    """Return the hub's reading of messages: from their fields, and from their texts."""
+    """Return the meanings (urgent, cancelled…) in the messages' fields, and in their texts."""
     leaves = [leaf for message in messages for leaf in find_leaves(orjson.loads(message))]
     words = {
         word for path, value in leaves if is_text(path) for word in re.findall(r"\w+", str(value))
@@ -194,8 +192,7 @@ def read(messages: list[bytes]) -> tuple[set[str], set[str]]:
 
 
 class Refused(Exception):
-    """The hub delivers nothing. The argument is the kind of refusal, or the field that is not
-    valid."""
+    """The hub delivered nothing. The argument is the kind of refusal, or the invalid field."""
 
 
 class Way:
@@ -207,7 +204,7 @@ class Way:
         self.fleet: Fleet | None = None
 
     def convert(self, text: bytes, lost: set[str], filled: set[str]) -> list[bytes]:
-        """Return what is delivered, and add the paths that are told. Raises Refused."""
+        """Return the delivered messages, and add the reported paths to the sets. Raises Refused."""
         try:
             made = self.conversion.convert(text, self.fleet)
         except NotConvertible as refused:
@@ -248,8 +245,10 @@ class Way:
 
 
 class Comparison:
-    """Compares what comes back with what was sent. `lost` and `filled` are the paths told on both
-    ways."""
+    """Compares what comes back with what was sent.
+
+    `lost` and `filled` are the paths that were reported in either direction.
+    """
 
     def __init__(self, body: Any, lost: set[str], filled: set[str], has_vehicle_text: bool) -> None:
         self._has_vehicle_text = has_vehicle_text
@@ -265,7 +264,7 @@ class Comparison:
         self._lost, self._filled = tuple(lost), tuple(filled)
 
     def _is_told(self, path: str, told: tuple[str, ...]) -> bool:
-        """An RS-SR has the fields of one vehicle, and in v1 those of its state."""
+        """Return whether a path was reported, allowing for the shorter paths of an RS-SR."""
         if path.startswith(self._repeated) and path.removeprefix("initialAlert.").startswith(told):
             return True
         own = path.removeprefix("resource.").removeprefix("state.")
@@ -333,8 +332,9 @@ class Comparison:
         return not sent and self._is_implied(path, key, value)
 
     def _is_implied(self, path: str, key: str, value: Any) -> bool:
-        """Return whether a value in a field that the sender left out only repeats what the sender
-        wrote elsewhere."""
+        """Return whether a value in a field that the sender omitted repeats what it wrote
+        elsewhere.
+        """
         if path == "medicalNote.patientId.":  # the hub's note names its patient
             return any(
                 value in values

@@ -1,4 +1,4 @@
-"""What single rules make of values that the national converter's cases do not have."""
+"""Tests single conversion rules with values that the national converter's cases lack."""
 
 from typing import Any
 

@@ -1,5 +1,4 @@
-"""Published messages through every conversion: what comes out is valid there, or it is refused for
-a reason."""
+"""Tests that each published sample converts to a valid message or is refused for a reason."""
 
 import json
 from collections import Counter
@@ -31,8 +30,7 @@ PUBLISHED = sorted(
 
 
 def _every_way(use_case: dict[str, Any]) -> Iterator[tuple[str, str]]:
-    """Each way from the sides that have the message, in its own models or converted before, and how
-    it went."""
+    """Try every conversion of a use case and its converted forms; yield each with its outcome."""
     is_fire = next(iter(use_case)) in ("createCase", "resourcesInfoCisu")
     first = FIRE if is_fire else Side("v3")
     forms = {first: whole(use_case, *((SDIS, SAMU_A) if is_fire else (SAMU_A, SAMU_B)))}

@@ -1,5 +1,4 @@
-"""A vhost's code maps apply to all that leaves and enters it, and the recipient can read what the
-sender wrote."""
+"""Tests that a vhost's code maps apply in both directions and preserve what the sender wrote."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -65,8 +64,7 @@ def packs(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Pack]:
 
 
 def send(root: str, body: Body, source: Vhost, target: Vhost) -> tuple[Body, Converted]:
-    """Convert a use case; return the body of the result, which is valid for the target, and the
-    whole answer."""
+    """Convert a use case; return the resulting body, checked as valid, and the whole result."""
     message = making.whole({root: body})
     assert source[1].check_message(message) == ()
     made = Conversion(making.rules(), source[0], target[0], target[1], source[1]).convert(message)

@@ -1,5 +1,7 @@
-"""No valid message makes a worker build much more than the largest message
-(docs/concepts/conversions.md#size)."""
+"""Tests that conversion cannot inflate a message without bound.
+
+See docs/concepts/conversions.md#size.
+"""
 
 import tracemalloc
 
@@ -32,8 +34,10 @@ from tests.unit.router.core.making import NOW, delivery
 from validators import Unwritable
 
 PEAK_MAX_BYTES = 40 * MIB
-"""The costliest needs 30 MiB: a mebibyte of `&` is five in XML, and one emoji makes each character
-four bytes."""
+"""The memory limit for one message. The costliest message needs 30 MiB.
+
+A mebibyte of `&` becomes five in XML, and one emoji makes Python use four bytes per character.
+"""
 CAUSES = (
     refusal("outputs_too_large", limit=2 * MIB).cause,
     cause("converted_too_large", limit=MIB),

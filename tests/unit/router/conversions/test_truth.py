@@ -1,5 +1,4 @@
-"""A doctor or a firefighter who reads a converted message learns nothing false, and misses nothing
-that they need."""
+"""Tests that a converted message says nothing false and omits nothing that responders need."""
 
 from typing import Any
 
@@ -67,7 +66,7 @@ def fire_case(**more: Any) -> Body:
 
 
 def convert(source: Side, target: Side, use_case: Body) -> tuple[Body, Converted]:
-    """Return the body of the first result, and all that was told. Both messages must be valid."""
+    """Return the first converted body and the whole result. Input and output must be valid."""
     text = whole(use_case, SDIS if source.is_fire else SAMU_A, SDIS if target.is_fire else SAMU_B)
     assert pack(source.generation).check_message(text) == ()
     made = conversion(source, target).convert(text)

@@ -1,4 +1,4 @@
-"""Each vehicle of a message reaches the other force, or its sender is told why not."""
+"""Tests that each vehicle reaches the other force, or that its sender is notified."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Changes to a valid XML tree that may break it: the food of the differential test."""
+"""Mutates valid XML trees for the differential test."""
 
 from random import Random
 from typing import Any
@@ -46,7 +46,7 @@ NAMES = [
 
 
 def mutate(root: Any, rnd: Random) -> None:
-    """One change in place."""
+    """Make one random change to the tree, in place."""
     spots = [element for element in root.iter("*") if element is not root]
     if not spots:
         return

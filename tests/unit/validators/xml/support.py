@@ -1,4 +1,4 @@
-"""What the XML tests share: the judgement of an XML text, and what of it counts in a comparison."""
+"""Helpers for the XML tests: validating an XML text, and normalising it for comparison."""
 
 from functools import cache, partial
 from random import Random
@@ -21,12 +21,12 @@ PACKS = {version: partial(_pack, version) for version in ("v1", "v2", "v3")}
 
 
 def is_whole(body: bytes) -> bool:
-    """Whether an XML text is a message and no bare use case."""
+    """Return whether an XML text is a whole message rather than a bare use case."""
     return b"edxlDistribution" in body
 
 
 def xml_faults(body: bytes, of: Pack | None = None) -> tuple[Fault, ...]:
-    """All faults of a whole message or of a bare use case; () when it is valid."""
+    """Return all faults of a whole message or a bare use case, or () if it is valid."""
     judge = of or pack()
     try:
         if is_whole(body):
@@ -39,7 +39,7 @@ def xml_faults(body: bytes, of: Pack | None = None) -> tuple[Fault, ...]:
 
 
 def canonical(body: bytes) -> bytes:
-    """The exclusive canonical form, blanks between elements and comments left out."""
+    """Return the exclusive canonical form, without comments and white space between elements."""
     parser = etree.XMLParser(remove_blank_text=True, remove_comments=True)
     return etree.tostring(etree.fromstring(body, parser), method="c14n", exclusive=True)
 

@@ -1,5 +1,4 @@
-"""Our verdict on XML beside that of the derived XML Schema (`xsd`), and the two walks of the
-reading side by side."""
+"""Compares our XML validation with the derived XSD, and the fast reader with the slow reader."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -23,7 +22,7 @@ pytestmark = pytest.mark.slow
 
 
 def some_xml(pack: Pack, rnd: Random) -> bytes | None:
-    """A whole message or a bare use case, valid; None when XML cannot carry what was drawn."""
+    """Return a random valid message or use case as XML, or None if XML cannot carry it."""
     whole = some_message(pack, rnd)
     if rnd.random() < 0.2:
         whole["content"] *= 2

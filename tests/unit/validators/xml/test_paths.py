@@ -1,4 +1,4 @@
-"""A fault of an XML message is told by its elements."""
+"""Tests that the faults of an XML message have XML element paths."""
 
 import pytest
 

@@ -1,7 +1,6 @@
-"""What the hub writes and reads as XML, judged by the schemas as they were published with the
-models (v3).
+"""Checks the XML that the hub writes and reads against the published XSDs of v3.
 
-The same rules are held without them by `test_semantics`, `test_round_trip` and `test_differential`.
+`test_semantics`, `test_round_trip` and `test_differential` check the same rules without those XSDs.
 """
 
 from collections import Counter
@@ -58,7 +57,7 @@ def schema(headed: bool) -> etree.XMLSchema:
 
 
 def judged(body: bytes) -> str:
-    """What the schema says against it: "" when it is valid."""
+    """Return the published XSD's error for this body, or "" if it is valid."""
     tree = etree.fromstring(body)
     cases = {case.root: case.header for case in pack().manifest.use_cases}
     found = [
@@ -71,7 +70,7 @@ def judged(body: bytes) -> str:
 
 
 def drawn(seed: int) -> Any:
-    """A valid message; numbers and times of every form in it."""
+    """Return a random valid message with numbers and times in every form."""
     rnd = Random(seed)
     whole = some_message(pack(), rnd)
     whole["dateTimeSent"], whole["dateTimeExpires"] = rnd.choice(TIMES), rnd.choice(TIMES)
@@ -92,8 +91,11 @@ def _renumber(value: Any, rnd: Random) -> None:
 
 
 def same(value: Any, written: Any) -> bool:
-    """Whether two messages say the same: moments by the second, `fr_FR` as `fr-FR`, free content by
-    its names."""
+    """Return whether two messages are equivalent.
+
+    Times are compared to the second, `fr_FR` equals `fr-FR`, and free content is compared by its
+    names.
+    """
     for each in (value, written):
         for name in ("dateTimeSent", "dateTimeExpires"):
             each[name] = int(parse_date_time(each[name]) // 1)
@@ -151,8 +153,7 @@ PARTS = {
 
 
 def _reformed(tree: Any, rnd: Random) -> None:
-    """Another form of the same type for some texts, and parts of EDXL-DE that the models have
-    not."""
+    """Rewrite some texts in an equivalent form, and add EDXL-DE elements that the models lack."""
     for element in tree.iter("*"):
         text = element.text or ""
         name = etree.QName(element).localname
@@ -177,7 +178,7 @@ def _reformed(tree: Any, rnd: Random) -> None:
 
 
 def _known(fault: Fault) -> bool:
-    """The places where the published schemas take more (docs/reference/validation.md)."""
+    """Return whether a fault is a documented difference (docs/reference/validation.md)."""
     place = fault.path.partition(".message")[0]
     if fault.path.startswith(("$.descriptor", "$.content")) and "message" not in fault.path:
         return fault.rule in ("required", "type", "unknown", "attribute", "min_items")
@@ -230,7 +231,7 @@ def test_xml_error_reports_are_valid_against_the_published_xsds() -> None:
 
 
 def test_published_xml_samples_stay_valid_after_a_round_trip_through_json() -> None:
-    """Bodies of use cases alone, each judged by the schema of its model."""
+    """The samples are bare use cases, each validated against the XSD of its model."""
     cases, seen = {case.root: case.model for case in pack().manifest.use_cases}, 0
     for path in sorted((REFERENCE / "samples" / "examples").rglob("*.xml")):
         body = path.read_bytes()

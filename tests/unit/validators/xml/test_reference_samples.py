@@ -1,5 +1,4 @@
-"""The published samples: JSON and XML of the same stem are the same message. Skipped where they are
-not at hand."""
+"""Tests that published JSON and XML samples of the same name match. Skipped without the samples."""
 
 from pathlib import Path
 
@@ -18,8 +17,10 @@ pytestmark = pytest.mark.skipif(not SAMPLES.is_dir(), reason="../shared/referenc
 
 
 def _told(path: Path) -> bytes:
-    """The JSON of the stem. The whole message's goes the other way round: from A to B, and with an
-    id of its own."""
+    """Return the JSON counterpart of an XML sample.
+
+    The JSON of the whole message has the opposite direction (from A to B) and its own id.
+    """
     text = path.with_suffix(".json").read_bytes()
     if b'"senderID"' not in text or b'"sourceMessage"' in text:
         return text

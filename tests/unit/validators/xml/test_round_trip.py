@@ -1,5 +1,4 @@
-"""JSON -> XML -> JSON is the identity on whatever is written; what is not written is refused with
-its path."""
+"""Tests that JSON survives a round trip through XML, or is refused with the path at fault."""
 
 import re
 from collections import Counter
@@ -33,7 +32,7 @@ WAY = "$.content[0].jsonContent.embeddedJsonContent.message"
 
 
 def through(value: Any) -> Any:
-    """There and back; no fault of XML's own, and the pack still accepts it."""
+    """Convert to XML and back, checking that there is no XML fault and the result is valid."""
     reading = pack().xml.read_message(pack().xml.write_message(dumped(value)))
     assert pack().all_faults(reading) == () and reading.warnings == ()
     return orjson.loads(reading.json)
@@ -103,7 +102,7 @@ def test_random_messages_survive_a_round_trip_through_xml(
 
 
 def _as_written(value: Any) -> Any:
-    """Free content has no types in XML, and its lists are only told from two items on."""
+    """Return free content as XML gives it back: without types, and without one-item lists."""
     if "customContent" in message_of(value):
         message_of(value)["customContent"] = "written"
     for name in ("sourceMessage",):
@@ -112,7 +111,7 @@ def _as_written(value: Any) -> Any:
 
 
 def _uncarriable(value: Any, fault: Fault) -> bool:
-    """Whether what is at the fault's path is what it says."""
+    """Return whether the value at the fault's path really has the defect that the fault names."""
     for step in re.findall(r"\.([A-Za-z_]\w*)|\[(\d+)\]", fault.path):
         value = value[step[0]] if step[0] else value[int(step[1])]
     match fault.rule:

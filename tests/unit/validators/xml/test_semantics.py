@@ -1,4 +1,4 @@
-"""The XML entries of docs/reference/validation.md, each a case; and what must never be read."""
+"""Tests each XML entry of docs/reference/validation.md, and the XML that must be refused."""
 
 import re
 import time
