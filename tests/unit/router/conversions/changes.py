@@ -113,8 +113,7 @@ def name_in_order(codes: Iterable[str], labels: Labels) -> str:
 
 
 def name_codes(codes: Sequence[Any], labels: Labels) -> str:
-    """Spell out codes with their labels. Of a long list, name the families, or else the first
-    codes."""
+    """Spell out codes with their labels; shorten a long list to its families or first codes."""
     families = defaultdict(list)
     for code in codes:
         families[code.partition(".")[0]].append(code)
@@ -341,8 +340,7 @@ class _UseCase:
     def _name_change(
         self, path: str, kind: Any, becomes: dict[Any, Any], fate: str
     ) -> tuple[str, str]:
-        """Return what the sender wrote and what the recipient reads, for codes that change in the
-        same way."""
+        """Describe what is sent and what is received, for codes that change in the same way."""
         (sent, read), codes, results = (
             self._find_labels(path),
             list(becomes),

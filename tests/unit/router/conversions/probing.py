@@ -93,8 +93,7 @@ def flatten(body: Any, sent_root: str) -> Leaves:
 
 
 def locate(sent_root: str, path: str) -> str:
-    """Give the fields of an RS-SR the same path in each version, and in the RC-RI that it
-    becomes."""
+    """Normalise the path of an RS-SR's field, so it is the same in each version and in RC-RI."""
     if sent_root != "resourcesStatus":
         return path
     return (

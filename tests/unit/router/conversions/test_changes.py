@@ -1,5 +1,4 @@
-"""Each value that a conversion fills or changes has a row for
-docs/reference/converted-values.md."""
+"""Tests that docs/reference/converted-values.md lists each value that is filled or changed."""
 
 from collections import defaultdict
 from itertools import permutations
@@ -47,8 +46,7 @@ class Reader:
         )
 
     def follow(self, path: str, code: str) -> tuple[str | None, bool]:
-        """Return what a code becomes by the rows of codes, and whether a row is about its whole
-        field."""
+        """Return what the table says a code becomes, and whether a row covers its whole field."""
         is_named, own = False, code
         for rows in self._steps:
             is_named |= any(

@@ -332,9 +332,7 @@ class Comparison:
         return not sent and self._is_implied(path, key, value)
 
     def _is_implied(self, path: str, key: str, value: Any) -> bool:
-        """Return whether a value in a field that the sender omitted repeats what it wrote
-        elsewhere.
-        """
+        """Return whether a value that the hub added only repeats what the sender wrote."""
         if path == "medicalNote.patientId.":  # the hub's note names its patient
             return any(
                 value in values
