@@ -21,7 +21,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from router.conversions.context import MARK, own_id
+from router.conversions.context import PART_SUFFIX, own_id
 from router.core.protocol.message_ids import redact
 from router.names import dispatch_queue
 from router.observe.events import Action, MessageEvent
@@ -87,7 +87,7 @@ _OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELEC
 it cannot replace another.
 """
 _IS_LISTED: Final = (
-    f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{MARK}[0-9]*')"
+    f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{PART_SUFFIX}[0-9]*')"
 )
 """Leaves out the further messages that a conversion made of one. They have no events, and are shown
 with that one."""
@@ -467,7 +467,7 @@ class History:
             " AND id >= :whole AND id < :after AND (id = :whole OR id > :parts)"
             " AND publisher = :publisher AND client = :holder ORDER BY length(id), id LIMIT :most",
             # ":" follows the digits.
-            {"whole": whole, "parts": whole + MARK, "after": f"{whole}{MARK}:"}
+            {"whole": whole, "parts": whole + PART_SUFFIX, "after": f"{whole}{PART_SUFFIX}:"}
             | {"publisher": message.publisher, "holder": holder, "most": MOST_PARTS},
         )
         return [Copy(vhost, bytes(body), by_robot) for vhost, body in rows]

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from router.conversions.context import Way
+from router.conversions.context import FieldPath
 from router.conversions.convert import Conversion
 from router.conversions.ids import KINDS
 from tests.unit.router.conversions.generating import (
@@ -19,8 +19,10 @@ from validators.model import Array, Boolean, Node, Number, Object, Text
 
 
 class Probe(NamedTuple):
-    """The result of one message. `root` is "" if the hub delivers nothing. `lost` has paths,
-    `filled` names."""
+    """The result of converting one probe message.
+
+    `root` is "" if the hub delivers nothing. `lost` has paths, and `filled` has names.
+    """
 
     root: str
     leaves: Leaves
@@ -35,7 +37,7 @@ class Probe(NamedTuple):
         return {line for path, value in self.leaves if is_text(path) for line in value.splitlines()}
 
     def tell(self, path: str) -> str:
-        """Return how a field is told: "lost", "filled", both, or ""."""
+        """Return how a field is reported: "lost", "filled", both, or ""."""
         names = {
             "lost": self.lost,
             "filled": tuple(map(as_path, self.filled if self.find(path) else ())),
@@ -43,7 +45,7 @@ class Probe(NamedTuple):
         return ", ".join(word for word, told in names.items() if path.startswith(told))
 
 
-def list_fields(node: Node, way: Way = ()) -> Iterator[tuple[Way, Node]]:
+def list_fields(node: Node, way: FieldPath = ()) -> Iterator[tuple[FieldPath, Node]]:
     """Yield the path of each field that holds a plain value, with its node."""
     node = node.items if isinstance(node, Array) else node
     if isinstance(node, Object):
@@ -71,7 +73,7 @@ def make_distinct(node: Node, name: str) -> Any:
     return True if isinstance(node, Boolean) else generator.make(node, name)
 
 
-def make_least(node: Node, name: str, way: Way | None, value: Any) -> Any:
+def make_least(node: Node, name: str, way: FieldPath | None, value: Any) -> Any:
     """Return a value that has the required fields, and `value` at the path `way`."""
     if isinstance(node, Array):
         return [make_least(node.items, name, way, value)]
@@ -91,8 +93,7 @@ def flatten(body: Any, sent_root: str) -> Leaves:
 
 
 def locate(sent_root: str, path: str) -> str:
-    """Give the fields of an RS-SR the same path in each version, and in the RC-RI that it
-    becomes."""
+    """Normalise the path of an RS-SR's field, so it is the same in each version and in RC-RI."""
     if sent_root != "resourcesStatus":
         return path
     return (
@@ -103,7 +104,7 @@ def locate(sent_root: str, path: str) -> str:
 
 
 def probe(conversion: Conversion, root: str, body: Any) -> Probe:
-    """Convert a body; of several results, the first counts. Raises NotConvertible."""
+    """Convert a body and return the first resulting message. Raises NotConvertible."""
     made = conversion.convert(*address(conversion, root, body))
     becomes, result = read_use_case(made.messages[0]) if made.messages else ("", {})
     return Probe(

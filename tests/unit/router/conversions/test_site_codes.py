@@ -1,5 +1,4 @@
-"""A vhost's code maps apply to all that leaves and enters it, and the recipient can read what the
-sender wrote."""
+"""Tests that a vhost's code maps apply in both directions and preserve what the sender wrote."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -65,8 +64,7 @@ def packs(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Pack]:
 
 
 def send(root: str, body: Body, source: Vhost, target: Vhost) -> tuple[Body, Converted]:
-    """Convert a use case; return the body of the result, which is valid for the target, and the
-    whole answer."""
+    """Convert a use case; return the resulting body, checked as valid, and the whole result."""
     message = making.whole({root: body})
     assert source[1].check_message(message) == ()
     made = Conversion(making.rules(), source[0], target[0], target[1], source[1]).convert(message)
@@ -170,7 +168,7 @@ def test_a_message_keeps_its_bytes_when_no_code_map_changes_its_codes(
     assert (made.messages, made.lost) == ((making.whole({"createCase": sent}),), ())
 
 
-def test_a_code_map_turns_a_dropped_risk_into_text_and_may_give_two_risks_one_code(
+def test_a_code_map_keeps_a_dropped_risk_code_as_text_and_may_merge_two_risk_codes(
     packs: dict[str, Pack],
 ) -> None:
     risks = [{"code": "R01", "label": "Couteau"}, CROWD, {"code": "R02", "label": "Arme"}]

@@ -1,5 +1,4 @@
-"""A doctor or a firefighter who reads a converted message learns nothing false, and misses nothing
-that they need."""
+"""Tests that a converted message says nothing false and omits nothing that responders need."""
 
 from typing import Any
 
@@ -67,7 +66,7 @@ def fire_case(**more: Any) -> Body:
 
 
 def convert(source: Side, target: Side, use_case: Body) -> tuple[Body, Converted]:
-    """Return the body of the first result, and all that was told. Both messages must be valid."""
+    """Return the first converted body and the whole result. Input and output must be valid."""
     text = whole(use_case, SDIS if source.is_fire else SAMU_A, SDIS if target.is_fire else SAMU_B)
     assert pack(source.generation).check_message(text) == ()
     made = conversion(source, target).convert(text)
@@ -194,7 +193,7 @@ def test_a_failed_acknowledgement_is_converted_to_a_refusal_when_the_target_has_
     assert (answer.get("refused"), set(made.lost), made.filled) == (refused, said.keys(), ())
 
 
-def test_the_vehicle_status_destination_known_becomes_assessment_in_older_schemas() -> None:
+def test_older_schemas_get_the_vehicle_status_assessment_in_place_of_destination_known() -> None:
     state = {"datetime": CREATED, "status": "ORIENTAT"}
     status, made = convert(
         V3, V2, {"resourcesStatus": {"caseId": CASE, "resourceId": VEHICLE, "state": state}}
