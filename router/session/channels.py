@@ -1,4 +1,4 @@
-"""Opening and closing the two channels of each pipeline."""
+"""Opens, closes and restarts the consuming and the publishing channel of each pipeline."""
 
 import asyncio
 import contextlib
@@ -20,34 +20,41 @@ from router.session.pipeline import Pipeline
 from router.session.scope import ConnectionScope
 
 RESTART_SECONDS: Final = 1.0
-"""The longest pause before a failed pipeline subscribes again, so a missing queue is polled about
-once a second."""
+"""The longest pause before a failed pipeline subscribes again.
+
+A missing queue is therefore polled about once a second.
+"""
 UNDELIVERABLE_RESTART_SECONDS: Final = 0.05
-"""The pause after an unreadable message. It is short because the queue is blocked until that
-message reaches the delivery limit.
+"""The longest pause before a pipeline subscribes again after an unreadable message.
+
+The pause is short because the queue is blocked until that message reaches the delivery limit.
 """
 OPENING_AT_ONCE: Final = 16
-"""The most pipelines that wait for the broker to open them. With hundreds, the last requests would
-time out behind the first ones, although the broker answers.
+"""The most pipelines that may open their channels at the same time.
+
+With hundreds at once, the last requests would time out behind the first, even on a healthy broker.
 """
 DRAIN_CHECK_SECONDS: Final = 0.01
 COUNT_TIMEOUT_SECONDS: Final = 2.0
-"""How long a session waits for the count of workers. It is short, because the assignment is not
-followed meanwhile."""
+"""How long a session waits for the broker to count the workers.
+
+The wait is short because the session does not follow changes of its queue assignment meanwhile.
+"""
 CONSUMER_ARGUMENTS: Final[FieldTable] = {"x-consumer-timeout": KEPT_MAX_MS}
-"""A consumer timeout of RabbitMQ 4.3 breaks the order, so it must come after any expiry
-(docs/delivery.md#order). 4.2 ignores this argument, and its timeout closes the channel, which keeps
-the order.
+"""The arguments of `basic.consume`: a consumer timeout as long as the hub keeps any message.
+
+On RabbitMQ 4.3 a consumer timeout breaks the order, so it must come after any expiry
+(docs/delivery.md#order). RabbitMQ 4.2 ignores this argument; its own timeout closes the channel,
+which keeps the order.
 """
 
 
 class Channels:
-    """Opens and closes the channels on one pair of connections. `worker` is the name in the
-    consumer tags.
+    """Opens and closes the pipelines' channels on one pair of connections.
 
-    With `new_link`, each queue is consumed on a connection of its own, which this function makes:
-    then a message that ends its connection delays no other queue
-    (docs/delivery.md#unreadable-messages).
+    `worker` is this worker's name in the consumer tags. If `new_link` is given, it is called to
+    make a separate connection for each consumed queue, so that a message that ends its connection
+    delays no other queue (docs/delivery.md#unreadable-messages).
     """
 
     def __init__(
@@ -96,8 +103,10 @@ class Channels:
         )
 
     async def open_or_restart(self, pipeline: Pipeline) -> None:
-        """Open a pipeline. If a client's own queue fails, try it again by itself. For others, raise
-        BrokerError."""
+        """Open a pipeline, and keep trying in the background if a client's own queue fails.
+
+        Raises BrokerError if a shared queue cannot be opened.
+        """
         try:
             await self.open(pipeline)
         except BrokerError:
@@ -107,8 +116,7 @@ class Channels:
                 self.restart(pipeline, Failure.CHANNEL_CLOSED)
 
     async def count_workers(self) -> int | None:
-        """Return how many workers were last connected to the vhost, or None if the broker does not
-        say so.
+        """Return the latest count of the workers connected to the vhost, or None if it is unknown.
 
         Each worker subscribes to `hub.probe` on its first call. Counting the consumers of that one
         queue costs the broker next to nothing, unlike a listing of all consumers
@@ -133,7 +141,8 @@ class Channels:
             await self._stop_counting()
 
     async def _subscribe_to_probes(self) -> AbstractChannel:
-        channel = self._counting = await self._consuming.plain_channel()
+        channel = await self._consuming.plain_channel()
+        self._counting = channel
         channel.on_consumer_cancel_callbacks.add(lambda _: self._scope.spawn(self._stop_counting()))
         await channel.basic_consume(
             PROBE, _ignore, no_ack=True, consumer_tag=consumer_tag(self._worker, PROBE)
@@ -170,10 +179,10 @@ class Channels:
                     prefetch_count=pipeline.prefetch, timeout=RPC_TIMEOUT_SECONDS
                 )
                 if pipeline.source.client_id is not None:
-                    found = await channel.queue_declare(
+                    declared = await channel.queue_declare(
                         queue, passive=True, timeout=RPC_TIMEOUT_SECONDS
                     )
-                    pipeline.backlog_messages = found.message_count or 0
+                    pipeline.backlog_messages = declared.message_count or 0
                 await channel.basic_consume(
                     queue,
                     _ignore,
@@ -192,7 +201,8 @@ class Channels:
         # The flow finds a pipeline by the number of its channel, so no two connections may use the
         # same one.
         number = next(each for each in count(1) if each not in self._isolated)
-        link = self._isolated[number] = self._new_link()
+        link = self._new_link()
+        self._isolated[number] = link
         try:
             await link.open()
             return await link.channel(confirms=False, number=number)
@@ -226,7 +236,7 @@ class Channels:
             )
 
     def restart(self, pipeline: Pipeline, failure: Failure) -> None:
-        """Close both channels and open new ones. The broker redelivers."""
+        """Replace both channels of a failed pipeline. The broker redelivers its unsettled inputs."""
         if self._scope.broke(failure):
             pipeline.restarting = True
             self._scope.spawn(self._restart(pipeline, failure))
@@ -234,7 +244,7 @@ class Channels:
     async def _restart(self, pipeline: Pipeline, failure: Failure) -> None:
         pause_seconds = RESTART_SECONDS
         if failure is Failure.UNDELIVERABLE:
-            # Alone, so that only the unreadable message counts deliveries.
+            # With a prefetch of 1, only the unreadable message's delivery count rises.
             pipeline.prefetch = 1
             pause_seconds = UNDELIVERABLE_RESTART_SECONDS
         while True:
@@ -242,7 +252,8 @@ class Channels:
             publishing = pipeline.publishing
             self._flow.abandon(pipeline)
             self._write()
-            pipeline.consuming = pipeline.publishing = None
+            pipeline.consuming = None
+            pipeline.publishing = None
             async with pipeline.changing:
                 if consuming is not None:
                     await self._close_consuming(consuming)
@@ -259,12 +270,14 @@ class Channels:
                 return
             except BrokerError:
                 if pipeline.restarting:
-                    return  # another task does it
+                    return  # another task is already restarting the pipeline
                 pipeline.restarting = True
 
     async def resubscribe(self, pipeline: Pipeline) -> None:
-        """Drain and close the consuming channel, then subscribe again: with another prefetch, or
-        after the owner."""
+        """Drain and close the consuming channel, then subscribe again.
+
+        This changes the prefetch, or lets another worker become the queue's active consumer.
+        """
         if not await self._close_drained(pipeline):
             return
         try:
@@ -278,15 +291,17 @@ class Channels:
             return
         publishing = pipeline.publishing
         self._flow.abandon(pipeline)
-        pipeline.publishing = None  # so that its end is no failure, which would subscribe again
+        # Detach the channel first, or its closing would count as a failure and cause a restart.
+        pipeline.publishing = None
         del self._flow.pipelines[pipeline.source.queue]
         if publishing is not None:
             await self._publishing.close_channel(publishing)
 
     async def _close_drained(self, pipeline: Pipeline) -> bool:
-        """Stop deciding, settle what was published, then close the consuming channel, without
-        `basic.cancel` (docs/delivery.md#order). False when the pipeline failed meanwhile: it
-        restarts by itself.
+        """Stop deciding, settle what was published, then close the consuming channel.
+
+        No `basic.cancel` is sent (docs/delivery.md#order). Return False if the pipeline failed
+        meanwhile, in which case it is already being restarted.
         """
         channel = pipeline.consuming
         pipeline.stop()
@@ -314,10 +329,10 @@ class Channels:
             try:
                 async with broker_errors():
                     for queue in queues:
-                        found = await channel.queue_declare(
+                        declared = await channel.queue_declare(
                             queue, passive=True, timeout=RPC_TIMEOUT_SECONDS
                         )
-                        if found.message_count:
+                        if declared.message_count:
                             waiting.add(queue)
             finally:
                 await self._consuming.close_channel(channel)
@@ -333,5 +348,7 @@ class Channels:
 
 
 async def _ignore(_: object) -> None:
-    """Do nothing. aiormq requires a callback, but probes are empty, and the hub's own reader takes
-    all else first."""
+    """Do nothing: this is the consumer callback that aiormq requires.
+
+    Only the empty probe messages reach it. The hub's own frame reader takes all other deliveries.
+    """

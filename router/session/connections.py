@@ -1,8 +1,9 @@
-"""The consuming and the publishing connection of a vhost. They pass events to the flow and carry
-out its requests.
+"""Does the I/O of a session, on its consuming and its publishing connection.
 
-Law: workers consume and publish on separate connections (docs/delivery.md#settlement). Whatever
-fails, both are cut and the broker redelivers.
+Events from the broker are passed to the flow, and the flow's requests are carried out.
+
+Invariant: workers consume and publish on separate connections (docs/delivery.md#settlement). If
+either fails, both are aborted and the broker redelivers the unsettled messages.
 """
 
 import asyncio
@@ -40,15 +41,17 @@ from router.session.outbox import (
 from router.session.scope import ConnectionScope
 
 CHECK_SECONDS: Final = 0.5
+"""The interval between checks of heartbeats, overdue confirms and held messages."""
 CONFIRM_CHECK_SECONDS: Final = 0.002
+"""The polling interval while a measurement of an inbox waits for outstanding confirms."""
 LATE_SECONDS: Final = 2.0
+"""A longer gap between two checks means that this process was stalled, so the check is skipped."""
 PROBE_SECONDS: Final = 5.0
-"""The interval at which an empty, short-lived message is published to check that the broker
-stores."""
+"""The interval between probes: empty, short-lived messages that test whether the broker stores."""
 
 
 class Settings(Struct, frozen=True):
-    """Numbers of a session, from the configuration."""
+    """The configuration values that a session needs."""
 
     worker: str
     prefetch: int
@@ -59,8 +62,9 @@ class Settings(Struct, frozen=True):
 
 
 class Connections:
-    """One pair of connections. `alarm(blocked, seconds)` is called when the broker starts or stops
-    blocking publishers.
+    """The consuming and the publishing connection of a session, until either fails.
+
+    `alarm(blocked, seconds)` is called when the broker starts or stops blocking publishers.
     """
 
     def __init__(
@@ -76,11 +80,11 @@ class Connections:
         measuring: Measuring,
         isolate: bool = False,
     ) -> None:
-        """Prepare the connections.
+        """Prepare the connections without opening them.
 
-        `tls` is called for each one, so that it gets the newest certificates. `lost(role)` is
-        called when one ends while in use. With `isolate`, each queue is consumed on a connection of
-        its own.
+        `tls` is called for each connection, so that it gets the newest certificates. `lost(role)`
+        is called when a connection ends while in use. With `isolate`, each queue is consumed on a
+        separate connection.
         """
         self._settings = settings
         self.scope = scope
@@ -90,7 +94,7 @@ class Connections:
         self._measuring = measuring
         self._loop = asyncio.get_running_loop()
         self._resumes = False
-        """Whether the flow goes on after the loop has read."""
+        """Whether the next turn is already scheduled, to run after the event loop has read."""
 
         def link(
             role: str, on_events: Callable[[list[Event]], None], on_writable: Callable[[bool], None]
@@ -108,8 +112,7 @@ class Connections:
         )
 
         def isolated_link() -> Link:
-            """Make a connection whose loss only restarts its pipeline, as the closing of its
-            channel does."""
+            """Make a connection for one queue. Its loss restarts only that queue's pipeline."""
             return Link(
                 url("consume"),
                 settings.max_body_bytes,
@@ -126,16 +129,14 @@ class Connections:
 
     @property
     def met_unreadable(self) -> bool:
-        """Whether a message that the broker cannot deliver has ended the shared consuming
-        connection."""
+        """Whether a message that the broker cannot deliver ended the shared consuming connection."""
         return self._consuming.inbound.undeliverable
 
     def _consuming_links(self) -> tuple[Link, ...]:
         return self._consuming, *self.flow.shared.outbox.isolated.values()
 
     async def open(self) -> None:
-        """Open both, and prove that the broker stores before anything is subscribed. Raises
-        BrokerError."""
+        """Open both connections, and check that the broker stores messages. Raises BrokerError."""
         await self._consuming.open()
         await self._publishing.open()
         self.flow.shared.max_frame_bytes = self._publishing.max_frame_bytes
@@ -144,8 +145,10 @@ class Connections:
         await self._prove_stored()
 
     async def close(self, polite: bool) -> None:
-        """Close or abort all connections, without ever hanging. The broker redelivers whatever is
-        unsettled."""
+        """Close all connections, or abort them if `polite` is False. This never hangs.
+
+        The broker redelivers the unsettled messages.
+        """
         await self.scope.cancel_tasks()
         # a probe that was cancelled before it started cannot reset this itself
         self.flow.shared.breaker.probing = False
@@ -178,11 +181,11 @@ class Connections:
             self._loop.call_soon(self.proceed)
 
     def proceed(self) -> None:
-        """Let the flow decide, write what it decided, and do what else it asks for. Safe to call at
-        any time.
+        """Run a turn of the flow, write its publishes and acknowledgements, and start its requests.
 
-        While the flow waits for the loop to read, nothing is decided: with a turn for each read,
-        the bytes of a flood would keep those of the other queues waiting in the socket.
+        This is safe to call at any time. If the next turn is already scheduled, no turn is run now:
+        with one turn for each socket read, the bytes of a flood would keep the deliveries of other
+        queues waiting in the socket.
         """
         flow = self.flow
         outbox = self.flow.shared.outbox
@@ -238,8 +241,10 @@ class Connections:
         )
 
     async def probe_often(self) -> None:
-        """Probe the broker until cancelled. An idle session would otherwise not notice an alarm or
-        silence."""
+        """Publish a probe at regular intervals, until cancelled.
+
+        Without probes, an idle session would not notice a resource alarm or an unresponsive broker.
+        """
         while True:
             await asyncio.sleep(PROBE_SECONDS)
             await self._prove_stored()
@@ -249,14 +254,16 @@ class Connections:
         self.answered([(output, await self._probing.probe(output, self.flow.shared.breaker))])
 
     async def _ask_inboxes(self, nacked: list[Output]) -> None:
-        """Ask each inbox that nacked error reports whether it is full. If not, the broker has
-        failed."""
+        """Find out whether each inbox that nacked error reports is full, and finish those outputs.
+
+        A nack from an inbox that is not full counts as a failure of the broker.
+        """
         flow = self.flow
         here = self.flow.shared.rules.vhost
         for vhost, inbox in dict.fromkeys((output.vhost, output.queue) for output in nacked):
             is_full = await self._others.is_full(vhost or here, inbox)
             if is_full and not vhost:
-                flow.shared.breaker.open.discard(inbox)  # it answers
+                flow.shared.breaker.open.discard(inbox)  # the inbox is responsive, only full
             now = time.monotonic()
             for output in nacked:
                 if (output.vhost, output.queue) == (vhost, inbox):
@@ -264,6 +271,7 @@ class Connections:
             self.proceed()
 
     async def _catch_up(self, queue: str) -> None:
+        """Read the vehicle state up to date, then resume the pipeline of `queue`."""
         done = await self._others.catch_up(self._settings.confirm_timeout_seconds)
         pipeline = self.flow.pipelines.get(queue)
         if pipeline is not None:
@@ -271,8 +279,10 @@ class Connections:
             self.proceed()
 
     async def _measure(self, request: Measure) -> None:
-        """Measure an inbox once it has confirmed the last batch, or has had its time for that. Then
-        resume."""
+        """Measure an inbox, then resume the pipeline that was paused for the measurement.
+
+        First wait up to `ANSWER_SECONDS` for the confirms of the last batch, so that it is counted.
+        """
         pipeline = self.flow.pipelines.get(request.queue)
         deadline = time.monotonic() + ANSWER_SECONDS
         while pipeline is not None and pipeline.awaits_confirm_of(request.account.inbox):

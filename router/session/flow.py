@@ -1,9 +1,13 @@
-"""Schedules the pipelines of one vhost in one worker fairly, feeds them events, and bounds their
-memory.
+"""Shares a worker's time fairly between the queues of one vhost, and bounds their memory.
 
-Law: nothing here awaits. A flood delays its own dispatch queue only. A pipeline that was idle goes
-first; of the others, the one that has used the least time goes next; and a turn ends in time for
-the loop to read its sockets.
+Each consumed queue has a `Pipeline`. The `Flow` passes the broker's events to the right pipeline,
+and chooses which pipeline decides on its messages next.
+
+Invariants:
+- Nothing in this module awaits.
+- A client that floods the hub delays only its own dispatch queue. A pipeline that was idle goes
+  first; among the others, the pipeline that has used the least time goes next.
+- A turn ends early enough for the event loop to read its sockets.
 """
 
 from collections import deque
@@ -23,73 +27,80 @@ from router.session.outbox import Alarm, ReadInputs, Rest
 from router.session.pipeline import Pipeline
 from router.session.shared import PipelineState, SessionState
 
-# Looked up once, as in `router.core.routing.delivery`.
+# Looking up an enum member is slow, so those that every message needs are bound once.
 _OPEN = PipelineState.OPEN
 _CONFIRMED = Outcome.CONFIRMED
 
 SLICE_DELIVERIES: Final = 16
-"""The most deliveries that one pipeline decides before the next one's turn: a few milliseconds."""
+"""The most deliveries that one pipeline handles in a row. They take a few milliseconds."""
 TURN_SECONDS: Final = 0.010
-"""After this long the loop reads, writes and sends heartbeats, then deciding goes on. Checked after
-each decision, because a message made to be costly may take a second.
+"""The length of a turn, after which the event loop may read, write and send heartbeats.
+
+The time is checked after each decision, because a crafted message can take a second.
 """
 BACKLOG_BATCH_SECONDS: Final = 0.050
-"""Publishes are gathered for so long, instead of for one turn, while all of them come from
-backlogs. A message costs the broker less in a larger batch.
+"""How long publishes are collected into one write while all come from queues with a backlog.
+
+Otherwise they are collected for one turn only. A larger batch costs the broker less per message.
 """
 COSTLY_SECONDS: Final = 0.0005
-"""After a decision that took this much CPU (most take a tenth), the loop reads its sockets at once.
+"""The CPU time of one decision above which the turn ends at once. Most take a tenth of this.
 
-A flood of such messages then delays others by one message, not by a whole turn. Time spent waiting
-for a core does not count: it is common on a busy machine, and would make the batches smaller.
+A flood of costly messages then delays other queues by one message, not by a whole turn. Time spent
+waiting for a core does not count: it is common on a busy machine, and would make the batches
+smaller.
 """
 REST_FROM_SECONDS: Final = 0.020
-"""After a decision that took this much CPU, its pipeline rests for as long as that decision took.
+"""The CPU time of one decision above which its pipeline is paused for an equal time.
 
 Other queues need several round trips to the broker to use their share of the time. Without the
-rest, each of those round trips would wait for another costly decision.
+pause, each of those round trips would wait for another costly decision.
 """
 
 
 class Flow:
-    """The pipelines of a session, from the opening of its two connections to their end.
+    """Schedules the pipelines of a session, for as long as one pair of connections lasts.
 
-    After each call the session carries out what is in `shared.outbox`. `unsettled_max_bytes` bounds
-    what is decided on and not confirmed, `shared.pending_max_bytes` what waits for a decision.
+    The flow does no I/O: after each call, the caller must carry out what is in `shared.outbox`.
+    `unsettled_max_bytes` limits the messages that are decided on but not yet confirmed, and
+    `shared.pending_max_bytes` limits the messages that wait for a decision.
     """
 
     def __init__(self, shared: SessionState, unsettled_max_bytes: int) -> None:
         self.shared = shared
         self._unsettled_max_bytes = unsettled_max_bytes
         self.pipelines: dict[str, Pipeline] = {}
-        """By queue."""
+        """The pipelines, by the name of the queue that each consumes."""
         self.by_consume: dict[int, Pipeline] = {}
+        """The pipelines, by the number of their open consuming channel."""
         self.by_publish: dict[int, Pipeline] = {}
-        """By the number of a channel that is open."""
+        """The pipelines, by the number of their open publishing channel."""
         self.writable = True
         """False while the publishing socket's buffer is full."""
         self.blocked_since: float | None = None
-        """Since when a resource alarm of the broker has blocked publishers."""
+        """When a resource alarm of the broker began to block publishers; None if there is no alarm.
+        """
         self._reading = True
         self._woken: deque[Pipeline] = deque()
         """Pipelines that were idle and have deliveries again. They go first."""
         self._others: list[tuple[float, int, Pipeline]] = []
-        """A heap of the other pipelines, by the seconds that they have used, then by their order of
-        arrival."""
+        """A heap of the busy pipelines, ordered by seconds used, then by order of arrival."""
         self._arrivals = count()
         self._used_seconds = 0.0
-        """What the last pipeline from that heap had used. One that was idle starts here, so it
-        cannot save up time."""
+        """The seconds used by the pipeline that was last taken from the heap.
+
+        A pipeline that was idle starts from this value, so it cannot save up time while idle.
+        """
         self._batch_began_at = 0.0
         self._batch_seconds = 0.0
-        """For how long the publishes in the outbox may be gathered."""
+        """How long the publishes in the outbox may be collected before they are written."""
         self.must_read = False
-        """Whether the last turn ended so that the loop can read its sockets."""
+        """Whether the last turn was cut short so that the event loop can read its sockets."""
 
-    # ---- bytes have come -------------------------------------------------------------------------
+    # ---- events from the broker ------------------------------------------------------------------
 
     def consumed(self, events: list[Event]) -> None:
-        """Queue the deliveries of the consuming connection in their pipelines."""
+        """Add each delivery from the consuming connection to the pending inputs of its pipeline."""
         now = self.shared.clock()
         for event in events:
             if type(event) is not Content:
@@ -139,6 +150,7 @@ class Flow:
                 self._channel_closed(pipeline)
 
     def _confirmed(self, pipeline: Pipeline, confirm: Confirm, now: float) -> None:
+        """Handle the broker's confirm or nack for one or more publishes of a pipeline."""
         for output in pipeline.outputs.take(confirm.number, confirm.multiple):
             if output.returned or confirm.stored:
                 pipeline.finish(output, Outcome.RETURNED if output.returned else _CONFIRMED, now)
@@ -151,8 +163,9 @@ class Flow:
         self._wake(pipeline)
 
     def _channel_closed(self, pipeline: Pipeline | None) -> None:
-        """Stop writing on a pipeline's channels after the broker closed one. The session reopens
-        both."""
+        """Stop using a pipeline's channels after the broker closed either. The session reopens
+        both.
+        """
         if pipeline is not None:
             pipeline.orphan()
 
@@ -172,82 +185,99 @@ class Flow:
     # ---- turns -----------------------------------------------------------------------------------
 
     def _wake(self, pipeline: Pipeline) -> None:
-        """Give a pipeline a turn if messages that waited are ready."""
+        """Schedule a pipeline if any of its waiting messages is ready for another attempt."""
         if pipeline.waiting.ready and not pipeline.queued:
             pipeline.queued = True
             self._woken.append(pipeline)
 
     def turn(self) -> Iterator[None]:
-        """Decide until the loop must read. It yields when the publishes of pipelines with few
-        deliveries are to be written, before the busy ones decide. `must_read` then says whether the
-        loop must read first.
+        """Let the pipelines decide on their messages, for at most `TURN_SECONDS`.
+
+        Pipelines that were idle go first. The generator then yields once, so that the caller can
+        write their publishes before the busy pipelines start. When it ends, `must_read` says
+        whether the event loop must read its sockets before the next turn.
         """
         shared = self.shared
         woken = self._woken
-        others = self._others
+        busy = self._others
         clock = shared.clock
         outbox = shared.outbox
-        first = bool(woken)
-        away = clock() - shared.processor()  # grows while this thread waits for a processor
+        serving_woken = bool(woken)
+        # The gap between the two clocks grows while this thread waits for a processor.
+        off_cpu = clock() - shared.processor()
         ends_at = clock() + TURN_SECONDS
         if not outbox.gathering:
             self._batch_began_at = clock()
             self._batch_seconds = BACKLOG_BATCH_SECONDS
-        outbox.gathering = self.must_read = False
+        outbox.gathering = False
+        self.must_read = False
+
         may_decide = self.writable and self.blocked_since is None and not shared.stopping
         while (
             may_decide
-            and (woken or others)
+            and (woken or busy)
             and shared.sizes.unsettled_bytes < self._unsettled_max_bytes
         ):
-            if first and not woken:
-                first = False
+            # Choose the next pipeline.
+            if serving_woken and not woken:
+                serving_woken = False
                 yield
             if woken:
                 pipeline = woken.popleft()
             else:
-                self._used_seconds, _, pipeline = heappop(others)
+                self._used_seconds, _, pipeline = heappop(busy)
             pending = pipeline.inputs.pending
             ready = pipeline.waiting.ready
             if pipeline.is_paused or not (pending or ready):
                 pipeline.queued = False
                 continue
+
+            # Publishes are collected for longer only while every queue has a backlog.
             has_backlog = 2 * len(pending) >= pipeline.prefetch
-            if not first and (ready or not has_backlog):
+            if not serving_woken and (ready or not has_backlog):
                 self._batch_seconds = TURN_SECONDS
-            began_at = before = clock()
+
+            # Let the pipeline decide on one slice of its deliveries.
+            began_at = clock()
+            before = began_at
             for _ in range(SLICE_DELIVERIES):
                 pipeline.decide_next()
                 now = clock()
                 is_costly = now - before >= COSTLY_SECONDS
                 if is_costly:
-                    away, away_before = now - shared.processor(), away
-                    cpu_seconds = now - before - (away - away_before)
+                    # Check again, without the time spent waiting for a processor.
+                    off_cpu_before = off_cpu
+                    off_cpu = now - shared.processor()
+                    cpu_seconds = now - before - (off_cpu - off_cpu_before)
                     is_costly = cpu_seconds >= COSTLY_SECONDS
                     self._rest_if_costly(pipeline, cpu_seconds)
                 if is_costly or now >= ends_at:
                     self.must_read = True
                     may_decide = False
                     outbox.gathering = (
-                        not first and now < self._batch_began_at + self._batch_seconds
+                        not serving_woken and now < self._batch_began_at + self._batch_seconds
                     )
                     break
                 if pipeline.is_paused or not (pending or ready):
                     break
                 before = now
-            # Even if nothing is left: a pipeline that wakes all the time must wait like the others.
-            heappush(others, (self._used_seconds + now - began_at, next(self._arrivals), pipeline))
-        # Above the bound the consuming socket is not read, until half of what waits is decided.
-        reading = shared.sizes.pending_bytes <= shared.pending_max_bytes // (
-            1 if self._reading else 2
-        )
+
+            # Even an emptied pipeline goes on the heap. Otherwise a pipeline that keeps becoming
+            # idle and waking up would always go first.
+            heappush(busy, (self._used_seconds + now - began_at, next(self._arrivals), pipeline))
+
+        # Stop reading the consuming socket above the memory limit, and resume at half of it.
+        limit_bytes = shared.pending_max_bytes if self._reading else shared.pending_max_bytes // 2
+        reading = shared.sizes.pending_bytes <= limit_bytes
         if reading is not self._reading:
             self._reading = reading
             outbox.requests.append(ReadInputs(reading))
 
     def _rest_if_costly(self, pipeline: Pipeline, cpu_seconds: float) -> None:
-        """Pause a client's own queue after a costly decision. In a shared queue the pause would
-        delay others."""
+        """Pause a client's own dispatch queue after a costly decision.
+
+        A shared queue is never paused, because that would delay other clients.
+        """
         if (
             cpu_seconds >= REST_FROM_SECONDS
             and not pipeline.is_paused
@@ -256,10 +286,10 @@ class Flow:
             pipeline.is_paused = True
             self.shared.outbox.requests.append(Rest(pipeline.source.queue, cpu_seconds))
 
-    # ---- the session's part ----------------------------------------------------------------------
+    # ---- called by the session -------------------------------------------------------------------
 
     def resume(self, queue: str) -> None:
-        """Give a paused pipeline its turns again, unless its queue was handed over meanwhile."""
+        """Schedule a paused pipeline again, unless another worker has taken its queue meanwhile."""
         pipeline = self.pipelines.get(queue)
         if pipeline is None:
             return
@@ -269,8 +299,10 @@ class Flow:
             self._woken.append(pipeline)
 
     def answered(self, output: Output, outcome: Outcome, now: float) -> None:
-        """Take an inbox's answer, from any connection. A nack of an error report counts only when
-        the inbox is known to be full (docs/delivery.md#reports).
+        """Handle the broker's confirm or nack for a publish to an inbox, from any connection.
+
+        The nack of an error report is put aside until the session has checked whether the inbox is
+        really full (docs/delivery.md#reports).
         """
         if outcome is Outcome.NACKED and output.goes_to_info:
             self.shared.outbox.nacked_reports.append(output)
@@ -278,31 +310,32 @@ class Flow:
             self.finish(output, outcome, now)
 
     def finish(self, output: Output, outcome: Outcome, now: float) -> None:
-        """Act on the outcome of a publish, unless its queue was handed over meanwhile."""
-        if (pipeline := self.pipelines.get(output.delivery.queue)) is not None:
+        """Pass the outcome of a publish to its pipeline, if this worker still consumes that queue."""
+        pipeline = self.pipelines.get(output.delivery.queue)
+        if pipeline is not None:
             pipeline.finish(output, outcome, now)
             self._wake(pipeline)
 
     def catch_up(self, pipeline: Pipeline, done: bool) -> None:
-        """Resume a pipeline after the records about vehicles were read (`done`) or timed out."""
+        """Resume a pipeline that waited for the vehicle state. `done` is False after a timeout."""
         pipeline.catch_up(done)
         self._wake(pipeline)
 
     def replace_rules(self, rules: Rules) -> None:
-        """Use new rules from the next decision on. Held messages that they release go first."""
+        """Use new rules from the next decision on. Held messages that the rules release go first."""
         self.shared.rules = rules
         for pipeline in self.pipelines.values():
             pipeline.waiting.wake_released(rules.directory)
             self._wake(pipeline)
 
     def try_held(self) -> None:
-        """Wake the held messages whose next attempt is due. Call it often."""
+        """Schedule the held messages whose next attempt is due. Call this periodically."""
         for pipeline in self.pipelines.values():
             pipeline.waiting.wake_due(self.shared.clock())
             self._wake(pipeline)
 
     def stop(self) -> None:
-        """Decide nothing new; the broker redelivers what waits."""
+        """Stop making decisions. The broker redelivers the messages that were still waiting."""
         self.shared.stopping = True
         for pipeline in self.pipelines.values():
             pipeline.stop()
@@ -314,8 +347,7 @@ class Flow:
         pipeline.abandon()
 
     def silent_outputs(self, older_than: float) -> list[Output]:
-        """Return the unconfirmed outputs published before `older_than`, by the clock of
-        `shared`."""
+        """Return the unconfirmed outputs published before `older_than`, a time of `shared.clock`."""
         return [
             output
             for pipeline in self.by_publish.values()

@@ -1,7 +1,7 @@
 """Measures the queues in which senders have quotas (docs/delivery.md#quota).
 
 A dispatch queue is paused while the inbox of its next message is measured, and for as long after
-that as backpressure requires. A measurement that fails refuses nothing.
+that as backpressure requires. A failed measurement never causes a message to be refused.
 """
 
 import asyncio
@@ -26,16 +26,23 @@ from router.session.shared import Observer
 ANSWER_SECONDS: Final = 1.0
 """The longest time for which a sender's messages wait for one answer of the broker."""
 PAUSE_CHECK_SECONDS: Final = 0.05
-"""The interval between two measurements while backpressure holds a sender back."""
+"""The interval between two measurements while backpressure pauses a dispatch queue."""
 REFRESH_SECONDS: Final = 5.0
-"""The interval between two measurements of a queue in which much waits. The management API is no
-faster."""
+"""The interval between background measurements of a queue with many waiting messages.
+
+The management API does not update its figures more often.
+"""
 
 AskDepth = Callable[[str, str, float], Awaitable[QueueMeasurement | None]]
-"""Takes a vhost, a queue and a timeout in seconds. Returns None if the broker does not answer."""
+"""A function that measures a queue, given its vhost, its name and a timeout in seconds.
+
+It returns None if the broker does not answer.
+"""
 AskBytes = Callable[[str, str], Awaitable[int]]
-"""Takes a vhost and a queue. Returns the bytes of its ready messages some seconds ago, or 0 if they
-are not known."""
+"""A function that returns the bytes of a queue's ready messages, given its vhost and its name.
+
+The figure is a few seconds old, and 0 if it is unknown.
+"""
 
 
 class Measuring:
@@ -55,13 +62,14 @@ class Measuring:
         self._ask_bytes = ask_bytes
         self._observer = observer
         self._sizes: dict[tuple[str, str], _InboxSize] = {}
-        """By vhost and inbox."""
+        """The last known size of each inbox that may be crowded, by vhost and inbox."""
         self._warned: set[tuple[str, str]] = set()
         self.used_ratios: dict[tuple[str, str], float] = {}
-        """The use of each quota by sender and queue, as of the last refresh or warning."""
+        """The fraction of each quota in use, by sender and queue, at the last refresh or warning.
+        """
 
     async def after_batch(self, account: InboxAccount, backpressure: Backpressure | None) -> None:
-        """Measure an inbox for a paused dispatch queue, and return when that queue may go on."""
+        """Measure an inbox for a paused dispatch queue, and return when that queue may resume."""
         if backpressure is None or not backpressure.begin(account, time.monotonic()):
             await self._measure([account])
         else:
@@ -75,8 +83,10 @@ class Measuring:
             self._warn_once(account.sender, account.inbox, account.used_ratio)
 
     async def refresh_often(self) -> None:
-        """Measure the queues in which much waits, even if nothing is sent to them any more, until
-        cancelled."""
+        """Periodically measure the queues with many waiting messages, until cancelled.
+
+        This keeps a quota up to date even when its sender has stopped sending.
+        """
         while True:
             await asyncio.sleep(REFRESH_SECONDS)
             await self._refresh()
@@ -86,8 +96,8 @@ class Measuring:
         rules = self._rules()
         by_inbox: dict[tuple[str, str], list[InboxAccount]] = {}
         for account in quotas.accounts_to_measure(rules.limits):
-            # A message that is stored and not yet confirmed would falsify the count. Busy accounts
-            # have their batches.
+            # Skip busy accounts: a message that is stored but not yet confirmed would falsify the
+            # count, and they are measured after each batch anyway.
             if time.monotonic() - account.admitted_at < ANSWER_SECONDS:
                 continue
             by_inbox.setdefault((account.vhost, account.inbox), []).append(account)
@@ -112,6 +122,7 @@ class Measuring:
             self._observer.quota_warning(sender, queue, ratio)
 
     async def _must_wait(self, account: InboxAccount, backpressure: Backpressure) -> bool:
+        """Measure the inbox again, and return whether backpressure must keep the sender paused."""
         await self._measure([account])
         # Each message of a flood may come back to the hub, as a dead letter or as its recipient's
         # acknowledgement.
@@ -125,7 +136,7 @@ class Measuring:
         return backpressure.must_wait(account, returned_messages, time.monotonic())
 
     async def _measure(self, accounts: list[InboxAccount]) -> None:
-        """Measure one inbox, and update these accounts in it."""
+        """Measure one inbox, and update `accounts`, which must all belong to that inbox."""
         vhost = accounts[0].vhost
         inbox = accounts[0].inbox
         snapshots = [account.snapshot() for account in accounts]
@@ -136,10 +147,10 @@ class Measuring:
             account.measured(snapshot, depth, time.monotonic())
 
     def _last_known_bytes(self, vhost: str, inbox: str, messages: int) -> int:
-        """Return the bytes of all senders in an inbox, or 0 if it is certainly not crowded.
+        """Return the bytes that all senders have in an inbox, or 0 if it is certainly not crowded.
 
-        Only the management API tells bytes, and it is slow. So it is asked in the background, and
-        seldom.
+        Only the management API reports bytes, and it is slow. So the request runs in the
+        background, at most once in `REFRESH_SECONDS`, and this method returns the previous answer.
         """
         rules = self._rules()
         now = time.monotonic()

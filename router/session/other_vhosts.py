@@ -1,7 +1,8 @@
-"""What one session needs of other vhosts: a link to publish in each, and what recipients there know
-of vehicles. It also asks queues for their depth, there and in its own vhost.
+"""The extra connections that a session needs, mostly to serve recipients in other vhosts.
 
-Nothing is connected before the first message needs it.
+They publish in other vhosts, read the vehicle state (what recipients there were told about the
+vehicles of a case), and measure queues in any vhost, including the session's own. Each connection
+is opened only when a message first needs it.
 """
 
 import asyncio
@@ -21,8 +22,10 @@ from router.core.routing.fleets import Fleets
 
 
 class OtherVhosts:
-    """A session's links to other vhosts. The session sets `answered`, which receives each output's
-    outcome."""
+    """A session's connections to other vhosts.
+
+    The session must set `answered` to the callback that receives the outcomes of the publishes.
+    """
 
     def __init__(
         self,
@@ -33,8 +36,11 @@ class OtherVhosts:
         confirm_timeout_seconds: float,
         failed: Callable[[str], None],
     ) -> None:
-        """Prepare the links. `url` takes a vhost and a role; `failed(why)` is called when a link
-        fails."""
+        """Prepare the connections without opening them.
+
+        `url(vhost, role)` returns the broker's URL. `failed(reason)` is called when a connection
+        fails.
+        """
         self.answered: Answered = _unheard
         self.fleets = Fleets()
         self._links: dict[str, RelayLink] = {}
@@ -54,7 +60,7 @@ class OtherVhosts:
         self._reading: asyncio.Task[None] | None = None
 
     def relay(self, outputs: list[Output]) -> None:
-        """Publish each output in its vhost, in their order."""
+        """Publish each output in its target vhost, keeping their order within each vhost."""
         for vhost in {output.vhost for output in outputs}:
             if vhost not in self._links:
                 self._links[vhost] = self._new_link(vhost)
@@ -75,11 +81,11 @@ class OtherVhosts:
         depth = await self.depth(vhost, inbox)
         is_full = depth is not None and depth.messages > 0
         if is_full and vhost in self._links:
-            self._links[vhost].breaker.open.discard(inbox)  # it answers
+            self._links[vhost].breaker.open.discard(inbox)  # the inbox is responsive, only full
         return is_full
 
     async def catch_up(self, timeout_seconds: float) -> bool:
-        """Read all records about vehicles; return False on timeout."""
+        """Read the stream of vehicle states to its end. Return False on timeout."""
         if self._reading is None:
             self._reading = asyncio.get_running_loop().create_task(self._cases.run())
         return await self._cases.catch_up(timeout_seconds)

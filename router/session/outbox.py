@@ -1,8 +1,8 @@
-"""The I/O that the flow requests, as data: the flow decides without `await`, and the session
-carries it out.
+"""The I/O that the flow requests, as data: the flow never awaits, so the session does the I/O.
 
-Law: publishes and acknowledgements leave in the order in which they were decided, at most one write
-for each connection and batch. Everything else is a request, carried out after the writes.
+Invariant: publishes and acknowledgements are written in the order in which they were decided, with
+at most one write for each connection and batch. All other I/O is a `Request`, which is carried out
+after the writes.
 """
 
 from collections.abc import Callable
@@ -19,33 +19,34 @@ from router.core.publishing.outputs import Output
 
 
 class Probe(Struct, frozen=True):
-    """Publish this output to an inbox whose circuit breaker is open, on a connection of its own."""
+    """A request to publish an output on a separate connection, as its inbox's breaker is open."""
 
     output: Output
 
 
 class AskInboxes(Struct, frozen=True):
-    """Ask the `info` inboxes that nacked these outputs whether they are full."""
+    """A request to check whether the `info` inboxes that nacked these outputs are full."""
 
     nacked: list[Output]
 
 
 class Resubscribe(Struct, frozen=True):
-    """Close the consuming channel of this queue when it is drained, and subscribe again with its
-    new prefetch."""
+    """A request to drain and close a queue's consuming channel, and subscribe with a new prefetch."""
 
     queue: str
 
 
 class CatchUp(Struct, frozen=True):
-    """Read all that is known of vehicles, then let this queue's pipeline go on."""
+    """A request to read the vehicle state up to date, then resume this queue's pipeline."""
 
     queue: str
 
 
 class Measure(Struct, frozen=True):
-    """Measure the inbox of this account, then resume this queue's pipeline. `backpressure` may
-    prolong the pause."""
+    """A request to measure the inbox of `account`, then resume this queue's pipeline.
+
+    `backpressure` may prolong the pause.
+    """
 
     queue: str
     account: InboxAccount
@@ -53,28 +54,28 @@ class Measure(Struct, frozen=True):
 
 
 class Rest(Struct, frozen=True):
-    """Resume this queue's pipeline after so many seconds."""
+    """A request to resume this queue's paused pipeline after `seconds`."""
 
     queue: str
     seconds: float
 
 
 class Broken(Struct, frozen=True):
-    """Count this failure, and cut both connections."""
+    """A request to count a failure and abort both connections."""
 
     failure: Failure
     why: str
 
 
 class Alarm(Struct, frozen=True):
-    """The broker began to block publishers, or stopped after so many seconds."""
+    """A notification that the broker began to block publishers, or stopped after `seconds`."""
 
     blocked: bool
     seconds: float = 0.0
 
 
 class ReadInputs(Struct, frozen=True):
-    """Read the consuming connection, or let its socket fill up."""
+    """A request to resume (`reading`) or pause reading from the consuming connections."""
 
     reading: bool
 
@@ -83,38 +84,40 @@ Request = Probe | AskInboxes | Resubscribe | CatchUp | Measure | Rest | Broken |
 
 
 class Outbox:
-    """Filled by a flow and its pipelines, emptied by the session."""
+    """The I/O that is waiting to be done. The flow and its pipelines add; the session writes."""
 
     def __init__(
         self, relay: Callable[[list[Output]], None], write_records: Callable[[], None]
     ) -> None:
-        """Create an empty outbox. `relay` publishes outputs in other vhosts, and `write_records`
-        writes the recorded reports, which must be out of the worker before their inputs are
-        acknowledged.
+        """Create an empty outbox.
+
+        `relay` publishes outputs in other vhosts. `write_records` flushes the log lines about
+        undeliverable reports, which must have left the worker before their inputs are acknowledged.
         """
         self._relay = relay
         self._write_records = write_records
         self.frames: list[bytes] = []
         """The frames of the publishes to write."""
         self.relayed: list[Output] = []
-        """Publishes in other vhosts."""
+        """The outputs to publish in other vhosts."""
         self.nacked_reports: list[Output] = []
-        """Publishes whose `info` inboxes are to be asked whether they are full."""
+        """Nacked error reports, whose `info` inboxes must be checked for being full."""
         self.gathering = False
-        """True while the loop reads between two turns, and the publishes of busy queues wait for
-        more, to be written in one batch: with a write for each costly message, the broker would
-        work half as much again (measured).
+        """Whether publishes are kept back between two turns, to be written in one larger batch.
+
+        With one write for each costly message, the broker was measured to work 50 % more.
         """
         self.to_acknowledge: dict[Inputs, int] = {}
-        """Ledgers with newly settled inputs, and the numbers of their channels."""
+        """The ledgers that have newly settled inputs, each with its consuming channel's number."""
         self.isolated: dict[int, Link] = {}
-        """Consuming channels that have a connection of their own, by number
-        (docs/delivery.md#unreadable-messages)."""
+        """The separate connections of isolated consuming channels, by channel number.
+
+        See docs/delivery.md#unreadable-messages.
+        """
         self.requests: list[Request] = []
 
     def write(self, publishing: Link, consuming: Link) -> None:
-        """Write publishes and acknowledgements, each on its connection, and hand on what is for
-        other vhosts."""
+        """Write the waiting publishes and acknowledgements, and relay the outputs for other vhosts."""
         if not self.gathering:
             if self.frames:
                 publishing.write(b"".join(self.frames))

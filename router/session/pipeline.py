@@ -1,10 +1,15 @@
-"""The pipeline of one queue: the channel that consumes it, the channel that publishes the results,
-and all between.
+"""Takes the messages of one queue from their delivery to their acknowledgement.
 
-Law (docs/delivery.md#order): the messages of one queue are decided on in their order and published
-in that order on one channel. A decision and its bookkeeping are one synchronous step, so that no
-cancel can leave half of it. Each delivery is settled or held. A pipeline fails alone: the broker
-redelivers its unsettled inputs.
+A pipeline has one channel that consumes the queue and one that publishes the results. It asks the
+core for a decision on each message (an *input*), publishes what the decision requires (the
+*outputs*), and acknowledges the input when the broker has confirmed the outputs. The input is then
+*settled*. A *held* message stays unacknowledged in the worker until its next attempt.
+
+Invariants (docs/delivery.md#order):
+- The messages of one queue are decided on in order, and published in that order on one channel.
+- A decision and its bookkeeping are one synchronous step, so a cancel cannot interrupt them.
+- Each delivery ends up settled or held.
+- A pipeline fails without affecting the others: the broker redelivers its unsettled inputs.
 """
 
 import asyncio
@@ -48,7 +53,7 @@ from router.session.outbox import Broken, CatchUp, Measure, Probe, Resubscribe
 from router.session.relaying import Relayer
 from router.session.shared import PipelineState, SessionState, SourceQueue
 
-# Looked up once, as in `delivery`.
+# Looking up an enum member is slow, so those that every message needs are bound once.
 _UNSETTLED = DeliveryState.UNSETTLED
 _SETTLED = DeliveryState.SETTLED
 _DONE = Step.DONE
@@ -56,8 +61,10 @@ _CONFIRMED = Outcome.CONFIRMED
 _PASS = Admission.PASS
 _CASE = Traffic.CASE
 _FROM_CLIENTS: Final = (Role.DISPATCH, Role.UNKNOWN, Role.DEAD_SHARD)
-"""The queues whose content clients decide on. With an AMQP expiration, a client's message goes to
-`hub.dead.shard`."""
+"""The roles of the queues that clients can fill at will, so that quotas must apply.
+
+`hub.dead.shard` is among them because a client can send a message there with an AMQP expiration.
+"""
 
 
 class Pipeline:
@@ -71,9 +78,10 @@ class Pipeline:
         window: DuplicateWindow,
         alone: bool,
     ) -> None:
-        """Make a closed pipeline. `window` has the ids that earlier connections read from the
-        queue. With `alone` it begins at a prefetch of 1, because the first message may be
-        unreadable.
+        """Create a pipeline that has no channels yet.
+
+        `window` holds the message ids that earlier connections read from the queue. With `alone`,
+        the pipeline starts with a prefetch of 1, because the first message may be unreadable.
         """
         self.source = source
         self._shared = shared
@@ -84,22 +92,26 @@ class Pipeline:
         self.restarting = False
         """Whether both channels are about to be closed and opened again."""
         self.queued = False
-        """Whether it waits for its turn in the flow."""
+        """Whether the flow has scheduled this pipeline for a turn."""
         self.is_paused = False
-        """Whether it gets no turn until the session calls `Flow.resume`."""
+        """Whether this pipeline gets no turn until the session calls `Flow.resume`."""
         self.is_removed = False
-        """Whether its queue is no longer to be read, so that it must not restart."""
+        """Whether the queue must no longer be consumed, so that this pipeline must not restart."""
         self.backlog_messages = 0
         """How many messages waited in the queue when the consuming channel subscribed."""
         self._backpressure = Backpressure() if source.client_id is not None else None
         self.hand_over_by: float | None = None
-        """When it is handed over although messages are held; None while nobody asks for it."""
+        """The deadline for handing the queue to another worker even though messages are held.
+
+        It is None while no hand-over is waiting.
+        """
         self.delivered_at: float | None = None
-        """When the consuming channel brought its last delivery, by the clock of `shared`; None
-        before the first."""
+        """When the last delivery arrived, by `shared.clock`; None before the channel's first."""
         self.changing = asyncio.Lock()
-        """Held while its consuming channel is opened or closed: a channel that is closed before the
-        broker has answered `basic.consume` could stay, and hold the queue.
+        """The lock to take while opening or closing the consuming channel.
+
+        A channel that is closed before the broker has answered `basic.consume` could stay
+        subscribed, and block the queue.
         """
         self.consuming: AbstractChannel | None = None
         self.publishing: AbstractChannel | None = None
@@ -116,12 +128,12 @@ class Pipeline:
         self._relayer = Relayer(shared)
 
     def publish_on(self, channel: AbstractChannel) -> None:
-        """Use a fresh channel, on which publishes are numbered from 1."""
+        """Publish on a newly opened channel, whose publishes are numbered from 1."""
         self.publishing = channel
         self.outputs = UnconfirmedOutputs(channel.number)
 
     def consume_on(self, channel: AbstractChannel) -> None:
-        """Use a fresh channel, on which delivery tags begin at 1."""
+        """Consume on a newly opened channel, whose delivery tags begin at 1."""
         self.consuming = channel
         self.consume_number = channel.number
         self.state = PipelineState.OPEN
@@ -132,7 +144,11 @@ class Pipeline:
     # ---- deciding --------------------------------------------------------------------------------
 
     def decide_next(self) -> None:
-        """Decide on the next ready or pending delivery, of which there must be one."""
+        """Decide on the next delivery, and carry out the decision.
+
+        A waiting message that is ready again goes before the pending deliveries. The caller must
+        check that there is at least one of either.
+        """
         shared = self._shared
         inputs = self.inputs
         waiting = self.waiting
@@ -140,8 +156,11 @@ class Pipeline:
             delivery = waiting.ready.popleft()
         elif inputs.pending[0].redelivered and not self._passes_triage():
             return
-        elif not waiting.admit(delivery := inputs.take(), shared.rules.directory, shared.clock()):
-            return
+        else:
+            delivery = inputs.take()
+            if not waiting.admit(delivery, shared.rules.directory, shared.clock()):
+                return
+
         inputs.move(delivery, _UNSETTLED)
         self._suspects.mark(delivery)
         try:
@@ -151,7 +170,10 @@ class Pipeline:
         shared.marks.survived()
 
     def _passes_triage(self) -> bool:
-        """Return whether the first pending delivery, a redelivered one, is to be decided on now."""
+        """Return whether the next pending delivery, which is redelivered, may be decided on now.
+
+        If it may be a poison message, requeue it or subscribe again with a prefetch of 1 instead.
+        """
         triage = self._suspects.triage(
             self.inputs.pending[0], self.prefetch, self._shared.broker_series
         )
@@ -163,49 +185,43 @@ class Pipeline:
         return triage is Triage.DECIDE
 
     def _decide(self, delivery: Delivery) -> None:
+        """Ask the core for a decision, or apply the fallback of a message that is no longer held."""
         shared = self._shared
-        way_out = delivery.exit
+        fallback = delivery.exit
         rules = shared.rules
         wall = shared.wall()
-        if way_out is not None and way_out.way is FallbackAction.RECORD:
-            self._record(delivery, UndeliverableReason.INBOX_SILENT)
+        if fallback is not None and fallback.way is FallbackAction.RECORD:
+            self._log_as_undeliverable(delivery, UndeliverableReason.INBOX_SILENT)
         elif delivery.sequence and self.waiting.holds_notice(delivery):
             self._report(delivery)
-        elif way_out is None:
+        elif fallback is None:
             self._carry_out(delivery, decide(delivery, rules, wall), wall)
-        elif way_out.way is FallbackAction.RETRY:
-            self._retry(delivery, way_out.reason)
+        elif fallback.way is FallbackAction.RETRY:
+            self._retry(delivery, fallback.reason)
         else:
             self._carry_out(
                 delivery,
-                parking.park(delivery, rules, way_out.reason, delivery.decision.facts),
+                parking.park(delivery, rules, fallback.reason, delivery.decision.facts),
                 wall,
             )
 
     def _carry_out(self, delivery: Delivery, decision: Decision, wall: float) -> None:
+        """Publish, hold or settle a delivery as `decision` says. `wall` is in epoch seconds."""
         shared = self._shared
-        is_first = type(delivery.decision) is Wait
+        is_first_attempt = type(delivery.decision) is Wait
         delivery.decision = decision
         if type(decision) is Wait:
             return self._hold(delivery, names.REASON_UNKNOWN_KEY)
-        if is_first:
+        if is_first_attempt:
             shared.observer.received(delivery, wall)
+
         if isinstance(decision, (Forward, Convert)):
-            if (
-                (
-                    is_first
-                    and self.window.must_mark(
-                        decision.client_id, decision.facts, delivery.received_at, wall
-                    )
-                )
-                or delivery.overtakes
-                or (decision.client.speaks_for and delivery.came_marked)
-                or decision.queue in shared.breaker.open
-            ):
-                delivery.possible_duplicate = True
+            self._flag_if_possible_duplicate(delivery, decision, is_first_attempt, wall)
             if isinstance(decision, Convert):
                 self._convert(delivery, decision, wall)
-            elif (account := self._admit(delivery, decision, shared.rules.vhost, wall)) is not None:
+                return
+            account = self._admit(delivery, decision, shared.rules.vhost, wall)
+            if account is not None:
                 output = outputs.forward(delivery, decision, shared.rules, wall)
                 output.account = account
                 self._publish(output)
@@ -214,18 +230,34 @@ class Pipeline:
         elif isinstance(decision, Park):
             self._store(outputs.build_parked_copy(delivery, decision, shared.rules, wall))
         elif isinstance(decision, Discard) and decision.unread_by:
-            self._record(delivery, UndeliverableReason.READS_NO_REPORTS, decision.unread_by)
+            self._log_as_undeliverable(
+                delivery, UndeliverableReason.READS_NO_REPORTS, decision.unread_by
+            )
         else:
             self._report(delivery)
+
+    def _flag_if_possible_duplicate(
+        self, delivery: Delivery, decision: Forward | Convert, is_first_attempt: bool, wall: float
+    ) -> None:
+        """Set the duplicate flag if the recipient may already have this message, or a later one."""
+        # Remember the id on the first attempt only, or a retry would look like a repeat.
+        seen_before = is_first_attempt and self.window.must_mark(
+            decision.client_id, decision.facts, delivery.received_at, wall
+        )
+        flagged_by_partner = decision.client.speaks_for and delivery.came_marked
+        inbox_unresponsive = decision.queue in self._shared.breaker.open
+        has_high_priority = delivery.overtakes
+
+        if seen_before or flagged_by_partner or inbox_unresponsive or has_high_priority:
+            delivery.possible_duplicate = True
 
     def _admit(
         self, delivery: Delivery, decision: Forward | Convert, vhost: str, wall: float
     ) -> InboxAccount | None:
-        """Check the sender's quota in the recipient's inbox, which is in `vhost`
-        (docs/delivery.md#quota).
+        """Check the sender's quota in the recipient's inbox, which is in `vhost`.
 
-        Return the sender's account there if the message may be published now. Otherwise put it off,
-        retry it or refuse it, and return None.
+        Return the sender's account in that inbox if the message may be published now. Otherwise
+        postpone, retry or refuse the message, and return None (docs/delivery.md#quota).
         """
         shared = self._shared
         now = self._shared.clock()
@@ -246,21 +278,19 @@ class Pipeline:
         return None
 
     def _pause_to_measure(self, delivery: Delivery, account: InboxAccount) -> None:
-        """Put a delivery back in front of all others, and decide nothing until its inbox has been
-        measured."""
+        """Put a delivery back in first place, and pause until its inbox has been measured."""
         delivery.was_measured = True
         self.inputs.move(delivery, DeliveryState.PENDING)
         self.waiting.ready.appendleft(delivery)
         self.is_paused = True
-        # What piled up while no worker read the queue is no flood, and the client's newest cases
-        # are behind it.
+        # A backlog that built up while no worker consumed the queue is not a flood. Backpressure
+        # would only delay the client's newest cases, which wait behind that backlog.
         is_catching_up = delivery.tag <= self.backlog_messages
         backpressure = None if is_catching_up else self._backpressure
         self._shared.outbox.requests.append(Measure(self.source.queue, account, backpressure))
 
     def awaits_confirm_of(self, inbox: str) -> bool:
-        """Return whether a message is on its way to an inbox, where a measurement would not count
-        it yet."""
+        """Return whether a publish to `inbox` is unconfirmed, so that a measurement could miss it."""
         decisions = (delivery.decision for delivery in self.inputs.unsettled())
         return any(
             isinstance(decision, Forward | Relay) and decision.queue == inbox
@@ -268,7 +298,7 @@ class Pipeline:
         )
 
     def _convert(self, delivery: Delivery, decision: Convert, wall: float) -> None:
-        """Relay a message to another vhost, unless it must wait."""
+        """Convert a message and publish it in the recipient's vhost, unless it must wait first."""
         if not self.waiting.admit_converted(delivery, decision, self._shared.clock()):
             if self.waiting.for_vehicles == [delivery]:
                 self._shared.outbox.requests.append(CatchUp(self.source.queue))
@@ -284,8 +314,10 @@ class Pipeline:
             self._report(delivery)
 
     def catch_up(self, done: bool) -> None:
-        """Release the messages that waited for the records about vehicles, or retry them if these
-        were not read."""
+        """Release the messages that waited for the vehicle state to be read.
+
+        If the state could not be read in time (`done` is False), retry those messages instead.
+        """
         waiting = self.waiting
         waiting.knows_vehicles = done
         waited = waiting.for_vehicles
@@ -298,8 +330,11 @@ class Pipeline:
                 self._retry(delivery, "cases_unread")
 
     def _handle_internal_error(self, delivery: Delivery, error: Exception) -> None:
-        """Log our own bug, and park the message. Record one that is stored already, or that may not
-        be parked."""
+        """Handle an exception in the hub's own code: log it and park the message.
+
+        If the input comes from `hub.dead.parked` or `hub.overdue`, or parking was already
+        attempted, log it as undeliverable and acknowledge it instead.
+        """
         shared = self._shared
         shared.observer.bug(delivery, error)
         parked = parking.park(delivery, shared.rules, names.REASON_BUG)
@@ -307,13 +342,16 @@ class Pipeline:
             delivery.decision = Discard(names.REASON_BUG, parked.client_id, parked.facts)
         elif not delivery.parking_attempted:
             return self._carry_out(delivery, parked, shared.wall())
-        self._record(delivery, UndeliverableReason.BUG)
+        self._log_as_undeliverable(delivery, UndeliverableReason.BUG)
 
     # ---- publishing ------------------------------------------------------------------------------
 
     def _publish(self, output: Output) -> None:
-        """Publish an output. While the circuit breaker of its inbox is open, only one at a time
-        goes, as a probe."""
+        """Add an output to the outbox, for this vhost or another.
+
+        While the circuit breaker of the output's inbox is open, one output at a time is published
+        as a probe, and the others count as failed.
+        """
         shared = self._shared
         delivery = output.delivery
         if output.body is not delivery.body:
@@ -331,18 +369,20 @@ class Pipeline:
             self._step(output, TABLE[output.kind, Outcome.FAILED], "inbox_silent")
 
     def _store(self, output: Output) -> None:
-        """Publish an input to a retry queue or to parking. Beyond its sender's quota, that queue
-        counts as full."""
+        """Publish a copy of an input to a retry queue or to the parking queue.
+
+        If the sender has used up its quota in that queue, act as if the queue were full.
+        """
         shared = self._shared
         delivery = output.delivery
         decision = delivery.decision
         rules = shared.rules
         if delivery.role in _FROM_CLIENTS:
-            # A sender can write any recipient into a message that is refused, and so would get any
-            # number of quotas.
+            # Refused messages all share one quota. Otherwise a sender could name any recipient in
+            # them, and so get any number of quotas.
             is_refused = isinstance(decision, Park) and decision.refused is not None
             route = None if is_refused else rules.directory.route(decision.facts.recipient)
-            has_room = shared.quotas.reserve(
+            is_within_quota = shared.quotas.reserve(
                 sender=decision.client_id,
                 recipient="" if route is None else route.reader.id,
                 traffic=TRAFFIC_OF_USE_CASE.get(decision.facts.use_case, _CASE),
@@ -351,50 +391,55 @@ class Pipeline:
                 limits=rules.limits,
                 now=shared.clock(),
             )
-            if not has_room:
+            if not is_within_quota:
                 return self._step(output, TABLE[output.kind, Outcome.NACKED], names.REASON_NACKED)
         self._publish(output)
 
     def _report(self, delivery: Delivery) -> None:
-        """Send the error report that the decision needs, or record it. Without one, settle the
-        input."""
+        """Publish the error report that the decision requires, or settle the input if none is due.
+
+        If there is no client to report to, park the message. If that is not possible, or the client
+        reads no reports, log the report as undeliverable.
+        """
         shared = self._shared
-        said = parking.report_due(delivery)
-        if said is None:
+        report = parking.report_due(delivery)
+        if report is None:
             self._settle(delivery)
-        elif said.client is None and not (
+        elif report.client is None and not (
             delivery.parking_attempted or delivery.role is Role.OVERDUE
         ):
-            self._carry_out(delivery, parking.park_refused_report(said), shared.wall())
-        elif said.client is None or not said.client.reports:
-            self._record(
-                delivery,
-                UndeliverableReason.NOBODY
-                if said.client is None
-                else UndeliverableReason.READS_NO_REPORTS,
-            )
+            self._carry_out(delivery, parking.park_refused_report(report), shared.wall())
+        elif report.client is None:
+            self._log_as_undeliverable(delivery, UndeliverableReason.NOBODY)
+        elif not report.client.reports:
+            self._log_as_undeliverable(delivery, UndeliverableReason.READS_NO_REPORTS)
         else:
-            delivery.possible_duplicate |= said.client.inbox(names.INFO) in shared.breaker.open
+            delivery.possible_duplicate |= report.client.inbox(names.INFO) in shared.breaker.open
             self._publish(
-                outputs.build_report(delivery, said, said.client, shared.rules, shared.wall())
+                outputs.build_report(delivery, report, report.client, shared.rules, shared.wall())
             )
 
     def _retry(self, delivery: Delivery, reason: str) -> None:
-        """Publish the input to its next retry queue, unless it must keep its place or no retry
-        queue can take it."""
+        """Publish a copy of the input to its next retry queue.
+
+        Hold the input instead if it must keep its place in the order, and park it if no retry queue
+        can take it.
+        """
         shared = self._shared
         decision = delivery.decision
         if self.waiting.keeps_order(delivery, reason, shared.rules.directory):
             self._hold(delivery, reason)
-        elif (output := outputs.retry(delivery, reason, shared.wall())) is None:
+            return
+
+        output = outputs.retry(delivery, reason, shared.wall())
+        if output is None:
             self._park(delivery, reason, reason)
         else:
             delivery.decision = Retry(reason, decision.client_id, decision.facts)
             self._store(output)
 
     def _park(self, delivery: Delivery, retried_for: str, reason: str) -> None:
-        """Park a message that cannot be retried. If it was retried only for its error report, hold
-        it."""
+        """Park a message that cannot be retried, or hold it if only its error report had failed."""
         shared = self._shared
         if retried_for == names.REASON_REPORT_FAILED:
             self._hold(delivery, retried_for)
@@ -405,8 +450,11 @@ class Pipeline:
     # ---- the broker's answers --------------------------------------------------------------------
 
     def finish(self, output: Output, outcome: Outcome, now: float) -> None:
-        """Take the step that the table of outcomes prescribes, once all outputs of a unit have
-        their answers."""
+        """Handle the outcome of a publish: take the next step from the table of outcomes.
+
+        If the output belongs to a unit of several, the step is taken once all of them have an
+        outcome.
+        """
         delivery = output.delivery
         self._shared.observer.outcome(output.kind, outcome, now - output.published_at)
         if outcome is _CONFIRMED and output.account is not None:
@@ -414,7 +462,8 @@ class Pipeline:
                 TRAFFIC_OF_USE_CASE.get(delivery.decision.facts.use_case, _CASE), len(output.body)
             )
         if output.unit is not None:
-            if (decisive := outputs.collect(output, outcome)) is None:
+            decisive = outputs.collect(output, outcome)
+            if decisive is None:
                 return
             output, outcome = decisive
         if delivery.ledger is not self.inputs:
@@ -423,7 +472,7 @@ class Pipeline:
         if step is _DONE:
             return self._settle(delivery)
         try:
-            # For a client's own error report too.
+            # A full `info` inbox is never retried, even for an error report that a client sent.
             is_info_full = outcome is Outcome.NACKED and output.goes_to_info
             self._step(
                 output,
@@ -434,6 +483,7 @@ class Pipeline:
             self._handle_internal_error(delivery, error)
 
     def _step(self, output: Output, step: Step, reason: str) -> None:
+        """Carry out one step from the table of outcomes. `reason` is used if the step is a retry."""
         shared = self._shared
         delivery = output.delivery
         decision = output.delivery.decision
@@ -449,16 +499,13 @@ class Pipeline:
                 delivery.decision = Discard(
                     names.REASON_READS_NO_REPORTS, decision.client_id, decision.facts
                 )
-                self._record(
+                self._log_as_undeliverable(
                     delivery, UndeliverableReason.INBOX_FULL, names.reader_of(output.queue)
                 )
-            case Step.RECORD_FULL | Step.RECORD_MISSING:
-                self._record(
-                    delivery,
-                    UndeliverableReason.INBOX_FULL
-                    if step is Step.RECORD_FULL
-                    else UndeliverableReason.NO_INBOX,
-                )
+            case Step.RECORD_FULL:
+                self._log_as_undeliverable(delivery, UndeliverableReason.INBOX_FULL)
+            case Step.RECORD_MISSING:
+                self._log_as_undeliverable(delivery, UndeliverableReason.NO_INBOX)
             case Step.RETRY:
                 self._retry(
                     delivery,
@@ -483,53 +530,65 @@ class Pipeline:
 
     # ---- the ends of a delivery ------------------------------------------------------------------
 
-    def _record(self, delivery: Delivery, why: UndeliverableReason, reader_id: str = "") -> None:
-        """Settle an input whose error report does not reach its reader, by default the input's own
-        client."""
-        delivery.unreported = UndeliverableReport(reader_id or delivery.decision.client_id, why)
+    def _log_as_undeliverable(
+        self, delivery: Delivery, reason: UndeliverableReason, reader_id: str = ""
+    ) -> None:
+        """Log an error report as undeliverable, and settle its input.
+
+        `reader_id` is the client that should have received the report; by default, the client that
+        published the input.
+        """
+        delivery.unreported = UndeliverableReport(reader_id or delivery.decision.client_id, reason)
         self._settle(delivery)
 
     def _settle(self, delivery: Delivery) -> None:
+        """Log the final result of an input, and schedule its acknowledgement."""
         shared = self._shared
         shared.observer.settled(delivery, shared.clock() - delivery.received_at)
         self.inputs.move(delivery, _SETTLED)
         shared.outbox.to_acknowledge[self.inputs] = self.consume_number
         if delivery.sequence:
             self.waiting.leave(delivery)
-        # It may wait long for those before it to be acknowledged.
+        # Free the memory now: the acknowledgement may wait long for earlier deliveries.
         delivery.body = b""
         delivery.decision = UNDECIDED
         if self.prefetch == 1 and not delivery.redelivered:
-            # Past the redelivered messages, so past the poison.
+            # The redelivered messages are done, so no poison message is left among them.
             self._resubscribe(self._full_prefetch)
 
     def _hold(self, delivery: Delivery, reason: str) -> None:
-        """Keep a message unacknowledged until its next attempt. A pipeline that closes leaves it to
-        the broker."""
+        """Keep a message unacknowledged until its next attempt.
+
+        If the pipeline is closing, leave the message for the broker to redeliver.
+        """
         if type(delivery.decision) is not Wait:
-            delivery.possible_duplicate = True  # what failed may have been stored
+            delivery.possible_duplicate = True  # the failed publish may have been stored
         delivery.parking_attempted = False
         if self.state is not PipelineState.OPEN:
             self.inputs.move(delivery, DeliveryState.HELD)
             self.inputs.leave_to_broker(DeliveryState.HELD)
         elif self.waiting.hold(delivery, reason, self._shared.clock()):
             self._shared.observer.held(delivery, reason)
-        self._acknowledge()  # what was settled behind it
+        self._acknowledge()  # inputs that were settled behind the held message
 
     def _acknowledge(self) -> None:
+        """Have the next write of the outbox send this pipeline's due acknowledgements."""
         self._shared.outbox.to_acknowledge[self.inputs] = self.consume_number
 
     # ---- the end of a channel --------------------------------------------------------------------
 
     def _resubscribe(self, prefetch: int) -> None:
+        """Ask the session to subscribe again with this prefetch, unless it is already in use."""
         if self.state is PipelineState.OPEN and self.prefetch != prefetch:
             self.stop()
             self.prefetch = prefetch
             self._shared.outbox.requests.append(Resubscribe(self.source.queue))
 
     def stop(self) -> None:
-        """Decide nothing more: the broker redelivers what waits. What was published is still
-        settled."""
+        """Stop making decisions. The broker redelivers the pending and held messages.
+
+        Inputs whose outputs are already published are still settled when their confirms arrive.
+        """
         # A publish after the closing of its channel would end the connection.
         self._shared.outbox.gathering = False
         self.state = PipelineState.CLOSING
@@ -538,16 +597,16 @@ class Pipeline:
         self._acknowledge()
 
     def orphan(self) -> None:
-        """Forget the inputs of a consuming channel that is gone: they cannot be settled any
-        more."""
+        """Forget the inputs of a consuming channel that has closed: they can no longer be settled."""
         self.stop()
         self.inputs.leave_to_broker(DeliveryState.UNSETTLED)
         del self._shared.outbox.to_acknowledge[self.inputs]
         self._begin()
 
     def abandon(self) -> None:
-        """Forget the outputs and inputs of both channels, which are gone. The broker redelivers the
-        inputs."""
+        """Forget all inputs and outputs after both channels closed. The broker redelivers the
+        inputs.
+        """
         self.orphan()
         self.outputs.drain()
         self.state = PipelineState.CLOSED

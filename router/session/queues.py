@@ -1,5 +1,7 @@
-"""Which queues this worker reads: pipelines are opened and closed by its assignment
-(docs/delivery.md#assignment)."""
+"""Opens and closes pipelines so that this worker consumes the queues that are assigned to it.
+
+See docs/delivery.md#assignment.
+"""
 
 import asyncio
 import math
@@ -23,16 +25,18 @@ from router.session.scope import ConnectionScope
 from router.session.shared import PipelineState, SourceQueue, groups_of, sources_of
 
 STOPPED_SECONDS: Final = 10.0
-"""A healthy broker delivers within milliseconds. If messages wait this long for an idle consumer,
-it has stopped."""
+"""How long messages may wait for an idle consumer before deliveries count as stopped.
+
+A healthy broker delivers within milliseconds.
+"""
 SHARED_PREFETCH_TIMES: Final = 8
-"""A queue that clients share gets so many times the prefetch of one client's queue."""
+"""The prefetch of a queue that clients share, as a multiple of that of a client's own queue."""
 PREFETCH_MAX: Final = 2000
-"""The limit of a quorum queue."""
+"""The largest prefetch that a quorum queue allows."""
 
 
 class Queues:
-    """The queues of one vhost, across reconnects."""
+    """Tracks which queues of one vhost this worker consumes. The object outlives reconnects."""
 
     def __init__(self, assignment: Assignment, statistics: Statistics, prefetch: int) -> None:
         self.assignment = assignment
@@ -40,12 +44,12 @@ class Queues:
         self._prefetch = prefetch
         self._sources: dict[str, SourceQueue] = {}
         self._sources_from: tuple[Rules, bool] | None = None
-        """The rules from which the sources were made, and whether the shared queues of 2.0 were
-        drained then."""
+        """The rules that `_sources` was built from, and whether 2.0's shared queues were drained.
+        """
         self._started_at = time.time()
         self.windows: dict[str, DuplicateWindow] = {}
         self.hand_overs = 0
-        """Queues closed, drained, for another worker."""
+        """The number of times that a queue was drained and closed for another worker to take."""
         self._seen: Mapping[str, QueueConsumers] = {}
         self._listed_at = -math.inf
         self._workers: int | None = None
@@ -53,8 +57,7 @@ class Queues:
         self._is_drained = False
 
     async def follow(self, scope: ConnectionScope, flow: Flow, channels: Channels) -> None:
-        """Subscribe and hand over as the assignment says, if anything may have changed. Raises
-        BrokerError."""
+        """Subscribe to queues and hand queues over as the assignment requires. Raises BrokerError."""
         await self._follow_directory(flow.shared.rules)
         await self._notice_changes(flow, channels)
         for queue, pipeline in flow.pipelines.items():
@@ -65,7 +68,7 @@ class Queues:
             await self._carry_out_assignment(scope, flow, channels)
 
     async def _follow_directory(self, rules: Rules) -> None:
-        """Update the queues that are to be read."""
+        """Update the set of queues to consume from the directory's list of senders."""
         is_drained = await self._are_shared_queues_drained(rules)
         if (
             self._sources_from is not None
@@ -85,8 +88,10 @@ class Queues:
             self.assignment.regroup(groups_of(sources), time.monotonic())
 
     async def _are_shared_queues_drained(self, rules: Rules) -> bool:
-        """Return whether the clients' own queues may be read. Their older messages in the shared
-        dispatch queues of release 2.0 must be settled first (docs/delivery.md#upgrade-from-20).
+        """Return whether the clients' own dispatch queues may be consumed yet.
+
+        The clients' older messages, in the shared dispatch queues of release 2.0, must be settled
+        first (docs/delivery.md#upgrade-from-20).
         """
         if not rules.has_client_queues:
             self._draining_since = None
@@ -101,8 +106,7 @@ class Queues:
         return self._is_drained
 
     async def _notice_changes(self, flow: Flow, channels: Channels) -> None:
-        """Tell the assignment if a worker has come or gone, or if this one gets the messages of
-        another's queue."""
+        """Notify the assignment if a worker came or left, or if this worker took over a queue."""
         if not flow.shared.rules.has_client_queues:
             # Workers of release 2.0 cannot be counted.
             self.assignment.note_change(time.monotonic())
@@ -114,8 +118,7 @@ class Queues:
         self._workers = workers or self._workers
 
     def _has_taken_over(self, flow: Flow) -> bool:
-        """Return whether a queue of another worker has delivered to this one since the last
-        listing."""
+        """Return whether another worker's queue has delivered here since consumers were listed."""
         return any(
             pipeline.delivered_at is not None
             and pipeline.delivered_at > self._listed_at
@@ -127,14 +130,16 @@ class Queues:
     async def _carry_out_assignment(
         self, scope: ConnectionScope, flow: Flow, channels: Channels
     ) -> None:
-        """List the queues' consumers, and make the moves that follow from that. Raises
-        BrokerError."""
+        """List the queues' consumers, then open and close pipelines to match the assignment.
+
+        Raises BrokerError.
+        """
         self._listed_at = time.monotonic()
         seen = await self._statistics.consumers()
         self._seen = seen or {}
         for queue, known in flow.pipelines.items():
             known.waiting.knows_vehicles &= self._may_be_active(queue)
-        coming: list[Pipeline] = []
+        new_pipelines: list[Pipeline] = []
         for queue, move in self.assignment.moves(
             seen, flow.pipelines.keys(), time.monotonic()
         ).items():
@@ -151,17 +156,24 @@ class Queues:
                 source, flow.shared, prefetch, self.windows[queue], channels.isolates
             )
             flow.pipelines[queue] = pipeline
-            coming.append(pipeline)
-        # Side by side: one by one, each answer of the broker would wait behind the messages of the
-        # queues before.
-        later = [pipeline for pipeline in coming if pipeline.source.queue in DEAD_QUEUES]
+            new_pipelines.append(pipeline)
+
+        # Open the pipelines concurrently. Opened one by one, each would wait for the broker's
+        # answers behind the deliveries of those before it. Dead-letter queues are opened last.
+        dead_letter = [
+            pipeline for pipeline in new_pipelines if pipeline.source.queue in DEAD_QUEUES
+        ]
         await asyncio.gather(
-            *[scope.spawn(channels.open_or_restart(each)) for each in coming if each not in later]
+            *[
+                scope.spawn(channels.open_or_restart(each))
+                for each in new_pipelines
+                if each not in dead_letter
+            ]
         )
-        if later and len(later) < len(coming):
+        if dead_letter and len(dead_letter) < len(new_pipelines):
             await asyncio.sleep(DEAD_LETTERS_LATER_SECONDS)
         await asyncio.gather(
-            *[scope.spawn(channels.open(each)) for each in later if not flow.shared.stopping]
+            *[scope.spawn(channels.open(each)) for each in dead_letter if not flow.shared.stopping]
         )
 
     def _prefetch_of(self, source: SourceQueue) -> int:
@@ -170,8 +182,10 @@ class Queues:
         return min(SHARED_PREFETCH_TIMES * self._prefetch, PREFETCH_MAX)
 
     async def resume_often(self, flow: Flow, channels: Channels) -> None:
-        """Subscribe again where messages wait and the broker no longer delivers them
-        (docs/delivery.md#silence-and-alarms)."""
+        """Restart each pipeline whose queue has ready messages but has stopped delivering them.
+
+        This runs until cancelled (docs/delivery.md#silence-and-alarms).
+        """
         waited: set[str] = set()
         while True:
             await asyncio.sleep(STOPPED_SECONDS)
@@ -184,8 +198,10 @@ class Queues:
             waited = waiting
 
     def _is_starved(self, flow: Flow, queue: str) -> bool:
-        """Return whether this worker may be the queue's active consumer, but has been idle for
-        `STOPPED_SECONDS`."""
+        """Return whether this worker may be the active consumer, but has had no work for too long.
+
+        The limit is `STOPPED_SECONDS`.
+        """
         pipeline = flow.pipelines.get(queue)
         if (
             pipeline is None
@@ -200,7 +216,7 @@ class Queues:
         return flow.shared.clock() - idle_since >= STOPPED_SECONDS and self._may_be_active(queue)
 
     def _may_be_active(self, queue: str) -> bool:
-        """Return whether the last reading shows no other worker as the queue's active consumer."""
+        """Return whether the last listing shows no other worker as the queue's active consumer."""
         return self._seen.get(queue, NOBODY).active in (None, self.assignment.me)
 
     def _hand_over(
@@ -215,10 +231,10 @@ class Queues:
 
 
 def may_hand_over(pipeline: Pipeline, now: float) -> bool:
-    """Return whether a pipeline may be handed over now.
+    """Return whether a pipeline's queue may be handed to another worker now.
 
-    Wait up to 60 s while messages are held: a hand-over redelivers them, and eight deliveries count
-    as poison.
+    While messages are held, the answer is no for up to 60 s: a hand-over redelivers them, and a
+    message that is delivered eight times counts as poison.
     """
     if not pipeline.inputs.held:
         pipeline.hand_over_by = None

@@ -1,8 +1,8 @@
-"""The part of a pipeline that serves clients of other vhosts (docs/delivery.md#other-vhosts).
+"""Builds the outputs of a message whose recipient is in another vhost.
 
-Law: the outputs of one input form a chain. The converted messages go first, then the record of the
-vehicles, then the report about what was left out. The pipeline settles the input when the last link
-is confirmed.
+Invariant (docs/delivery.md#other-vhosts): the outputs of one input are published in three stages.
+The converted messages go first, then the new vehicle state, then the error report about what the
+conversion left out. The pipeline settles the input when the last stage is confirmed.
 """
 
 from router.core.publishing import outputs
@@ -19,38 +19,43 @@ class Relayer:
     def __init__(self, shared: SessionState) -> None:
         self._shared = shared
         self._newest_tags: dict[tuple[str, str], int] = {}
-        """The last delivery that was relayed, by client and inbox. The directory bounds both."""
+        """The tag of the last relayed delivery, by client and inbox. The directory bounds both."""
 
     def build_outputs(self, delivery: Delivery, convert: Convert, wall: float) -> list[Output]:
-        """Convert a message, set its decision, and return what to publish first; [] if only a
-        report is due."""
+        """Convert a message, set its decision, and return the outputs to publish first.
+
+        The list is empty if only an error report is due.
+        """
         shared = self._shared
         key = build_fleet_key(convert)
-        self._mark_if_overtaken(delivery, convert)
+        self._flag_if_overtaken(delivery, convert)
         known = shared.fleets.get(convert.client_id, key, wall) if key else None
-        delivery.decision = made = convert_for_reader(convert, known, shared.rules, wall)
-        if isinstance(made, Refuse):
+        converted = convert_for_reader(convert, known, shared.rules, wall)
+        delivery.decision = converted
+        if isinstance(converted, Refuse):
             return []
-        record = None
-        if made.fleet is not None:
+        vehicle_state = None
+        if converted.fleet is not None:
             body = shared.fleets.put(
-                convert.client_id, key, made.fleet, wall, shared.rules.max_message_bytes
+                convert.client_id, key, converted.fleet, wall, shared.rules.max_message_bytes
             )
-            record = outputs.record(delivery, body)
-        if not made.bodies:
-            assert made.left_out is not None  # a conversion gives a message or a reason
-            delivery.decision = made.left_out
-            return [] if record is None else [record]
-        relayed = outputs.relay(delivery, made, shared.rules, wall)
+            vehicle_state = outputs.record(delivery, body)
+        if not converted.bodies:
+            assert converted.left_out is not None  # a conversion gives a message or a reason
+            delivery.decision = converted.left_out
+            return [] if vehicle_state is None else [vehicle_state]
+        relayed = outputs.relay(delivery, converted, shared.rules, wall)
         for output in relayed:
-            output.then = record
+            output.then = vehicle_state
         return relayed
 
-    def _mark_if_overtaken(self, delivery: Delivery, convert: Convert) -> None:
-        """Mark a message that waited behind its case while a later one of its client reached the
-        same inbox."""
-        way = convert.client_id, convert.queue
-        if delivery.tag < self._newest_tags.get(way, 0):
+    def _flag_if_overtaken(self, delivery: Delivery, convert: Convert) -> None:
+        """Set the duplicate flag if a later message of the same client reached the inbox first.
+
+        This happens when a message had to wait behind an earlier message about the same case.
+        """
+        route = convert.client_id, convert.queue
+        if delivery.tag < self._newest_tags.get(route, 0):
             delivery.possible_duplicate = True
         else:
-            self._newest_tags[way] = delivery.tag
+            self._newest_tags[route] = delivery.tag

@@ -1,6 +1,4 @@
-"""The scope of a session's two connections: its tasks start with them, and end at the first failure
-that needs new ones.
-"""
+"""Ties background tasks to a pair of connections, so that both end at the first fatal failure."""
 
 import asyncio
 import math
@@ -18,8 +16,8 @@ T = TypeVar("T")
 class ConnectionScope:
     """The tasks and the state of one pair of connections.
 
-    `ended` resolves to the reason why they ended. `broken` counts failures across reconnects,
-    except those that are caused by the end itself.
+    The future `ended` resolves to the reason why the connections must end. `broken` counts failures
+    across reconnects; failures that occur after the scope has ended are not counted.
     """
 
     def __init__(self, broken: dict[Failure, int]) -> None:
@@ -30,20 +28,21 @@ class ConnectionScope:
         self._broken = broken
         self._tasks: set[asyncio.Task[None]] = set()
 
-    def end(self, why: str) -> None:
+    def end(self, reason: str) -> None:
         """End the scope, which makes the session abort both connections."""
         if not self.ended.done():
-            self.ended.set_result(why)
+            self.ended.set_result(reason)
 
-    def broke(self, failure: Failure, why: str = "") -> bool:
-        """Count a failure, and end the scope if it needs new connections. Return False if the scope
-        had already ended.
+    def broke(self, failure: Failure, reason: str = "") -> bool:
+        """Count a failure, and end the scope if this kind of failure requires new connections.
+
+        Return False, without counting, if the scope had already ended.
         """
         if self.ended.done():
             return False
         self._broken[failure] += 1
         if SCOPES[failure] is Scope.SESSION:
-            self.end(why)
+            self.end(reason)
         return True
 
     def alarm(self, blocked: bool) -> None:

@@ -1,5 +1,4 @@
-"""The state that all pipelines of a vhost share while its connections last, and the types that
-describe them."""
+"""The state and the types that all pipelines of a vhost share while its connections last."""
 
 from collections.abc import Callable, Iterable
 from enum import Enum, auto
@@ -19,12 +18,12 @@ from router.session.outbox import Outbox
 
 
 class PipelineState(Enum):
-    """What a pipeline does with deliveries."""
+    """Whether a pipeline's consuming channel is closed, in use, or being closed."""
 
     CLOSED = auto()
     OPEN = auto()
     CLOSING = auto()
-    """It decides nothing more; the broker redelivers what still comes."""
+    """The pipeline makes no more decisions. The broker redelivers messages that still arrive."""
 
 
 class SourceQueue(NamedTuple):
@@ -52,28 +51,44 @@ def sources_of(dispatch_queues: Iterable[str]) -> list[SourceQueue]:
 
 
 def groups_of(sources: list[SourceQueue]) -> tuple[list[str], list[str]]:
-    """Split the sources into dispatch queues and others. Each group is spread evenly over the
-    workers."""
+    """Split the queues into dispatch queues and others, to spread each group evenly over workers."""
     dispatch_queues = [source.queue for source in sources if source.role is Role.DISPATCH]
     return dispatch_queues, [source.queue for source in sources if source.role is not Role.DISPATCH]
 
 
 class Observer(Protocol):
-    """Writes log lines and metrics. It must not raise and must be cheap."""
+    """The interface through which a session logs and counts. Methods must be cheap and not raise."""
 
-    def received(self, delivery: Delivery, wall: float) -> None: ...
-    def settled(self, delivery: Delivery, latency_seconds: float) -> None: ...
-    def parking_full(self, delivery: Delivery) -> None: ...
-    def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None: ...
-    def write_records(self) -> None: ...
-    def held(self, delivery: Delivery, reason: str) -> None: ...
-    def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None: ...
-    def bug(self, delivery: Delivery, error: BaseException) -> None: ...
+    def received(self, delivery: Delivery, wall: float) -> None:
+        """Note that a message got its first decision, at `wall` in epoch seconds."""
+
+    def settled(self, delivery: Delivery, latency_seconds: float) -> None:
+        """Note the final result of a message, `latency_seconds` after its delivery."""
+
+    def parking_full(self, delivery: Delivery) -> None:
+        """Note that the parking queue did not accept a message."""
+
+    def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
+        """Note the outcome of a publish, and how long it took."""
+
+    def write_records(self) -> None:
+        """Flush the log lines about undeliverable reports."""
+
+    def held(self, delivery: Delivery, reason: str) -> None:
+        """Note that a message is kept unacknowledged until its next attempt."""
+
+    def quota_warning(self, sender: str, queue: str, used_ratio: float) -> None:
+        """Warn that a sender has used much of its quota in a queue."""
+
+    def bug(self, delivery: Delivery, error: BaseException) -> None:
+        """Log an exception that the hub's own code raised while handling a message."""
 
 
 class SessionState:
-    """The state shared by a vhost's pipelines. Clocks in seconds: `clock` monotonic, `wall` epoch,
-    `processor` CPU time.
+    """The state shared by the pipelines of one vhost.
+
+    The three clocks return seconds: `clock` is monotonic, `wall` is the time since the epoch, and
+    `processor` is this thread's CPU time.
     """
 
     def __init__(

@@ -1,8 +1,8 @@
-"""One vhost's session: it connects, runs, and after a failure backs off and connects again.
+"""Runs one vhost's session: connect, work, and after a failure back off and connect again.
 
-Law: connect, prove that the broker stores, subscribe, run. Whatever fails, both connections are cut
-and the broker redelivers. The session is ready once each of its queues is read by the worker that
-it is assigned to.
+Invariant: a session subscribes only after the broker has confirmed a probe message. If a connection
+fails, both are aborted and the broker redelivers the unsettled messages. The session is ready once
+each queue is consumed by the worker that it is assigned to.
 """
 
 import asyncio
@@ -35,13 +35,19 @@ from router.session.shared import Observer, PipelineState, SessionState
 FOLLOW_SECONDS: Final = 1.0
 """The interval at which a session checks whether the workers or the clients have changed."""
 SETTLING_MAX_SECONDS: Final = 5.0
-"""A session is ready after this time although queues may still change hands: another worker may be
-away."""
+"""The time after which a session reports ready even if queues may still move between workers.
+
+Without this limit, a worker that is down would keep the others from becoming ready.
+"""
 FORGET_SECONDS: Final = 60
+"""The interval at which idle entries are removed from the duplicate detection windows."""
 
 
 class VhostSession:
-    """Runs until `stop`. `status(ready, why)` is called at every change of readiness."""
+    """Routes the messages of one vhost in one worker, until `stop` is called.
+
+    `status(ready, reason)` is called whenever the session's readiness changes.
+    """
 
     def __init__(
         self,
@@ -75,16 +81,17 @@ class VhostSession:
         self._shown_ratios: dict[tuple[str, str], float] = {}
         self._connections: Connections | None = None
         self._isolate = False
-        """Whether an unreadable message ended the last connections
-        (docs/delivery.md#unreadable-messages)."""
+        """Whether an unreadable message ended the previous connections.
+
+        If so, each queue gets a separate connection (docs/delivery.md#unreadable-messages).
+        """
         self._ready = False
         self._subscribed: dict[str, int] = {}
         self._stopping = asyncio.Event()
         self.blocked_seconds = 0.0
-        """The total time for which the broker blocked publishers, not counting a block in
-        progress."""
+        """The total time that the broker blocked publishers, excluding an alarm in progress."""
         self.failures = {"consume": 0, "publish": 0}
-        """Connections lost while in use, by role."""
+        """The number of connections lost while in use, by role."""
         self.broken = dict.fromkeys(Failure, 0)
         """The count of each kind of failure between the hub and the broker."""
 
@@ -107,25 +114,27 @@ class VhostSession:
         flow = self._connections.flow if self._connections is not None else None
         pipelines = list(flow.pipelines.values()) if flow is not None else []
         return {
-            "unsettled_inputs": sum(len(each.inputs) for each in pipelines),
-            "unconfirmed_outputs": sum(len(each.outputs) for each in pipelines),
+            "unsettled_inputs": sum(len(pipeline.inputs) for pipeline in pipelines),
+            "unconfirmed_outputs": sum(len(pipeline.outputs) for pipeline in pipelines),
             "undecided_bytes": flow.shared.sizes.pending_bytes if flow is not None else 0,
-            "held_messages": sum(each.inputs.held for each in pipelines),
+            "held_messages": sum(pipeline.inputs.held for pipeline in pipelines),
             "stalled_queues": sum(map(self._is_stalled, pipelines)),
             "suspect_inboxes": len(self._breaker.open),
             "queues_owned": self._queues.assignment.owned(),
         }
 
     def _is_stalled(self, pipeline: Pipeline) -> bool:
-        """Return whether a queue stands still, and an operator should be paged for it
-        (docs/alerts.md#who-is-paged)."""
+        """Return whether held messages fill a queue's prefetch, so that an operator must be paged.
+
+        The queues of test clients and blocked clients never count (docs/alerts.md#who-is-paged).
+        """
         if pipeline.inputs.held < pipeline.prefetch:
             return False
         client = self.rules.directory.by_id.get(pipeline.source.client_id or "")
         return client is None or not (client.test or client.blocked)
 
     def subscriptions(self) -> dict[str, int]:
-        """Return 1 for each subscribed queue, 0 for former ones."""
+        """Return a gauge for each queue: 1 if it is subscribed to now, 0 if it was earlier."""
         self._subscribed = dict.fromkeys(self._subscribed, 0)
         if self._connections is not None:
             pipelines = self._connections.flow.pipelines.items()
@@ -135,8 +144,10 @@ class VhostSession:
         return self._subscribed
 
     def quota_ratios(self) -> dict[tuple[str, str], float]:
-        """Return the use of each quota by sender and queue. A quota that is no longer in use is
-        given once, as 0."""
+        """Return the fraction of each quota in use, by sender and queue.
+
+        A quota that is no longer in use is included one last time, as 0.
+        """
         before = self._shown_ratios
         self._shown_ratios = dict(self._measuring.used_ratios)
         return dict.fromkeys(before, 0.0) | self._shown_ratios
@@ -148,15 +159,17 @@ class VhostSession:
         return {"consume": opened, "publish": "blocked" if blocked else opened}
 
     async def run(self) -> None:
-        """Connect and work until `stop`, reconnecting after failures. Cancelling aborts the
-        connections."""
+        """Route messages until `stop` is called, reconnecting after each failure.
+
+        Cancelling this coroutine aborts the connections.
+        """
         backoff = Backoff()
         try:
             while not self._stopping.is_set():
-                why = await self._live()
+                reason = await self._live()
                 if self._stopping.is_set():
                     break
-                self._status(False, why)
+                self._status(False, reason)
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._stopping.wait(), backoff.seconds())
         finally:
@@ -164,8 +177,7 @@ class VhostSession:
         self._status(False, "stopped")
 
     async def stop(self, deadline_seconds: float) -> None:
-        """Stop deciding, wait up to the deadline for confirms and acknowledge them, then close the
-        connections."""
+        """Stop deciding, settle the inputs that are confirmed within the deadline, and disconnect."""
         self._stopping.set()
         connections = self._connections
         if connections is not None:
@@ -229,30 +241,32 @@ class VhostSession:
                 self._connections = None
 
     async def _follow_assignment(self, connections: Connections) -> None:
-        """Follow the assignment every second, until cancelled.
+        """Apply changes of the queue assignment every second, until cancelled.
 
-        Become ready only when no queue is about to change hands, since its messages would be
-        redelivered and marked.
+        Report ready only when no queue is about to move to another worker, because its messages
+        would be redelivered and get the duplicate flag.
         """
-        began = forgot = time.monotonic()
+        began_at = time.monotonic()
+        cleaned_at = began_at
         while True:
             now = time.monotonic()
             if not self._ready and (
-                self._queues.assignment.settled or now - began >= SETTLING_MAX_SECONDS
+                self._queues.assignment.settled or now - began_at >= SETTLING_MAX_SECONDS
             ):
                 self._ready = True
                 if not connections.scope.blocked:
                     self._status(True, "")
-            if now - forgot >= FORGET_SECONDS:
-                forgot = now
+            if now - cleaned_at >= FORGET_SECONDS:
+                cleaned_at = now
                 for window in self._queues.windows.values():
                     window.forget_idle(now)
             await asyncio.sleep(FOLLOW_SECONDS)
             await self._queues.follow(connections.scope, connections.flow, connections.channels)
 
     def _answered(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """Pass on the outcomes of publishes in other vhosts. Without connections drop them: the
-        inputs are redelivered.
+        """Pass the outcomes of publishes in other vhosts to the flow.
+
+        While disconnected, drop the outcomes: the broker redelivers their inputs.
         """
         if self._connections is not None:
             self._connections.answered(answers)
