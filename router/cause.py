@@ -17,8 +17,6 @@ _LOGGED_FACTS: Final = frozenset(
         "rule",
         "senders",
         "size",
-    )
-    + (
         "source",
         "target",
         "use_case",
@@ -29,27 +27,33 @@ _LOGGED_FACTS: Final = frozenset(
         "carried",
         "since",
         "delivered_at",
+        "now",
+        "code",
     )
-    + ("now", "code")
 )
-"""The placeholders whose text comes from the hub, its directory or the models, and never from a
-body."""
+"""The placeholders whose values may be logged.
+
+Their values come from the hub, its directory or the models, and never from a message's body.
+"""
 
 
 class Cause(str):
-    """An `errorCause`: French, then English after a slash. It may quote its sender; `logged` never
-    does."""
+    """The `errorCause` text of an error report: French, then English after a slash.
+
+    The text may quote what the sender wrote. The attribute `logged` is the same text without such
+    quotes, and is the only form that may be logged.
+    """
 
     logged: str
 
     def __new__(cls, text: str, logged: str = "") -> Self:
-        made = super().__new__(cls, text)
-        made.logged = logged
-        return made
+        cause = super().__new__(cls, text)
+        cause.logged = logged
+        return cause
 
     @classmethod
     def of_sentences(cls, sentences: tuple[str, str], facts: Mapping[str, str | int]) -> Self:
-        """Fill the placeholders of a French and an English sentence."""
+        """Build a cause by filling `facts` into the placeholders of a French and an English text."""
         template = " / ".join(sentences)
         logged = {key: value if key in _LOGGED_FACTS else "…" for key, value in facts.items()}
         return cls(template.format_map(facts), template.format_map(logged))

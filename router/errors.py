@@ -1,15 +1,19 @@
-"""Errors by blame. What is wrong with a message is a decision
-(`router/core/protocol/error_codes.py`), never one of these.
+"""The router's exceptions, grouped by who is to blame.
+- `BrokerError`: the broker, the network or the configuration failed. The session pauses, then
+  connects again.
+- `HubError`: the hub has a bug. The message is parked with the reason `internal_error`, and the log
+  shows the exception's class but no values.
 
-`BrokerError`: the broker, the network or the configuration. The session connects again, after a
-pause. `HubError`: a bug of the hub. The input is parked with the reason `internal_error`, and the
-log has the class, no value.
+A message that breaks a rule is not an exception. It leads to a decision to refuse it, with a code
+from `router/core/protocol/error_codes.py`.
 """
 
 
 class BrokerError(Exception):
-    """The broker, the network or the configuration failed. `what` is a short text without
-    payload."""
+    """The broker, the network or the configuration failed.
+
+    `what` is a short description, which never contains the payload of a message.
+    """
 
     def __init__(self, what: str) -> None:
         super().__init__(what)
@@ -17,13 +21,12 @@ class BrokerError(Exception):
 
 
 class FrameError(BrokerError):
-    """The broker sent bytes that are no AMQP 0-9-1 frame, or a frame that does not fit the
-    channel's state."""
+    """The broker sent an invalid AMQP 0-9-1 frame, or a frame that its channel did not expect."""
 
 
 class HubError(Exception):
-    """An invariant of the hub does not hold."""
+    """An invariant of the hub does not hold, which means that the hub has a bug."""
 
 
 class MalformedProperties(Exception):
-    """The message's AMQP properties cannot be read; the message is refused 300."""
+    """A message's AMQP properties cannot be read. The hub refuses it with error code 300."""

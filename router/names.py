@@ -1,7 +1,8 @@
-"""Every name that the hub uses on the broker, and every header of its own.
+"""The names of the hub's exchanges, queues and headers, and helpers that build such names.
 
-A running hub has queues with these names, so they must not change. Hub headers are believed only on
-deliveries through exchanges that clients cannot publish to (docs/delivery.md#hub-headers).
+A running hub has queues with these names, so they must not change. The hub trusts its own headers
+only on deliveries through exchanges that clients cannot publish to (docs/delivery.md#hub-headers).
+The terms are defined in docs/reference/glossary.md.
 """
 
 import re
@@ -10,84 +11,148 @@ from typing import Final
 from msgspec import Struct
 
 # ---- the hub itself ------------------------------------------------------------------------------
-# `hub.id`: the sender of error reports; no client may be called so.
+
 DEFAULT_HUB_ID: Final = "fr.health.hub"
-# `hub.vhost`: it holds the directory and the events; no client may enter it.
+"""The default of the setting `hub.id`, the sender of error reports. No client may use that id."""
+
 HUB_VHOST: Final = "hubex"
-HEALTH_PREFIX: Final = "fr.health."  # with the dot, or `fr.healthy` would be one
+"""The default of `hub.vhost`, the vhost for the directory and the events, closed to clients."""
 
-# ---- exchanges -----------------------------------------------------------------------------------
-ENTRANCE: Final = "hubsante"  # topic; the only exchange that clients write to
-UNKNOWN_EXCHANGE: Final = "hub.unknown"  # fanout; alternate exchange of `hubsante`
-# direct; routing key = the queue that a retry or a replay returns to.
+HEALTH_PREFIX: Final = "fr.health."
+"""The start of the id of a health client. Without the final dot, `fr.healthy` would match too."""
+
+# ---- exchanges, and queues of the same name ------------------------------------------------------
+
+ENTRANCE: Final = "hubsante"
+"""The topic exchange that clients publish to. They can write to no other."""
+
+UNKNOWN_EXCHANGE: Final = "hub.unknown"
+"""The fanout alternate exchange of `hubsante`, for messages whose routing key has no binding."""
+
 SHARD_EXCHANGE: Final = "hub.shard"
-INBOX_EXCHANGE: Final = "hub.inbox"  # direct; routing key = inbox queue name
-DEAD_INBOX: Final = "hub.dead.inbox"  # fanout -> queue of the same name
-DEAD_SHARD: Final = "hub.dead.shard"  # fanout -> queue of the same name
-DEAD_PARKED: Final = "hub.dead.parked"  # fanout -> queue of the same name
-PARKED: Final = "hub.parked"  # fanout -> queue of the same name
-UNREADABLE: Final = "hub.unreadable"  # fanout -> queue of the same name, which nobody consumes
-# direct; exists only while clients are moved to their own dispatch queues.
+"""The direct exchange through which a retried or replayed message returns to its queue.
+
+The routing key is the name of that queue.
+"""
+
+INBOX_EXCHANGE: Final = "hub.inbox"
+"""The direct exchange through which the hub delivers. The routing key is the inbox's name."""
+
+DEAD_INBOX: Final = "hub.dead.inbox"
+"""The fanout exchange and the queue for messages that an inbox dead-lettered."""
+
+DEAD_SHARD: Final = "hub.dead.shard"
+"""The fanout exchange and the queue for messages that a dispatch queue dead-lettered."""
+
+DEAD_PARKED: Final = "hub.dead.parked"
+"""The fanout exchange and the queue for messages that the parking queue dead-lettered."""
+
+PARKED: Final = "hub.parked"
+"""The fanout exchange and the queue where undeliverable messages are kept for an operator."""
+
+UNREADABLE: Final = "hub.unreadable"
+"""The fanout exchange and the queue for messages that a dead-letter queue dead-lettered in turn.
+
+No worker consumes this queue.
+"""
+
 UPGRADE_EXCHANGE: Final = "hub.upgrade"
-OVERDUE: Final = "hub.overdue"  # fanout -> queue of the same name; the watch's requests for notices
-# Fanout -> queue of the same name; every worker subscribes, to be counted.
+"""A direct exchange that exists only while clients are moved to their own dispatch queues."""
+
+OVERDUE: Final = "hub.overdue"
+"""The fanout exchange and the queue through which the watch asks for overdue notices to be sent."""
+
 PROBE: Final = "hub.probe"
-# Fanout -> stream of the same name, in the hub's own vhost; `hubex watch` reads it.
+"""The fanout exchange and the queue for the empty messages that test whether the broker stores.
+
+Every worker also subscribes to the queue, so that its consumer count is the number of workers.
+"""
+
 EVENTS: Final = "hub.events"
-# Fanout -> queue of the same name, in the hub's own vhost; `hubex ihm` reads it.
+"""The fanout exchange and the stream of events, in the hub's own vhost. `hubex watch` reads it."""
+
 SANDBOX: Final = "hub.sandbox"
-EVENTS_LOCK: Final = "hub.events.lock"  # exclusive queue of the one watch that sends the notices
+"""The fanout exchange and the queue for copies of test clients' messages.
 
-# ---- queues that are not named as their exchange -------------------------------------------------
+Both are in the hub's own vhost. `hubex ihm` reads the queue.
+"""
+
+EVENTS_LOCK: Final = "hub.events.lock"
+"""The exclusive queue that serves as a lock: only the watch that owns it sends notices."""
+
+# ---- other queues and streams --------------------------------------------------------------------
+
 UNKNOWN_QUEUE: Final = "dispatch.unknown"
-DISPATCH_PREFIX: Final = "dispatch."  # followed by the id of a client
-HUB_PREFIXES: Final = ("hub.", DISPATCH_PREFIX)  # no client's queue or key may begin so
+"""The queue behind `UNKNOWN_EXCHANGE`, for messages published with an unknown routing key."""
 
-# stream; each message is a complete version, the last is in force.
+DISPATCH_PREFIX: Final = "dispatch."
+"""The start of a dispatch queue's name. The id of a client follows."""
+
+HUB_PREFIXES: Final = ("hub.", DISPATCH_PREFIX)
+"""The prefixes that are reserved for the hub. No client's queue or routing key may use them."""
+
 DIRECTORY: Final = "hub.directory"
-# Quorum queue with the last version, which a stream may lose.
-DIRECTORY_COPY: Final = "hub.directory.copy"
-# exclusive; held by the connection that writes a version.
-DIRECTORY_LOCK: Final = "hub.directory.lock"
+"""The stream of directory versions. Each message is a complete version; the last is in force."""
 
-# Fanout -> stream of the same name; the vehicles that health senders announced.
+DIRECTORY_COPY: Final = "hub.directory.copy"
+"""The quorum queue with a copy of the last directory version, which a stream could lose."""
+
+DIRECTORY_LOCK: Final = "hub.directory.lock"
+"""The exclusive queue that serves as a lock while a connection writes a directory version."""
+
 CASES: Final = "hub.cases"
-# Quorum queue on the same exchange, with the records that a stream may lose.
+"""The fanout exchange and the stream with the vehicle state that health senders announced."""
+
 CASES_COPY: Final = "hub.cases.copy"
+"""A quorum queue bound to `CASES`, with a copy of the newest entries, which a stream could lose."""
 
 DEAD_QUEUES: Final = (DEAD_INBOX, DEAD_SHARD, DEAD_PARKED)
+"""The dead-letter queues that workers consume."""
 
 
 class RetryQueue(Struct, frozen=True):
-    """A fanout exchange and a queue, both with this name, where a message waits for `ttl_ms` before
-    another try."""
+    """A fanout exchange and a queue of one name, where a message waits `ttl_ms` for its retry."""
 
     name: str
     ttl_ms: int
 
 
 KEPT_MAX_MS: Final = 24 * 3600 * 1000
-"""The hub keeps no message for longer than this after it first saw it."""
+"""The longest time that the hub keeps a message, counted from when it first saw the message."""
+
 RETRY_QUEUES: Final = (
     RetryQueue("hub.retry.1s", 1_000),
     RetryQueue("hub.retry.10s", 10_000),
     RetryQueue("hub.retry.60s", 60_000),
 )
-"""The retry delays. Each name says its time: another delay needs another name."""
+"""The retry queues, by growing delay. A name states its delay, so a new delay needs a new name."""
 
 # ---- links and local brokers ---------------------------------------------------------------------
-LINK_PREFIX: Final = "hub-link-"  # of the shovels of a link
+
+LINK_PREFIX: Final = "hub-link-"
+"""The start of the names of the shovels that link this hub to a partner hub."""
+
 LOCAL_CLUSTER_NAME: Final = "hubex-local"
-"""The broker's cluster name under `hubex local`, the demo, the bench and the tests. They may run
-any version, because some machines can get no other than their distribution's. An address would not
-tell: production may be on loopback.
+"""The broker's cluster name under `hubex local`, the demo, the bench and the tests.
+
+A broker with this name may run any version of RabbitMQ, because some machines can only install
+their distribution's. The address cannot identify such a broker: production may be on loopback too.
 """
 
-# ---- kinds ---------------------------------------------------------------------------------------
+# ---- kinds of inbox ------------------------------------------------------------------------------
+
 MESSAGE: Final = "message"
+"""The kind of inbox for reports, updates and cancellations."""
+
 ACK: Final = "ack"
+"""The kind of inbox for acknowledgements from other clients."""
+
 INFO: Final = "info"
+"""The kind of inbox for error reports and notices."""
+
 KINDS: Final = (MESSAGE, ACK, INFO)
+"""The kinds of inbox that a client has."""
+
 KIND_OF_DISTRIBUTION: Final[dict[str, str]] = {
     "Report": MESSAGE,
     "Update": MESSAGE,
@@ -95,99 +160,168 @@ KIND_OF_DISTRIBUTION: Final[dict[str, str]] = {
     "Ack": ACK,
     "Error": INFO,
 }
-"""distributionKind -> inbox kind. The envelope check refuses any other distributionKind."""
+"""The kind of inbox for each `distributionKind`. The envelope check refuses any other value."""
 
-# ---- headers of the hub's own --------------------------------------------------------------------
+# ---- the hub's own headers -----------------------------------------------------------------------
+
 RESERVED_HEADERS: Final = (
     r"x-hub-|x-(first-|last-)?death|(B?CC|x-(delivery|acquired)-count|x-stream-offset)$"
 )
-"""Matches the start of the hub's and the broker's header names. A client's header with such a name
-is never forwarded.
+"""A pattern that matches the start of the hub's and the broker's header names.
+
+A client's header with such a name is never forwarded.
 """
-TRACE_HEADERS: Final = (
-    "traceparent",
-    "tracestate",
-)  # W3C Trace Context: the client's headers that are always forwarded
-HEADER_CLIENT: Final = "x-hub-client"  # str: the id of the client that published it
-HEADER_ATTEMPT: Final = "x-hub-attempt"  # int: retries so far; absent means 0
-HEADER_FIRST_SEEN: Final = "x-hub-first-seen"  # int: ms since the epoch
-HEADER_ORIGIN: Final = "x-hub-origin"  # str: ORIGIN_CLIENT or ORIGIN_REPLAY
-# str: PUBLISHED_… words, and the kind in its routing key.
+
+TRACE_HEADERS: Final = ("traceparent", "tracestate")
+"""The headers of W3C Trace Context, which are always forwarded from sender to recipient."""
+
+HEADER_CLIENT: Final = "x-hub-client"
+"""The header with the id of the client that published the message (string)."""
+
+HEADER_ATTEMPT: Final = "x-hub-attempt"
+"""The header with the number of retries so far (integer). If it is absent, there were none."""
+
+HEADER_FIRST_SEEN: Final = "x-hub-first-seen"
+"""The header with the time when the hub first saw the message (milliseconds since the epoch)."""
+
+HEADER_ORIGIN: Final = "x-hub-origin"
+"""The header that says how the message entered the hub: `ORIGIN_CLIENT` or `ORIGIN_REPLAY`."""
+
 HEADER_PUBLISHED: Final = "x-hub-published"
-HEADER_POSSIBLE_DUPLICATE: Final = "x-hub-possible-duplicate"  # bool, always true
-HEADER_PUBLISH: Final = "x-hub-publish"  # int: the number of the publish on its channel
-# str: converted to what, fields lost and filled; absent: as it came.
+"""The header that says how the client originally published the message (string).
+
+It holds the `PUBLISHED_…` words that apply, and the kind that the routing key named.
+"""
+
+HEADER_POSSIBLE_DUPLICATE: Final = "x-hub-possible-duplicate"
+"""The duplicate flag: the recipient may already have this message. It is true or absent."""
+
+HEADER_PUBLISH: Final = "x-hub-publish"
+"""The header with the publish's sequence number on its channel, to match a `basic.return`."""
+
 HEADER_CONVERSION: Final = "x-hub-conversion"
-# str: the vhost that its sender published it in; absent: this one.
+"""The header that says what a message was converted to, and which fields were lost or filled.
+
+It is a string, and absent if the message was not converted.
+"""
+
 HEADER_VHOST: Final = "x-hub-vhost"
-HEADER_REASON: Final = "x-hub-reason"  # str: why it is parked
-HEADER_DEATH: Final = "x-hub-death"  # str: why and in which queue it was dead-lettered
-# Str, only read: "overdue", or why a message was parked.
+"""The header with the vhost that the sender published in (string). Absent means the same vhost."""
+
+HEADER_REASON: Final = "x-hub-reason"
+"""The header with the reason why the message is parked (string)."""
+
+HEADER_DEATH: Final = "x-hub-death"
+"""The header that says why and in which queue the message was dead-lettered (string)."""
+
 HEADER_NOTICE_1_0: Final = "x-hub-unreported"
-# bool, always true: a report about a message that may still arrive.
+"""A header that hubex 1.0 wrote and that is now only read: "overdue", or a reason for parking."""
+
 HEADER_NOT_FINAL: Final = "x-hub-not-final"
-HEADER_HISTORY: Final = "x-hub-history"  # str: short, without payload
-HEADER_REFERENCE: Final = "x-hub-reference"  # str: distributionID, or its placeholder
-HEADER_PARKED_AT: Final = "x-hub-parked-at"  # int: ms since the epoch
+"""The header of an error report about a message that may still arrive. It is true or absent."""
+
+HEADER_HISTORY: Final = "x-hub-history"
+"""The header with a short history of the message, without any of its payload (string)."""
+
+HEADER_REFERENCE: Final = "x-hub-reference"
+"""The header with the message's `distributionID`, or `NO_REFERENCE` (string)."""
+
+HEADER_PARKED_AT: Final = "x-hub-parked-at"
+"""The header with the time when the message was parked (milliseconds since the epoch)."""
+
 ORIGIN_CLIENT: Final = "client"
+"""The value of `HEADER_ORIGIN` for a message that came from a client."""
+
 ORIGIN_REPLAY: Final = "replay"
-PUBLISHED_COPIES: Final = "copies"  # with a CC header
-PUBLISHED_TRANSIENT: Final = "transient"  # not persistent
+"""The value of `HEADER_ORIGIN` for a parked message that an operator replayed."""
+
+PUBLISHED_COPIES: Final = "copies"
+"""The word in `HEADER_PUBLISHED` for a message that was published with a `CC` header."""
+
+PUBLISHED_TRANSIENT: Final = "transient"
+"""The word in `HEADER_PUBLISHED` for a message that was not published as persistent."""
+
 NO_REFERENCE: Final = "distributionId_could_not_be_extracted"
+"""The placeholder for the `distributionID` of a message whose id cannot be read."""
 
-# ---- reasons of parking that more than one room uses ---------------------------------------------
+# ---- reasons for parking that more than one package uses -----------------------------------------
+
 REASON_UNKNOWN_KEY: Final = "unknown_key"
-REASON_POISON: Final = "poison"
-REASON_BUG: Final = "internal_error"
-REASONS_UNDECODED: Final = (REASON_POISON, REASON_BUG)
-"""Messages parked for these reasons are never decoded, because that may be what failed."""
-REASON_PACK_MISSING: Final = "pack_missing"
-"""This worker lacks the model pack of the recipient's vhost."""
-REASON_REPORT_REFUSED: Final = "report_refused"
-"""It is an error report that the hub refused. Nobody gets a report about a report."""
-REASON_STRICT_ORDER: Final = "strict_order"
-"""It waited too long in strict order, or behind such a message."""
+"""The message's routing key belongs to no client in the directory."""
 
-# ---- reasons of a retry, or of holding a message, that decide what comes after it ----------------
+REASON_POISON: Final = "poison"
+"""The message was redelivered so often that it is suspected of crashing workers."""
+
+REASON_BUG: Final = "internal_error"
+"""The hub's own code raised an exception while handling the message."""
+
+REASONS_UNDECODED: Final = (REASON_POISON, REASON_BUG)
+"""Messages parked for these reasons are never decoded, because decoding may be what failed."""
+
+REASON_PACK_MISSING: Final = "pack_missing"
+"""The worker lacks the model pack of the recipient's vhost."""
+
+REASON_REPORT_REFUSED: Final = "report_refused"
+"""The message is an error report that the hub refused. No report is sent about a report."""
+
+REASON_STRICT_ORDER: Final = "strict_order"
+"""The message was held too long under strict ordering, or waited behind a message that was."""
+
+# ---- reasons for retrying or holding a message that affect its next step -------------------------
+
 REASON_NACKED: Final = "publish_nacked"
-"""Its inbox is full."""
+"""The broker nacked the publish, because the recipient's inbox is full."""
+
 REASON_REPORT_FAILED: Final = "report_failed"
-"""The broker did not store the report that was to take its place."""
+"""The broker did not store the error report that was to replace the message."""
+
 REASON_NOTICE_FAILED: Final = "notice_failed"
-"""The broker did not store a report about a message that is stored itself."""
+"""The broker did not store a notice about a message that is itself safely stored."""
 
 # ---- reasons for discarding that the log and the metrics distinguish -----------------------------
-REASON_PARKED_EXPIRED: Final = "parked_expired"
-REASON_OVERDUE: Final = "overdue"
-"""The request of hubex 1.0 for an overdue notice."""
-REASON_DEAD_REPORT: Final = "dead_report"
-"""An error report that is a dead letter."""
-REASON_READS_NO_REPORTS: Final = "reads_no_reports"
-"""A client's error report for a client that has stopped listening, or has `reports = false`."""
 
-# ---- AMQP's bound on a name or a key (a short string), in bytes ----------------------------------
+REASON_PARKED_EXPIRED: Final = "parked_expired"
+"""The message stayed in the parking queue until it expired."""
+
+REASON_OVERDUE: Final = "overdue"
+"""The message is a request for an overdue notice, written by hubex 1.0."""
+
+REASON_DEAD_REPORT: Final = "dead_report"
+"""The message is an error report that was dead-lettered."""
+
+REASON_READS_NO_REPORTS: Final = "reads_no_reports"
+"""The message is a client's error report for a client that does not read reports.
+
+That client has stopped consuming its `info` inbox, or has `reports = false`.
+"""
+
+# ---- limits of AMQP ------------------------------------------------------------------------------
+
 NAME_MAX_BYTES: Final = 255
+"""The longest name or routing key that AMQP allows (a short string)."""
 
 
 def in_out_key(client_id: str, kind: str) -> str:
-    """Return the routing key that an `in-out` client publishes with."""
+    """Return the routing key that a client with the naming `in-out` publishes with."""
     return f"{client_id}.out.{kind}"
 
 
 def sender_of(key: str) -> tuple[str, str]:
-    """Split a routing key into its name and kind ("" for the naming `flat`). No name ends in
-    `.out.<kind>`."""
+    """Split a routing key into the client's id and the kind, which is "" for the naming `flat`.
+
+    The split is unambiguous because no client's id ends in `.out.<kind>`.
+    """
     client_id, _, kind = key.rpartition(".out.")
     return (client_id, kind) if client_id and kind in KINDS else (key, "")
 
 
 def in_out_inbox(client_id: str, kind: str) -> str:
-    """Return the queue that an `in-out` client reads."""
+    """Return the name of an inbox of a client with the naming `in-out`."""
     return f"{client_id}.in.{kind}"
 
 
 def flat_inbox(client_id: str, kind: str) -> str:
-    """Return the queue that a `flat` client reads."""
+    """Return the name of an inbox of a client with the naming `flat`."""
     return f"{client_id}.{kind}"
 
 
@@ -197,25 +331,28 @@ def reader_of(inbox: str) -> str:
 
 
 def is_inbox(queue: str) -> bool:
-    """Return whether a queue of the hub is an inbox. A client's id, and so its dispatch queue, may
-    end like one."""
+    """Return whether a queue is a client's inbox.
+
+    The suffix alone is not enough: a client's id, and so its dispatch queue, may end in `.info`.
+    """
     return queue.endswith(KINDS) and not queue.startswith(HUB_PREFIXES)
 
 
 def all_inboxes(client_id: str) -> tuple[str, ...]:
-    """Return a client's queues under both namings."""
+    """Return every name that a client's inboxes can have, under both namings."""
     return tuple(inbox(client_id, kind) for inbox in (in_out_inbox, flat_inbox) for kind in KINDS)
 
 
 def dispatch_queue(client_id: str) -> str:
-    """Return the queue in which a client's messages wait for the hub. It is also a routing key on
-    `SHARD_EXCHANGE`."""
+    """Return the name of the queue in which a client's messages wait for the hub.
+
+    The name is also that queue's routing key on `SHARD_EXCHANGE`.
+    """
     return f"{DISPATCH_PREFIX}{client_id}"
 
 
 def is_shared_dispatch_queue(queue: str) -> bool:
-    """Return whether a queue is one of the numbered dispatch queues that clients shared in hubex
-    2.0."""
+    """Return whether a queue is a numbered dispatch queue, which clients shared in hubex 2.0."""
     number = queue.removeprefix(DISPATCH_PREFIX)
     return number != queue and number.isascii() and number.isdecimal()
 
@@ -244,8 +381,10 @@ def escape(text: str) -> str:
 
 
 def exactly(*texts: str) -> str:
-    """Return a pattern that matches exactly these texts, each written out in full so that people
-    can read it."""
+    """Return a broker pattern that matches exactly these texts.
+
+    Each text is written out in full, so that an operator can read the pattern.
+    """
     if len(texts) == 1:
         return f"^{escape(texts[0])}$"
     return f"^({'|'.join(escape(text) for text in texts)})$" if texts else "^$"

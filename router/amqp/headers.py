@@ -1,8 +1,8 @@
-"""AMQP header tables as bytes: the hub's and the broker's headers, and a client's short texts.
+"""Reads and writes AMQP header tables as bytes, decoding only the values that the hub needs.
 
-Law (docs/delivery.md#hub-headers): of a client's own headers the hub keeps short texts only. Every
-AMQP library can read those; libraries disagree about most other field types, and one that fails
-closes its connection.
+Invariant (docs/delivery.md#hub-headers): of a client's own headers, the hub keeps only short texts.
+Every AMQP library can read those. Libraries disagree about most other field types, and a library
+that cannot decode a header closes its connection.
 """
 
 import re
@@ -43,39 +43,51 @@ _TEXT: Final = ord("S")
 _IS_RESERVED: Final = re.compile(RESERVED_HEADERS).match
 
 MAX_HEADER_BYTES: Final = 16 * 1024
-"""The limit on a client's own headers; a message with more is malformed.
+"""The limit on the total size of a client's own headers. A message with more is malformed.
 
-A content header is one frame, so the hub's headers must fit after the client's within frame_max.
-Otherwise the broker closes the connection at every attempt. Hub and broker headers, even forged
-ones, have the same limit, counted separately, so that a retry never makes a message malformed.
+A content header is one frame, so the client's and the hub's headers must together fit within
+frame_max. Otherwise the broker closes the connection at every attempt. Hub and broker headers, even
+forged ones, have the same limit, counted separately, so that a retry never makes a message
+malformed.
 """
 MAX_VALUE_BYTES: Final = 4096
-"""A longer hub or broker header is treated as absent, because decoding deeply nested values is
-slow."""
+"""The longest hub or broker header that is decoded. A longer header is treated as absent.
+
+The limit exists because decoding deeply nested values is slow.
+"""
 MAX_TEXT_BYTES: Final = 512
-"""Longer text headers of a client are dropped. W3C Trace Context asks to pass on this much of
-`tracestate`."""
+"""The longest text header of a client that is kept.
+
+W3C Trace Context asks intermediaries to pass on this many bytes of `tracestate`.
+"""
 
 CACHED_BYTES: Final = 128
+"""The longest property list or header table whose parsed form is cached."""
 CACHED: Final = 1024
-"""The number of parsed property lists and tables to cache, 1 MB at most. Clients repeat the same
-properties, except for a timestamp in whole seconds and sometimes an id.
+"""The number of parsed property lists and header tables to cache, which take 1 MB at most.
+
+Caching pays because clients repeat the same properties, except for a timestamp in whole seconds and
+sometimes an id.
 """
 
 
 class Table(NamedTuple):
-    """The headers of a message, by name. Messages with the same bytes share one table: do not
-    change it."""
+    """The headers of a message, by name.
+
+    Do not modify a table: it is cached, and shared by all messages with the same header bytes.
+    """
 
     texts: dict[str, bytes]
-    """The client's headers that are short texts: whole entries, ready to be written again."""
+    """The client's short text headers, each encoded with its name, ready to be written again."""
     reserved: dict[str, bytes]
     """The encoded values of hub and broker headers. A client may have forged them."""
 
 
 def entries(raw: bytes) -> Iterator[bytes]:
-    """Yield the headers of a field table, each with its name. Nested tables are skipped by their
-    length."""
+    """Yield each entry of a field table as bytes: its name, its type and its value.
+
+    Nested tables are not parsed. Raises MalformedProperties, IndexError or struct.error.
+    """
     at = 0
     end = len(raw)
     while at < end:
@@ -105,8 +117,8 @@ def split_table(raw: bytes) -> Table:
         value = 1 + header[0]
         name = header[1:value].decode("latin-1")
         if _IS_RESERVED(name):
-            # Keep the first of two: the broker writes its delivery count first, and leaves a forged
-            # one after it.
+            # If a name occurs twice, keep the first value: the broker writes its own delivery
+            # count first, and leaves a forged count after it.
             table.reserved.setdefault(name, header[value:])
             continue
         client_bytes += len(header)
@@ -118,6 +130,7 @@ def split_table(raw: bytes) -> Table:
 
 
 sorted_once: Final = lru_cache(CACHED)(split_table)
+"""`split_table` with a cache, for tables of at most `CACHED_BYTES`."""
 
 
 def is_short_text(raw: bytes) -> bool:
@@ -139,8 +152,10 @@ def decode_value(raw: bytes) -> Any:
 
 
 def entry(name: str, value: int | bool | str) -> bytes:
-    """Encode one header as a boolean, 64-bit integer or long string. The caller limits the string's
-    length."""
+    """Encode one header whose value is a boolean, a 64-bit integer or a long string.
+
+    The caller must limit the length of a string.
+    """
     key = name.encode("ascii")
     start = bytes((len(key),)) + key
     if isinstance(value, bool):

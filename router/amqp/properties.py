@@ -1,9 +1,11 @@
-"""AMQP basic properties as bytes: read once, and written anew for each output.
+"""Parses the AMQP basic properties of a delivery, and encodes those of the hub's publishes.
 
-Law (docs/delivery.md#hub-headers): an output has its content type, the client's `message_id` and
-`correlation_id` where they are text, and the headers that its caller gives. No other property of a
-client is ever published again. The publish number is the last header of the table, so a message is
-encoded once and numbered when it is written.
+Invariant (docs/delivery.md#hub-headers): a message that the hub publishes has its content type, the
+client's `message_id` and `correlation_id` if they are text, and the headers that the caller gives.
+No other property of a client is ever published again.
+
+The publish number (`x-hub-publish`) is the last header of the table. So the properties are encoded
+once, and the number is inserted when the message is written.
 """
 
 from collections.abc import Iterable
@@ -53,15 +55,21 @@ _NUMBER_BYTES: Final = 8
 _NO_HEADERS: Final = Table({}, {})
 
 RECIPIENT_FRAME_BYTES: Final = 4096
-"""The smallest frame_max that AMQP allows. The broker never splits a content header, so a longer
-one closes the connection of a recipient with this frame_max at every delivery.
+"""The smallest frame_max that AMQP allows, within which a delivered content header must fit.
+
+The broker never splits a content header. A longer header would close the connection of a recipient
+with this frame_max at every delivery.
 """
 CLIENT_HEADERS_MAX_BYTES: Final = 1536
-"""The part of that frame for the headers of a client. Its two ids and the hub's usual headers take
-up to 512 each."""
+"""The part of `RECIPIENT_FRAME_BYTES` that the forwarded headers of a client may use.
+
+The client's two ids and the hub's usual headers take up to 512 bytes each.
+"""
 CONVERSION_MAX_BYTES: Final = 1024
-"""The part for `x-hub-conversion`. The rest is for the name of a vhost, and for the frame
-itself."""
+"""The part of `RECIPIENT_FRAME_BYTES` that the header `x-hub-conversion` may use.
+
+What then remains is for the name of a vhost, and for the frame itself.
+"""
 
 
 class Properties(Struct, eq=False):
@@ -82,35 +90,39 @@ class Properties(Struct, eq=False):
     timestamp_seconds: int = 0
 
     def value(self, name: str) -> Any:
-        """Decode a hub or broker header; None if it is absent or unreadable. Believe it only where
-        `Delivery.has_trusted_headers` says so."""
+        """Decode a hub or broker header. Return None if it is absent or unreadable.
+
+        A client can forge these headers: trust the value only if `Delivery.has_trusted_headers` is
+        true.
+        """
         return decode_value(self.headers.reserved.get(name, b""))
 
     def number(self, name: str) -> int:
-        """Return an integer header, 0 if it is absent or no integer."""
+        """Return a hub or broker header as an integer, or 0 if it is absent or of another type."""
         value = self.value(name)
         return value if type(value) is int else 0
 
     def text(self, name: str) -> str:
-        """Return a string header, "" if it is absent or no text."""
+        """Return a hub or broker header as a string, or "" if it is absent or of another type."""
         value = self.value(name)
         if isinstance(value, bytes):
             return value.decode("utf-8", "replace")
         return value if isinstance(value, str) else ""
 
     def client_headers(self, names: Iterable[str]) -> bytes:
-        """Return the client's text headers with these names, encoded, as far as
-        `CLIENT_HEADERS_MAX_BYTES` allows."""
-        found = b""
+        """Return the client's text headers that have these names, encoded.
+
+        A header is skipped if it would take the total above `CLIENT_HEADERS_MAX_BYTES`.
+        """
+        encoded = b""
         for name in names:
             header = self.headers.texts.get(name, b"")
-            if len(found) + len(header) <= CLIENT_HEADERS_MAX_BYTES:
-                found += header
-        return found
+            if len(encoded) + len(header) <= CLIENT_HEADERS_MAX_BYTES:
+                encoded += header
+        return encoded
 
     def all_client_headers(self) -> bytes:
-        """Return all text headers of the client, encoded: for a copy that the hub will decide on
-        again."""
+        """Return all text headers of the client, encoded, for a copy that the hub will read again."""
         return b"".join(self.headers.texts.values())
 
 
@@ -129,47 +141,47 @@ def _read(raw: bytes) -> Properties:
     (flags,) = _U16.unpack_from(raw, 0)
     if flags & _UNKNOWN_FLAGS:
         raise MalformedProperties
-    found = Properties()
+    parsed = Properties()
     at = 2
     if flags & _CONTENT_TYPE:
         at = 3 + raw[2]
-        found.content_type = raw[3:at].decode("latin-1")
+        parsed.content_type = raw[3:at].decode("latin-1")
     if flags & _CONTENT_ENCODING:
         at += 1 + raw[at]
     if flags & _HEADERS:
         start = at + 4
         at = at + 4 + _U32.unpack_from(raw, at)[0]
-        found.headers = (sorted_once if at - start <= CACHED_BYTES else split_table)(raw[start:at])
+        parsed.headers = (sorted_once if at - start <= CACHED_BYTES else split_table)(raw[start:at])
     if flags & _DELIVERY_MODE:
-        found.persistent = raw[at] == 2
+        parsed.persistent = raw[at] == 2
         at += 1
     if flags & _PRIORITY:
-        found.priority = raw[at]
+        parsed.priority = raw[at]
         at += 1
     if flags & _CORRELATION_ID:
         start = at
         at = at + 1 + raw[at]
         if is_short_text(raw[start + 1 : at]):
-            found.correlation_id = raw[start:at]
+            parsed.correlation_id = raw[start:at]
     if flags & _REPLY_TO:
         at += 1 + raw[at]
     if flags & _EXPIRATION:
         start = at + 1
         at = at + 1 + raw[at]
-        found.expiration = raw[start:at]
+        parsed.expiration = raw[start:at]
     if flags & _MESSAGE_ID:
         start = at
         at = at + 1 + raw[at]
         if is_short_text(raw[start + 1 : at]):
-            found.message_id = raw[start:at]
+            parsed.message_id = raw[start:at]
     if flags & _TIMESTAMP:
-        (found.timestamp_seconds,) = _U64.unpack_from(raw, at)
+        (parsed.timestamp_seconds,) = _U64.unpack_from(raw, at)
         at += 8
     for _ in range((flags & _LAST_TEXTS).bit_count()):
         at += 1 + raw[at]
     if at != len(raw):
         raise MalformedProperties
-    return found
+    return parsed
 
 
 _read_once: Final = lru_cache(CACHED)(_read)
@@ -178,11 +190,11 @@ _read_once: Final = lru_cache(CACHED)(_read)
 def encode_halves(
     properties: Properties, headers: bytes, expiration_ms: int | None
 ) -> tuple[bytes, bytes]:
-    """Encode the properties of an output in two halves, to be joined by the 8 bytes of its publish
-    number.
+    """Encode the properties of a publish in two halves, to be joined by its 8-byte number.
 
-    Of `properties` the content type and the two ids are written; the output is always persistent.
-    `headers` are encoded entries. With `expiration_ms` None the queue's TTL applies.
+    Only the content type and the two ids are taken from `properties`, and the message is always
+    persistent. `headers` are encoded table entries. If `expiration_ms` is None, the queue's TTL
+    applies.
     """
     flags = _HEADERS | _DELIVERY_MODE
     content_type = b""
@@ -200,14 +212,15 @@ def encode_halves(
         expiration = b"%c%b" % (len(digits), digits)
     table_bytes = len(headers) + len(_NUMBER_KEY) + _NUMBER_BYTES
     first = b"".join((_U16.pack(flags), content_type, _U32.pack(table_bytes), headers, _NUMBER_KEY))
-    return first, b"".join(
-        (_PERSISTENT, properties.correlation_id, expiration, properties.message_id)
-    )
+    second = b"".join((_PERSISTENT, properties.correlation_id, expiration, properties.message_id))
+    return first, second
 
 
 def publish_number(raw: bytes) -> int:
-    """Read the publish number of a returned message from its properties. Raises
-    MalformedProperties."""
+    """Read the publish number from the properties of a message that the broker returned.
+
+    Raises MalformedProperties if there is no valid number.
+    """
     number = parse(raw).number(HEADER_PUBLISH)
     if number <= 0:
         raise MalformedProperties
@@ -221,15 +234,14 @@ def own(content_type: str) -> Properties:
 
 def with_content_type(client: Properties, content_type: str) -> Properties:
     """Return the same properties with this content type."""
-    return (
-        client
-        if client.content_type == content_type
-        else structs.replace(client, content_type=content_type)
-    )
+    if client.content_type == content_type:
+        return client
+    return structs.replace(client, content_type=content_type)
 
 
 @lru_cache(maxsize=16)
 def _short(text: str) -> bytes:
+    """Encode a text as an AMQP short string: one byte of length, then the text."""
     return b"%c%b" % (len(text), text.encode("latin-1"))
 
 

@@ -1,11 +1,13 @@
 """Parses deliveries and publisher confirms out of an AMQP 0-9-1 byte stream, without I/O.
 
-Law: on a data channel, `basic.deliver`, `basic.return`, their content, `basic.ack` and `basic.nack`
-become events, whole and in order. `feed` returns every other frame unchanged and in order, for
-aiormq. The one exception is the properties of a message that aiormq reads: `wrap_properties` hides
-them from its decoder. `channel.close` and `connection.blocked` become events and also go to aiormq.
-The events are the same wherever the stream is split. An invalid frame raises FrameError, which ends
-the connection.
+Invariants:
+- On a channel given to `Inbound.take_channel`, `basic.deliver`, `basic.return`, their content,
+  `basic.ack` and `basic.nack` become events, complete and in order.
+- `Inbound.feed` returns every other frame, unchanged and in order, for aiormq. The one exception is
+  the properties of a message that aiormq reads: `wrap_properties` hides them from its decoder.
+- `channel.close` and `connection.blocked` become events and also go to aiormq.
+- The events are the same however the stream is split into reads.
+- An invalid frame raises FrameError, which ends the connection.
 """
 
 from functools import lru_cache
@@ -24,17 +26,19 @@ HEARTBEAT = 8
 FRAME_END: Final = 0xCE
 FRAME_OVERHEAD_BYTES: Final = 8  # type, channel, size, end octet
 SLACK_BYTES: Final = 64 * 1024
-"""How much larger than frame_max and the largest body together a frame may be. The broker writes
-all headers into one frame without looking at frame_max: its own (x-death), and those of a client of
-AMQP 1.0, which can be as long as a body.
+"""How far a frame may exceed the sum of frame_max and the largest allowed body.
+
+The broker writes all headers into one frame, regardless of frame_max. These include its own
+(`x-death`), and those of an AMQP 1.0 client, which can be as long as a body.
 """
 OFFERED_FRAME_BYTES: Final = 131_072
-"""frame_max as RabbitMQ offers it: the bound until a connection is tuned."""
+"""The frame_max that RabbitMQ offers, used as the limit until `connection.tune` has set one."""
 _HEADER_FIXED_BYTES: Final = 12  # class, weight, body size
 _BEFORE_PROPERTIES_BYTES: Final = 7 + _HEADER_FIXED_BYTES
 _SHORTEST_CONTENT_BYTES: Final = 2 * FRAME_OVERHEAD_BYTES + _HEADER_FIXED_BYTES
 HEARTBEAT_FRAME: Final = b"\x08\x00\x00\x00\x00\x00\x00\xce"
 
+# Each method begins with its class id and its method id, of two bytes each.
 _DELIVER = b"\x00\x3c\x00\x3c"
 _RETURN = b"\x00\x3c\x00\x32"
 _ACK = b"\x00\x3c\x00\x50"
@@ -54,6 +58,7 @@ _PACK_U32 = Packer(">I").pack
 _HEADERS_ONLY: Final = b"\x20\x00"
 """Property flags of a message that has headers and nothing else."""
 RAW_HEADER: Final = "raw"
+"""The name of the header in which `wrap_properties` puts a message's undecoded properties."""
 _RAW_ENTRY: Final = b"%c%bx" % (len(RAW_HEADER), RAW_HEADER.encode("ascii"))
 
 
@@ -77,8 +82,10 @@ def wrap_properties(frame: bytes) -> bytes:
 
 
 class Content(Struct, frozen=True, gc=False):
-    """A `basic.deliver` (tag > 0) or a `basic.return` (tag 0, `reply_code` > 0) with its
-    content."""
+    """A complete message from the broker: a `basic.deliver` or a `basic.return`.
+
+    A delivery has a `tag` above 0. A returned message has the tag 0 and a `reply_code` above 0.
+    """
 
     channel: int
     tag: int
@@ -91,7 +98,11 @@ class Content(Struct, frozen=True, gc=False):
 
 
 class Confirm(Struct, frozen=True, gc=False):
-    """A `basic.ack` (`stored`) or `basic.nack` of publishes up to `number` when `multiple`."""
+    """A publisher confirm: `basic.ack` if `stored` is true, otherwise `basic.nack`.
+
+    It applies to the publish `number`, and with `multiple` to all earlier unconfirmed publishes
+    too.
+    """
 
     channel: int
     number: int
@@ -100,14 +111,16 @@ class Confirm(Struct, frozen=True, gc=False):
 
 
 class Closed(Struct, frozen=True, gc=False):
-    """The broker closed a channel. Writing on it after aiormq has answered closes the whole
-    connection (504)."""
+    """The broker closed a channel.
+
+    Writing on that channel after aiormq has answered would close the whole connection (error 504).
+    """
 
     channel: int
 
 
 class Blocked(Struct, frozen=True, gc=False):
-    """`connection.blocked` or, with `blocked` False, `connection.unblocked`."""
+    """The broker sent `connection.blocked`, or `connection.unblocked` if `blocked` is False."""
 
     blocked: bool
 
@@ -116,8 +129,7 @@ Event = Content | Confirm | Closed | Blocked
 
 
 class _Partial:
-    """A message whose frames have not all arrived. `begun` holds everything except properties and
-    body."""
+    """A message whose frames have not all arrived. `begun` has all but its properties and body."""
 
     __slots__ = ("begun", "chunks", "missing", "raw_properties")
 
@@ -140,20 +152,22 @@ class Inbound:
         self._max_body_bytes = max_body_bytes
         self._slack_bytes = SLACK_BYTES + max_body_bytes
         self.undeliverable = False
-        """Whether the connection ended as it does on a message that the broker cannot deliver: with
-        the broker's INTERNAL_ERROR, or with a frame that cannot be read.
+        """Whether the connection ended in a way that points to an unreadable message.
+
+        That is, the broker closed it with INTERNAL_ERROR, or sent a frame that cannot be parsed.
         """
         self._rest = b""
         self._hot: set[int] = set()
+        """The channels whose deliveries, returns and confirms become events."""
         self._partial: dict[int, _Partial] = {}
         self._returning: set[int] = set()
-        """The aiormq channels that are receiving a returned message. Its properties stay unwrapped,
-        because aiormq matches it by `message_id`.
+        """The channels handled by aiormq on which a returned message is arriving.
+
+        The properties of that message stay unwrapped, because aiormq matches it by `message_id`.
         """
 
     def take_channel(self, channel: int) -> None:
-        """Turn this channel's deliveries, returns and confirms into events, from the next frame
-        on."""
+        """From now on, turn this channel's deliveries, returns and confirms into events."""
         self._hot.add(channel)
         self._partial.pop(channel, None)
 
@@ -163,8 +177,10 @@ class Inbound:
         self._partial.pop(channel, None)
 
     def feed(self, data: bytes, events: list[Event]) -> bytes:
-        """Append what `data` completes to `events`; return the bytes that are aiormq's. Raises
-        FrameError."""
+        """Parse newly received bytes, and append the events that they complete to `events`.
+
+        Return the frames that aiormq must handle. Raises FrameError.
+        """
         if self._rest:
             data = self._rest + data
         at = 0
@@ -191,11 +207,11 @@ class Inbound:
                             events.append(_complete(content))
                         at = after
                         continue
-                    if kind == METHOD and (
-                        taken := self._method(channel, data, at + 7, after - 1, events)
-                    ):
-                        at = taken
-                        continue
+                    if kind == METHOD:
+                        next_at = self._method(channel, data, at + 7, after - 1, events)
+                        if next_at:
+                            at = next_at
+                            continue
                 elif kind == METHOD:
                     method = data[at + 7 : at + 11]
                     if channel == 0 and (method == _BLOCKED or method == _UNBLOCKED):
@@ -218,10 +234,10 @@ class Inbound:
         return b"".join(others) if others else b""
 
     def _method(self, channel: int, data: bytes, at: int, end: int, events: list[Event]) -> int:
-        """Parse the method frame that ends at `end`; return the next offset, or 0 if the frame is
-        for aiormq.
+        """Parse the method frame whose payload is `data[at:end]`.
 
-        Raises FrameError if a field lies outside the frame.
+        Return the offset at which parsing continues, or 0 if the frame is for aiormq. Raises
+        FrameError if a field lies outside the frame.
         """
         method = data[at : at + 4]
         if method == _DELIVER:
@@ -269,6 +285,7 @@ class Inbound:
             behind_header = at + FRAME_OVERHEAD_BYTES + size
             after: int = behind_header + FRAME_OVERHEAD_BYTES + body_bytes
             largest = self.max_frame_bytes + self._slack_bytes
+            # Check for a valid content header, followed by one frame with the whole body.
             if (
                 after <= len(data)
                 and kind == HEADER
@@ -323,9 +340,9 @@ def _names(raw: bytes) -> tuple[str, str]:
     middle = 1 + raw[0]
     if middle + 1 + raw[middle] != len(raw):
         raise FrameError("a delivery of the wrong length")
-    return raw[1:middle].decode("utf-8", "surrogateescape"), raw[middle + 1 :].decode(
-        "utf-8", "surrogateescape"
-    )
+    exchange = raw[1:middle].decode("utf-8", "surrogateescape")
+    routing_key = raw[middle + 1 :].decode("utf-8", "surrogateescape")
+    return exchange, routing_key
 
 
 def _complete(content: _Partial) -> Content:

@@ -1,5 +1,4 @@
-"""The frames that the hub writes itself: `basic.publish` with its content, `basic.ack` and
-`basic.nack`."""
+"""Encodes the frames that the hub writes itself: `basic.publish`, `basic.ack` and `basic.nack`."""
 
 from struct import Struct as Packer
 from typing import Final
@@ -20,8 +19,10 @@ _SHORT_STRING_BYTES: Final = 255  # AMQP short strings carry their length in one
 
 
 def publish_method(channel: int, exchange: str, routing_key: str, mandatory: bool = True) -> bytes:
-    """Encode the method frame of a `basic.publish`. It is constant per channel and queue, so
-    callers cache it."""
+    """Encode the method frame of a `basic.publish`.
+
+    The frame is the same for every publish to one queue on one channel, so callers cache it.
+    """
     name = exchange.encode("utf-8")
     key = routing_key.encode("utf-8", "surrogateescape")
     if len(key) > _SHORT_STRING_BYTES:
@@ -46,14 +47,14 @@ def content(
 ) -> None:
     """Append the header frame and the body frames (none for an empty body) to `out`."""
     size = len(body)
-    room = max_frame_bytes - FRAME_OVERHEAD_BYTES
+    capacity = max_frame_bytes - FRAME_OVERHEAD_BYTES
     header = _HEADER(HEADER, channel, 12 + len(properties), _BASIC, 0, size)
-    if 0 < size <= room:
+    if 0 < size <= capacity:
         out += (header, properties, _END, _BODY(BODY, channel, size), body, _END)
         return
     out += (header, properties, _END)
-    for at in range(0, size, room):
-        piece = body[at : at + room]
+    for at in range(0, size, capacity):
+        piece = body[at : at + capacity]
         out += (_BODY(BODY, channel, len(piece)), piece, _END)
 
 
@@ -63,9 +64,10 @@ def ack(channel: int, tag: int, multiple: bool) -> bytes:
 
 
 def requeue(channel: int, tag: int) -> bytes:
-    """Encode the `basic.nack` that gives one delivery back to its queue.
+    """Encode the `basic.nack` that returns one delivery to its queue.
 
-    Unlike a `basic.reject`, it does not count towards the delivery limit on RabbitMQ 4.3. There a
-    dead letter has used up half of that limit in the queue where it died.
+    Unlike `basic.reject`, a nack does not count towards the delivery limit on RabbitMQ 4.3. That
+    matters because on 4.3 a dead letter may arrive with half of the limit used up in its original
+    queue.
     """
     return _ACK(METHOD, channel, 13, _BASIC, _NACK_METHOD, tag, _REQUEUE_ONE, FRAME_END)

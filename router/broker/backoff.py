@@ -1,8 +1,9 @@
-"""Reconnection back-off for workers, tools and clients. Pauses are short at first, then double.
-Half of each is random, so that the clients of a lost node do not all reach the next one at the same
-moment.
+"""The pauses between attempts to reconnect, for workers, tools and clients.
 
-The delays before a message is tried again are `RETRY_QUEUES` in `router/names.py`.
+Pauses are short at first, then double. Half of each pause is random, so that the clients of a lost
+node do not all reach the next node at the same moment.
+
+The delays before a *message* is retried are elsewhere: `RETRY_QUEUES` in `router/names.py`.
 """
 
 import random
@@ -11,9 +12,11 @@ from collections.abc import Callable
 from typing import Final
 
 FIRST_SECONDS: Final = 0.4
+"""The upper bound of each of the first pauses."""
 SHORT_PAUSES: Final = 5
 """The number of pauses before doubling starts: a restarted balancer is back within two seconds."""
 MOST_SECONDS: Final = 30.0
+"""The default upper bound of any pause."""
 HEALTHY_SECONDS: Final = 10.0
 """A connection that lasts this long resets the back-off."""
 

@@ -1,8 +1,9 @@
-"""Read the records about vehicles from the stream `hub.cases` of one vhost
-(`router.core.routing.fleets`).
+"""Reads the vehicle state of one vhost from the stream `hub.cases`.
 
-A power cut can take the last records from the stream. So each connection also reads their synced
-copy, and writes what the stream lacks into it again (docs/delivery.md#power-cuts).
+The vehicle state is the last known vehicles of each case (`router.core.routing.fleets`).
+
+A power cut can lose the stream's newest entries. So each connection also reads their copy in a
+quorum queue, and publishes the missing entries again (docs/delivery.md#power-cuts).
 """
 
 import asyncio
@@ -31,17 +32,21 @@ from router.names import CASES, CASES_COPY
 
 PREFETCH: Final = 256
 COPY_PREFETCH: Final = 65_535
-"""The highest prefetch. The whole copy is read without an acknowledgement, so that the next worker
-finds it too."""
+"""The prefetch for reading the copy, which is the highest that AMQP allows.
+
+The whole copy is read without acknowledging, so that it is still there for the next worker.
+"""
 COPY_SECONDS: Final = 30.0
-"""Workers read the copy one after the other."""
+"""The time allowed for reading the copy. It is long because workers read it one at a time."""
 _PERSISTENT: Final = Basic.Properties(delivery_mode=2)
 MISSING: Final = f"the broker has no stream {CASES} yet: run `hubex topology apply`"
 
 
 class CasesLink(PersistentLink):
-    """Keeps `fleets` up to date. Each connection reads from the first record: after a restore the
-    stream is a new one, in which an old offset means nothing.
+    """A connection that keeps `fleets` up to date from the stream `hub.cases`.
+
+    After each reconnect the stream is read from its start: a restore creates a new stream, in which
+    an old offset means nothing.
     """
 
     def __init__(
@@ -53,7 +58,7 @@ class CasesLink(PersistentLink):
     ) -> None:
         super().__init__(url, tls)
         self._fleets = fleets
-        self._tell_failure = failed
+        self._report_failure = failed
         self._channel: AbstractChannel | None = None
         self._open = asyncio.Event()
         self._barriers: dict[bytes, asyncio.Event] = {}
@@ -61,8 +66,10 @@ class CasesLink(PersistentLink):
         """The hashes of the stream's messages, until they have been compared with the copy."""
 
     async def catch_up(self, timeout_seconds: float) -> bool:
-        """Write a barrier into the stream and read up to it. Return whether that was possible in
-        time."""
+        """Wait until everything now in the stream has been read. Return False on timeout or error.
+
+        This publishes a barrier (a unique entry) to the stream, and waits until it is read back.
+        """
         try:
             async with asyncio.timeout(timeout_seconds):
                 await self._open.wait()
@@ -75,7 +82,8 @@ class CasesLink(PersistentLink):
         return True
 
     async def _read_up_to(self, channel: AbstractChannel, barrier: bytes) -> None:
-        read = self._barriers[barrier] = asyncio.Event()
+        read = asyncio.Event()
+        self._barriers[barrier] = read
         try:
             await _publish(channel, barrier)
             await read.wait()
@@ -85,7 +93,8 @@ class CasesLink(PersistentLink):
     async def _opened(self, link: Link) -> AbstractChannel:
         channel = await link.plain_channel()
         channel.on_consumer_cancel_callbacks.add(lambda _: self._lost.set())
-        streamed = self._streamed = set()
+        streamed: set[int] = set()
+        self._streamed = streamed
         async with broker_errors():
             try:
                 await channel.basic_qos(prefetch_count=PREFETCH, timeout=RPC_TIMEOUT_SECONDS)
@@ -107,8 +116,7 @@ class CasesLink(PersistentLink):
     async def _read_copy(
         self, copy_channel: AbstractChannel, stream_channel: AbstractChannel
     ) -> list[bytes]:
-        """Read the stream and its copy up to the same barrier, and return the messages of the
-        copy."""
+        """Read the stream and its copy up to the same barrier, and return the copy's messages."""
         bodies = list[bytes]()
         barrier = _new_barrier()
         has_barrier = asyncio.Event()
@@ -139,7 +147,7 @@ class CasesLink(PersistentLink):
         return bodies
 
     def _take(self, body: bytes) -> bool:
-        """Remember the records of a message. Return False for a barrier, which has none."""
+        """Store the vehicle state that a message carries. Return False for a barrier."""
         try:
             self._fleets.take(body)
         except msgspec.DecodeError:
@@ -155,17 +163,17 @@ class CasesLink(PersistentLink):
         assert message.delivery_tag is not None
         await message.channel.basic_ack(message.delivery_tag)
 
-    def _failed(self, why: str) -> None:
-        self._tell_failure(why or "the connection to the stream of cases was lost")
+    def _failed(self, reason: str) -> None:
+        self._report_failure(reason or "the connection to the stream of cases was lost")
 
     def _closed(self) -> None:
-        self._channel = self._streamed = None
+        self._channel = None
+        self._streamed = None
         self._open.clear()
 
 
 def _new_barrier() -> bytes:
-    """Return a unique body. A reader that gets it back has read everything that was published
-    before it."""
+    """Return a unique body. A consumer that reads it back has read all that was published before."""
     return uuid.uuid4().hex.encode()
 
 

@@ -1,5 +1,7 @@
-"""One connection to the broker. aiormq connects, and opens and closes channels; the AMQP reader and
-writer of `router/amqp` handle the frames of each message.
+"""One connection to the broker, and a base class for connections that reconnect by themselves.
+
+aiormq connects, and opens and closes channels. The frames of each message are handled by the hub's
+own reader and writer in `router/amqp`.
 """
 
 import asyncio
@@ -31,13 +33,18 @@ from router.settings.sections import BrokerConfig, host_and_port
 from router.settings.tls import handshake_failure
 
 CANCEL_AGAIN_SECONDS: Final = 0.1
+"""How long `cancel_all` waits before it cancels a task again."""
 CONNECT_TIMEOUT_SECONDS: Final = 10.0
-"""A load balancer accepts connections for a hung node; only this timeout ends such an attempt."""
+"""The time allowed for connecting and logging in.
+
+A load balancer accepts connections even for a hung node; only this timeout ends such an attempt.
+"""
 CLOSE_TIMEOUT_SECONDS: Final = 2.0
-"""A graceful close can hang without quorum (measured); after this the socket is cut."""
+"""The time allowed for a graceful close, which was seen to hang when the cluster has no quorum."""
 RPC_TIMEOUT_SECONDS: Final = 10.0
-"""Opening a channel or subscribing: milliseconds on a healthy node."""
+"""The time allowed for a call such as opening a channel. A healthy node needs milliseconds."""
 MAX_WHY_CHARACTERS: Final = 200
+"""The length to which the description of a connection error is cut."""
 
 # aiormq logs each lost connection with a traceback; the session logs it in one line.
 logging.getLogger("aiormq").setLevel(logging.CRITICAL)
@@ -87,8 +94,12 @@ def own_url(broker: BrokerConfig, vhost: str, user: str, password: str, name: st
 
 
 class Link:
-    """A connection to the broker. `on_lost(why)` is called once when it ends, even if we abort
-    it."""
+    """One AMQP connection to the broker.
+
+    `on_events` receives deliveries and confirms, and `on_writable` is called when the socket's
+    write buffer fills or empties. `on_lost(reason)` is called once when the connection ends, even
+    after `abort`.
+    """
 
     def __init__(
         self,
@@ -127,12 +138,11 @@ class Link:
 
     @property
     def broker_series(self) -> tuple[int, ...]:
-        """The series of RabbitMQ that the node runs, such as (4, 3)."""
+        """The major and minor version of RabbitMQ that the node runs, such as (4, 3)."""
         return series_of(str(self._connection.server_properties.get("version", "")))
 
     async def _connect(self) -> None:
-        """Connect. Errors that an operator can mend become a BrokerError in plain words; others
-        pass as they are."""
+        """Connect, and turn the errors that an operator can fix into a plainly worded BrokerError."""
         try:
             await self._connection.connect()
         except ProbableAuthenticationError as error:
@@ -149,11 +159,12 @@ class Link:
             ) from error
         except AMQPConnectionError as error:
             where = host_and_port(self._url.host or "", self._url.port or 0)
-            if reason := tls_reason(error):
-                raise BrokerError(f"no TLS with {where}: {reason}") from error
-            why = error.args[-1] if error.args else type(error).__name__
+            tls_failure = tls_reason(error)
+            if tls_failure:
+                raise BrokerError(f"no TLS with {where}: {tls_failure}") from error
+            reason = error.args[-1] if error.args else type(error).__name__
             raise BrokerError(
-                f"no broker answers at {where}: {why}"[:MAX_WHY_CHARACTERS]
+                f"no broker answers at {where}: {reason}"[:MAX_WHY_CHARACTERS]
             ) from error
 
     async def channel(
@@ -162,10 +173,9 @@ class Link:
         timeout_seconds: float | None = RPC_TIMEOUT_SECONDS,
         number: int | None = None,
     ) -> AbstractChannel:
-        """Open a channel whose deliveries and confirms come as events (`on_events`), not through
-        aiormq.
+        """Open a channel whose deliveries and confirms go to `on_events` instead of aiormq.
 
-        Raises BrokerError. With `timeout_seconds` None the caller limits the wait.
+        Raises BrokerError. If `timeout_seconds` is None, the caller must limit the wait.
         """
         async with broker_errors():
             channel = await self._connection.channel(
@@ -177,10 +187,9 @@ class Link:
 
     async def store_probe(self, exchange: str) -> None:
         """Publish an empty persistent message and wait for its confirm, without a time limit.
-        Raises BrokerError.
 
-        The channel is kept for the next probe: a broker that blocks publishers neither opens nor
-        closes channels.
+        Raises BrokerError. The channel is kept for the next probe, because a broker that blocks
+        publishers neither opens nor closes channels.
         """
         async with broker_errors():
             if self._probing is None:
@@ -190,10 +199,9 @@ class Link:
             )
 
     async def close_channel(self, channel: AbstractChannel) -> None:
-        """Close the channel without `basic.cancel`, which would break the order
-        (docs/delivery.md#order).
+        """Close a channel without sending `basic.cancel`. Raises only CancelledError.
 
-        Raises only CancelledError.
+        A `basic.cancel` would break the order of the messages (docs/delivery.md#order).
         """
         with contextlib.suppress(BrokerError):
             async with broker_errors(), asyncio.timeout(CLOSE_TIMEOUT_SECONDS):
@@ -203,7 +211,7 @@ class Link:
             self._leave(channel.number)
 
     async def plain_channel(self) -> AbstractChannel:
-        """Open a channel that aiormq handles alone. Raises BrokerError."""
+        """Open an ordinary aiormq channel, which produces no events. Raises BrokerError."""
         async with broker_errors():
             channel = await self._connection.channel()
         self._leave(channel.number)
@@ -231,10 +239,10 @@ class Link:
             transport.resume_reading()
 
     def heartbeat_missed(self, now: float) -> bool:
-        """Return whether nothing has arrived for two heartbeat intervals. Call it often; `now` is
-        monotonic seconds.
+        """Return whether nothing has arrived for two heartbeat intervals.
 
-        While reading is paused nothing can come, so that time does not count.
+        Call this periodically, with `now` in monotonic seconds. Time during which reading is paused
+        does not count, because nothing can arrive then.
         """
         protocol = self._transport.protocol
         if protocol is None:
@@ -261,10 +269,10 @@ class Link:
 
 
 class PersistentLink:
-    """A connection that is opened again whenever it is lost. `tls` is called each time, because
-    certificates change.
+    """A base class for a connection that is opened again whenever it is lost.
 
-    Belongs to the event loop's thread. Subclasses say what happens on it.
+    Subclasses override `_opened` and the other hooks to use the connection. `tls` is called for
+    each attempt, because certificates change. Use an instance only from the event loop's thread.
     """
 
     max_body_bytes = 0
@@ -327,8 +335,8 @@ class PersistentLink:
     def _tick(self, now: float) -> None:
         """Do periodic work, every `tick_seconds` while the connection is open."""
 
-    def _failed(self, why: str) -> None:
-        """Handle an error, or a lost connection if `why` is empty."""
+    def _failed(self, reason: str) -> None:
+        """Handle a failure. `reason` describes the error, and is empty for a lost connection."""
 
     def _closed(self) -> None:
         """Clean up after each connection attempt, even a cancelled one."""
@@ -341,19 +349,20 @@ def tls_reason(error: BaseException) -> str:
 
 
 def ignore(_: object) -> None:
-    """Ignore flow control: an `on_writable` for connections that write little."""
+    """Do nothing. This is a callback for notifications that a connection does not need."""
 
 
 def is_cancelled() -> bool:
-    """Return whether the current task was cancelled, even if a library swallowed the
-    CancelledError."""
+    """Return whether the current task was cancelled, even if a library swallowed the exception."""
     task = asyncio.current_task()
     return task is not None and task.cancelling() > 0
 
 
 async def cancel_all(*tasks: "asyncio.Task[Any]") -> None:
-    """Cancel the tasks and wait for them, ignoring their errors. Repeat the cancel, since aiormq
-    may swallow it."""
+    """Cancel the tasks and wait for them to end, ignoring their errors.
+
+    The cancel is repeated, because aiormq may swallow it.
+    """
     left = set(tasks)
     while left:
         for task in left:
@@ -368,8 +377,8 @@ async def cancel_all(*tasks: "asyncio.Task[Any]") -> None:
 async def broker_errors() -> AsyncIterator[None]:
     """Turn every error that aiormq raises when the broker or the network fails into BrokerError.
 
-    aiormq cancels its own futures when a connection is lost. That CancelledError becomes a
-    BrokerError too; a cancel of the calling task passes.
+    aiormq cancels its own futures when a connection is lost, and that CancelledError becomes a
+    BrokerError too. A cancel of the calling task is passed on unchanged.
     """
     try:
         yield

@@ -1,8 +1,8 @@
-"""Finds foreign policies that would overrule the hub's own. Pure.
+"""Finds policies that others set on the broker and that would overrule the hub's own. No I/O.
 
 The broker applies to each object the one policy with the highest priority, and one operator policy
-(set by a hosting team for every queue). If both set a limit, the lower one holds; any other key is
-taken from the operator policy.
+(set by a hosting team for every queue). If both set a limit, the lower limit holds; any other key
+is taken from the operator policy.
 """
 
 import re
@@ -30,7 +30,7 @@ LOSING: Final = frozenset(
         "overflow",
     )
 )
-"""Keys that can lose, redirect or refuse messages."""
+"""The policy keys that can cause messages to be lost, redirected or refused."""
 _NOT_FOR_STREAMS: Final = frozenset(
     (
         "dead-letter-exchange",
@@ -48,8 +48,7 @@ _NOT_FOR_STREAMS: Final = frozenset(
         "target-group-size",
     )
 )
-"""A policy with one of these keys does not apply to a stream. With any other key it does (measured
-on 4.2.5)."""
+"""The keys that stop a policy from applying to streams (measured on RabbitMQ 4.2.5)."""
 _APPLY_TO: Final = {
     "exchange": ("all", "exchanges"),
     "quorum": ("all", "queues", "quorum_queues"),
@@ -75,7 +74,11 @@ def find_overruling_policies(
     operators: Iterable[Policy],
     queues: Iterable[Queue],
 ) -> Iterable[SettingsFault]:
-    """Yield a fault for each foreign policy that would change how the hub's messages are kept."""
+    """Yield an error for each foreign policy that would change how the hub's messages are kept.
+
+    `ours` are the policies that the hub wants, `there` the policies now on the broker, and
+    `operators` the broker's operator policies. `queues` are the hub's queues.
+    """
     objects = [_object(exchange.name, "exchange", {}, ours) for exchange in hub_exchanges()]
     for queue in queues:
         kind = "quorum"
@@ -86,11 +89,12 @@ def find_overruling_policies(
         objects.append(_object(queue.name, kind, limits, ours))
     for policy in (policy for policy in there if not policy.name.startswith(POLICY_PREFIX)):
         ruled = [
-            each
-            for each in objects
-            if _applies(policy, each) and (policy.priority >= PRIORITY or not each.has_policy)
+            target
+            for target in objects
+            if _applies(policy, target) and (policy.priority >= PRIORITY or not target.has_policy)
         ]
-        if caught := next((each for each in ruled if each.has_policy), None):
+        caught = next((target for target in ruled if target.has_policy), None)
+        if caught:
             problem = f"would rule {caught.name} instead of the hub's own"
             yield SettingsFault(
                 f"[{vhost}] policy {policy.name}", problem, f"a priority below {PRIORITY}"
@@ -98,15 +102,18 @@ def find_overruling_policies(
         else:
             yield from _changes(f"[{vhost}] policy {policy.name}", policy, ruled)
     for policy in operators:
-        ruled = [each for each in objects if _applies(policy, each)]
+        ruled = [target for target in objects if _applies(policy, target)]
         yield from _changes(f"[{vhost}] operator policy {policy.name}", policy, ruled)
 
 
 def find_strongest(policies: Iterable[Policy], queue: str) -> list[Policy]:
-    """Return the policies of the highest priority among those for a quorum queue. The broker
-    applies any of them."""
+    """Return the policies that match a quorum queue and have the highest priority.
+
+    If there are several, the broker may apply any of them.
+    """
     found = [policy for policy in policies if _applies(policy, _Object(queue, "quorum", {}, False))]
-    return [policy for policy in found if policy.priority == max(each.priority for each in found)]
+    highest = max((policy.priority for policy in found), default=0)
+    return [policy for policy in found if policy.priority == highest]
 
 
 def _object(name: str, kind: str, limits: Definition, ours: Iterable[Policy]) -> _Object:
@@ -117,17 +124,16 @@ def _object(name: str, kind: str, limits: Definition, ours: Iterable[Policy]) ->
 
 
 def _changes(where: str, policy: Policy, ruled: Iterable[_Object]) -> Iterable[SettingsFault]:
-    """Yield a fault naming the keys that the policy would change on these objects, if there are
-    any."""
+    """Yield an error that names the keys that the policy would change on these objects, if any."""
     changed: dict[str, list[str]] = {}
-    for each in ruled:
+    for target in ruled:
         for key in sorted(LOSING & policy.definition.keys()):
             value = policy.definition[key]
-            wanted = each.wanted.get(key)
+            wanted = target.wanted.get(key)
             if isinstance(value, int) and isinstance(wanted, int):
                 value = min(value, wanted)
             if value != wanted:
-                changed.setdefault(f"{key}={policy.definition[key]}", []).append(each.name)
+                changed.setdefault(f"{key}={policy.definition[key]}", []).append(target.name)
     if changed:
         sets = ", ".join(f"{what} for {_counted(found)}" for what, found in changed.items())
         allowed = "a pattern that leaves the hub's queues out, or limits no lower than the hub's"
@@ -135,6 +141,7 @@ def _changes(where: str, policy: Policy, ruled: Iterable[_Object]) -> Iterable[S
 
 
 def _counted(found: list[str]) -> str:
+    """Abbreviate a list of names, as in "hub.parked and 3 more"."""
     return found[0] if len(found) == 1 else f"{found[0]} and {len(found) - 1} more"
 
 

@@ -1,7 +1,7 @@
-"""The half-open probe of an inbox's circuit breaker: one real message at a time, on a connection of
-its own.
+"""Tests whether an inbox with an open circuit breaker works again (the "half-open" state).
 
-A silent inbox may stop its whole channel, so no other messages use this one
+The probe is one real message at a time, published on a separate connection. An inbox that does not
+confirm may block its whole channel, so no other message shares it
 (docs/delivery.md#circuit-breaker).
 """
 
@@ -22,7 +22,7 @@ from router.errors import BrokerError, MalformedProperties
 
 
 class ProbeLink:
-    """Publishes one output at a time. Connects when it is first used."""
+    """A connection that publishes one probe at a time. It is opened when it is first used."""
 
     def __init__(
         self,
@@ -42,8 +42,10 @@ class ProbeLink:
         self._answer: asyncio.Future[Outcome] | None = None
 
     async def probe(self, output: Output, breaker: CircuitBreaker) -> Outcome:
-        """Publish the probe that `breaker` has allowed, tell it the outcome, and return what that
-        means."""
+        """Publish a probe that `breaker` has allowed, and report the result to the breaker.
+
+        Return the outcome as the breaker interprets it.
+        """
         outcome = Outcome.FAILED
         began = time.monotonic()
         try:
@@ -53,8 +55,9 @@ class ProbeLink:
         return outcome
 
     async def attempt(self, output: Output) -> Outcome:
-        """Publish the output and return its outcome: SILENT after the confirm timeout. Cancelling
-        aborts the connection.
+        """Publish the output and return its outcome, which is SILENT if no confirm comes in time.
+
+        Cancelling this coroutine aborts the connection.
         """
         self._answer = asyncio.get_running_loop().create_future()
         self._returned = False
@@ -76,7 +79,7 @@ class ProbeLink:
             self._answer = None
 
     def abort(self) -> None:
-        """Cut the connection; the next attempt makes another one."""
+        """Abort the connection. The next attempt opens a new connection."""
         if self._link is not None:
             self._link.abort()
         self._link = None
@@ -115,17 +118,17 @@ class ProbeLink:
                 try:
                     self._returned = publish_number(event.raw_properties) == self._number
                 except MalformedProperties:
-                    self._tell(Outcome.FAILED)
+                    self._resolve(Outcome.FAILED)
             elif isinstance(event, Confirm) and event.number == self._number:
                 stored = Outcome.RETURNED if self._returned else Outcome.CONFIRMED
-                self._tell(stored if event.stored else Outcome.NACKED)
+                self._resolve(stored if event.stored else Outcome.NACKED)
 
     def _lost(self, link: Link) -> None:
         if link is not self._link:
             return  # an earlier connection
         self._link = None
-        self._tell(Outcome.FAILED)
+        self._resolve(Outcome.FAILED)
 
-    def _tell(self, outcome: Outcome) -> None:
+    def _resolve(self, outcome: Outcome) -> None:
         if self._answer is not None and not self._answer.done():
             self._answer.set_result(outcome)

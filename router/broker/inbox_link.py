@@ -1,8 +1,9 @@
-"""Asks the broker how many messages a queue holds.
+"""Asks the broker how many messages a queue holds, with a passive `queue.declare`.
 
-The hub needs that for quotas (docs/delivery.md#quota), and to learn whether an inbox that nacked a
-report is full (docs/delivery.md#reports). A nack does not say why: the broker also nacks at once
-for a queue whose members are not running. Such a queue counts no messages, and a full one does.
+The hub needs the count for quotas (docs/delivery.md#quota), and to learn whether an inbox that
+nacked an error report is full (docs/delivery.md#reports). A nack gives no reason, and the broker
+also nacks at once for a queue whose replicas are not running. Such a queue reports 0 messages,
+whereas a full queue reports more.
 """
 
 import asyncio
@@ -18,7 +19,7 @@ from router.errors import BrokerError
 
 
 class InboxLink:
-    """Asks one question at a time in one vhost. Connects when it is first used."""
+    """A connection that measures one queue at a time in one vhost. It is opened on first use."""
 
     def __init__(self, url: URL, tls: Callable[[], ssl.SSLContext | None]) -> None:
         self._url = url
@@ -30,8 +31,7 @@ class InboxLink:
     async def depth(
         self, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS
     ) -> QueueMeasurement | None:
-        """Return a queue's ready messages and its consumers, or None if the broker does not tell
-        them in time."""
+        """Return a queue's counts of ready messages and consumers, or None on timeout or failure."""
         try:
             async with broker_errors(), asyncio.timeout(timeout_seconds), self._asking:
                 return await self._ask(queue)
@@ -42,7 +42,8 @@ class InboxLink:
         try:
             if self._channel is None or self._channel.is_closed:
                 self.abort()
-                self._link = link = Link(self._url, 0, ignore, ignore, ignore, self._tls())
+                link = Link(self._url, 0, ignore, ignore, ignore, self._tls())
+                self._link = link
                 await link.open()
                 self._channel = await link.plain_channel()
             answer = await self._channel.queue_declare(queue, passive=True)
@@ -52,7 +53,8 @@ class InboxLink:
             raise
 
     def abort(self) -> None:
-        """Cut the connection; the next question makes another one."""
+        """Abort the connection. The next call of `depth` opens a new connection."""
         if self._link is not None:
             self._link.abort()
-        self._link = self._channel = None
+        self._link = None
+        self._channel = None

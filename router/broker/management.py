@@ -1,7 +1,8 @@
-"""A thin client of RabbitMQ's management API, with errors by blame. It retries nothing, and no
-error names a secret.
+"""A thin client of RabbitMQ's management API.
 
-The file of trusted authorities is read for each request, so that a new one needs no restart.
+The class of each exception says who is to blame. Nothing is retried, and no error text contains a
+secret. The file of trusted certificate authorities is read for each request, so that replacing it
+needs no restart.
 """
 
 import base64
@@ -22,8 +23,10 @@ from router.settings.sections import Config
 
 TIMEOUT_SECONDS: Final = 10.0
 LIST_TIMEOUT_SECONDS: Final = 120.0
-"""The timeout for a command's list of all queues or bindings. With 1 000 clients, a busy broker
-needs over 10 s."""
+"""The timeout with which a command lists all queues or bindings.
+
+With 1 000 clients, a busy broker needs over 10 s for such a list.
+"""
 SHORT_TIMEOUT_SECONDS: Final = 5.0
 """The timeout for the hub's own processes, which can work without an answer."""
 
@@ -33,12 +36,11 @@ class ManagementError(Exception):
 
 
 class Unreachable(ManagementError):
-    """The management API did not answer in time, or something else answered: the network's or the
-    broker's fault."""
+    """The network or the broker failed: the API gave no answer in time, or an unusable answer."""
 
 
 class Unauthorized(ManagementError):
-    """The user or its password is wrong, or it may not do this: the configuration's fault."""
+    """The configuration is wrong: the API rejects the credentials, or the user lacks permission."""
 
 
 class NotFound(ManagementError):
@@ -55,8 +57,10 @@ class Refused(ManagementError):
 
 
 class Management:
-    """The API at `url` (https://host:15671, without /api), as `user`. `ca_file`: the authorities to
-    trust, PEM; "" for those of the system. Safe to use from several threads.
+    """A thread-safe client of the management API at `url`, logged in as `user`.
+
+    `url` has the form https://host:15671, without /api. `ca_file` is a PEM file of the certificate
+    authorities to trust, or "" for those of the system.
     """
 
     def __init__(
@@ -78,20 +82,20 @@ class Management:
         return f"Management({self.url!r}, {self.user!r})"
 
     def get(self, *path: str, **query: str) -> Any:
-        """Send a GET and return the decoded answer. Each part of `path` is URL-encoded. Raises
-        ManagementError."""
+        """Send a GET and return the decoded JSON. Raises ManagementError.
+
+        Each part of `path` is URL-encoded.
+        """
         return self._request("GET", path, None, f"?{urlencode(query)}" if query else "")
 
     def get_long_list(self, *path: str, **query: str) -> Any:
-        """Send a GET as `get` does, but wait `LIST_TIMEOUT_SECONDS`, because the list grows with
-        the clients."""
+        """Like `get`, but with `LIST_TIMEOUT_SECONDS`, for a list that grows with the clients."""
         patient = copy.copy(self)
         patient._timeout_seconds = LIST_TIMEOUT_SECONDS
         return patient.get(*path, **query)
 
     def clock(self) -> float:
-        """Return the time of the node that answers, in whole seconds since 1970. Raises
-        ManagementError."""
+        """Return the time on the answering node, in whole epoch seconds. Raises ManagementError."""
         _, date = self._exchange("GET", ("whoami",), None)
         try:
             return parsedate_to_datetime(date).timestamp()
@@ -163,6 +167,7 @@ class Management:
         return opener(tls=trusting)
 
     def _blamed(self, what: str, status: int, reason: str) -> ManagementError:
+        """Return the exception for an HTTP error status."""
         if status in (401, 403):
             return Unauthorized(f"the management API refuses user {self.user!r}: {reason} ({what})")
         if status == 404:
@@ -175,8 +180,10 @@ class Management:
 
 
 def management_of(config: Config, timeout_seconds: float = TIMEOUT_SECONDS) -> Management:
-    """Return the management API as the administrator. Raises ConfigError if the secret is
-    unreadable."""
+    """Return an API client that is logged in as the hub's administrator.
+
+    Raises ConfigError if the password cannot be read.
+    """
     user = config.management
     return Management(
         user.url, user.user, user.secret(), ca_file=user.ca_file, timeout_seconds=timeout_seconds
@@ -186,8 +193,9 @@ def management_of(config: Config, timeout_seconds: float = TIMEOUT_SECONDS) -> M
 def monitor_api(
     config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS
 ) -> Management | None:
-    """Return the API as the monitoring user; None where none is configured. Raises ConfigError when
-    its secret cannot be read.
+    """Return an API client that is logged in as the monitoring user, or None if there is none.
+
+    Raises ConfigError if the password cannot be read.
     """
     url = config.management.url
     ca_file = config.management.ca_file
@@ -210,6 +218,7 @@ def _reason(error: urllib.error.HTTPError) -> str:
 
 
 def _plain(error: object) -> str:
+    """Describe a network error in a few words."""
     if isinstance(error, TimeoutError | socket.timeout):
         return "no answer in time"
     if isinstance(error, OSError) and error.strerror:

@@ -1,8 +1,7 @@
-"""Every question that a running router asks the management API. It asks as the monitoring user, and
-changes nothing.
+"""The read-only queries that a running router sends to the management API, and their results.
 
-Each request names the columns that it uses: with 300 clients the whole list of queues has 1.5 MB.
-Every method blocks, and raises ManagementError.
+The queries run as the monitoring user. Each request names the columns that it uses, because with
+300 clients the full list of queues is 1.5 MB. Every method blocks, and may raise ManagementError.
 """
 
 import time
@@ -23,64 +22,75 @@ from router.names import exactly
 from router.settings.sections import Config
 
 GUARD: Final = "hubex_guard"
-"""The application in whose description a node publishes its facts
-(deploy/rabbitmq/hubex/hubex_node.erl)."""
+"""The name of the hub's Erlang application on each broker node.
+
+A node publishes its report (see `Guard`) as JSON in the description of this application
+(deploy/rabbitmq/hubex/hubex_node.erl).
+"""
 ADMINISTRATOR_ENDS: Final = "the certificate of the hub's administrator ends at @"
-"""Begins the description of the hub's own vhost: only an administrator writes that, and a
-monitoring user reads it."""
+"""The text before the expiry time of the administrator's certificate, in a vhost description.
+
+The time is kept in the description of the hub's own vhost, because only an administrator can write
+there and a monitoring user can read it.
+"""
 HUB_QUEUES: Final = r"^(dispatch\.|hub\.)"
 MESSAGE_INBOXES: Final = r"\.message$"
 PAGE_SIZE: Final = 500
-"""The API's largest page."""
+"""The largest page size that the management API allows."""
 LIST_ATTEMPTS: Final = 3
+"""How often a paged listing is started before it fails because the queues keep changing."""
 CLOCK_TOLERANCE_SECONDS: Final = 5
-"""Clocks that differ by less agree."""
+"""The largest difference at which this machine's clock and the broker's count as equal."""
 
 Row = TypeVar("Row", bound=Struct)
 
 
 class Lack(Struct, frozen=True):
-    """How many queues and streams of a vhost lack their member on a node, and the name of the
-    first."""
+    """The number of a vhost's queues and streams without a replica on a node, and the first name."""
 
     count: int
     first: str
 
 
 class RevocationList(Struct, frozen=True):
-    """A list of a node. `ends` is in seconds since 1970. One that cannot be read has 0, and no
-    `authority`."""
+    """A certificate revocation list on a broker node.
+
+    `ends` is its expiry, in seconds since 1970. If the file cannot be read, `ends` is 0 and
+    `authority` is empty.
+    """
 
     file: str
     authority: str
     ends: int
     refusal: str = ""
-    """Why it is not in force; "" if it is."""
+    """The reason why the node does not use this list; "" if the list is in force."""
     is_tried: bool = True
-    """False if the node knows no valid authority of this name."""
+    """False if the node could not test the list, as it knows no valid authority of this name."""
     part: tuple[str, ...] = ()
-    """The distribution point to whose certificates it confines itself."""
+    """The distribution point, if the list covers only the certificates that name it."""
     has_deltas: bool = False
 
 
 class Revocations(Struct, frozen=True):
-    """A node's verdict on its revocation lists. `failed` is why the last `hubex pki fetch` failed,
-    or ""."""
+    """The result of a node's check of its certificate revocation lists.
+
+    `failed` is the reason why the last `hubex pki fetch` failed, or "".
+    """
 
     lists: tuple[RevocationList, ...]
     failed: str
     locked_out: tuple[str, ...] = ()
-    """The authorities for whose certificates a trial handshake fails."""
+    """The authorities whose certificates fail a trial TLS handshake."""
     turned_away: tuple[str, ...] = ()
-    """Those of which a real certificate has lately found no list."""
+    """The authorities for which no list was found when a real certificate was recently checked."""
     revoked: tuple[str, ...] = ()
-    """Those that a higher authority has revoked."""
+    """The authorities that a higher authority has revoked."""
     by_another_key: tuple[str, ...] = ()
-    """Those whose certificates may be looked up in the list of another key of the same name."""
+    """The authorities whose certificates may be checked against the list of a namesake's key."""
     authorities: tuple[bytes, ...] = ()
-    """Those that the sources hold and ca.pem does not, in DER."""
+    """The authorities' certificates that the sources have but ca.pem lacks, in DER."""
     is_judge: bool = True
-    """Whether the listeners go by this verdict."""
+    """Whether the node's TLS listeners act on the result of this check."""
 
 
 class NodeCertificates(Struct, frozen=True):
@@ -92,8 +102,10 @@ class NodeCertificates(Struct, frozen=True):
 
 
 class PinnedLog(Struct, frozen=True):
-    """A queue that keeps `bytes` on disk, far more than it holds, because its oldest message does
-    not leave."""
+    """A queue whose log cannot be truncated, because its oldest message does not leave.
+
+    `bytes` is the size of the log on disk, which is far more than the queue's messages need.
+    """
 
     vhost: str
     queue: str
@@ -102,35 +114,41 @@ class PinnedLog(Struct, frozen=True):
 
 
 class Guard(Struct, frozen=True):
-    """What the hub's modules in a node report. `peers` are the nodes that it is connected to,
-    `closed` the users that it has disconnected in the last five minutes, and when (seconds since
-    1970).
+    """The report of the hub's Erlang modules on one broker node.
+
+    `peers` are the nodes that this node is connected to. `closed` maps each user that the node has
+    disconnected in the last five minutes to the time of that, in seconds since 1970.
     """
 
     accepts_amqp10: bool
     peers: frozenset[str]
     has_cluster_tls: bool
     broken: dict[str, str]
-    """The modules that do not work, and why."""
+    """The reason for each module that does not work, by the name of the module."""
     closed: dict[str, int] = {}
     administrators: dict[str, frozenset[str]] = {}
-    """Those of the whole broker, with their tags."""
+    """The tags of each user who administers the whole broker, by user name."""
     lacks: dict[str, Lack] | None = None
-    """By vhost. None from a single node, and from one that has not looked."""
+    """The queues without a replica on this node, by vhost.
+
+    It is None if the broker has a single node, or if the node has not checked yet.
+    """
     revocations: Revocations | None = None
-    """None from a node that checks no certificate against a folder of lists."""
+    """The state of the node's revocation lists; None if it does not use a folder of lists."""
     certificates: NodeCertificates = NodeCertificates()
     pinned: tuple[PinnedLog, ...] = ()
-    """Among the queues that the node leads."""
+    """The queues that this node leads and whose logs cannot be truncated."""
 
 
 class Application(Struct, frozen=True):
+    """An Erlang application that runs on a node."""
+
     name: str
     description: str = ""
 
 
 class Node(Struct, frozen=True):
-    """A node of the cluster. `running` is False too when the node that answers cannot reach it."""
+    """A node of the cluster. `running` is also False if the answering node cannot reach it."""
 
     name: str
     running: bool = False
@@ -139,11 +157,10 @@ class Node(Struct, frozen=True):
     disk_free_alarm: bool = False
     partitions: tuple[str, ...] = ()
     applications: tuple[Application, ...] = ()
-    """Empty until the node has reported its figures."""
+    """The node's Erlang applications; empty until the node has reported its statistics."""
 
     def guard(self) -> Guard | None:
-        """Return the guard's facts; None when the node has no guard that this release
-        understands."""
+        """Return the report of the hub's Erlang modules, or None if it is absent or unreadable."""
         facts = next((each.description for each in self.applications if each.name == GUARD), "")
         try:
             return msgspec.json.decode(facts, type=Guard)
@@ -152,19 +169,20 @@ class Node(Struct, frozen=True):
 
 
 class Counters(Struct, frozen=True):
+    """The part of a queue's `message_stats` that the hub uses: the number of acknowledgements."""
+
     ack: int = 0
 
 
 class QueueFlow(Struct, frozen=True):
-    """A queue and its traffic. The figures are some seconds old, and 0 while its leader reports
-    none."""
+    """A queue's message counts. They are a few seconds old, and 0 until its leader reports them."""
 
     name: str
     messages_ready: int = 0
     messages_unacknowledged: int = 0
     message_stats: Counters = Counters()
     messages: int | None = None
-    """Ready and unacknowledged together. None: they were not counted."""
+    """The sum of ready and unacknowledged messages, or None if the broker has not counted them."""
 
 
 class _QueueSize(Struct, frozen=True):
@@ -178,7 +196,7 @@ class _Page(Struct, frozen=True):
 
 
 class QueueDepth(Struct, frozen=True):
-    """Any queue. `messages_dlx` are dead letters that it could not pass on yet."""
+    """The size of a queue. `messages_dlx` counts the dead letters that it has not passed on yet."""
 
     name: str
     vhost: str
@@ -188,12 +206,16 @@ class QueueDepth(Struct, frozen=True):
 
 
 class Channel(Struct, frozen=True):
+    """The channel of a consumer, as the management API describes it."""
+
     user: str = ""
     connection_name: str = ""
     node: str = ""
 
 
 class Named(Struct, frozen=True):
+    """Any object of the management API, when only its name is needed."""
+
     name: str
 
 
@@ -202,18 +224,21 @@ class _Vhost(Named, frozen=True):
 
 
 class Consumer(Struct, frozen=True):
+    """A subscription to a queue, as the management API lists it."""
+
     queue: Named
     consumer_tag: str
     active: bool
     channel_details: Channel = Channel()
-    """Empty just after subscribing, and when the channel is closed. The API still lists a consumer
-    of a deleted queue as active then, even beside that of a new queue of the same name (measured on
-    4.2.5).
+    """The consumer's channel; empty just after subscribing, and after the channel has closed.
+
+    With empty details, the API may still list a deleted queue's consumer as active, even beside the
+    consumer of a new queue of the same name (measured on RabbitMQ 4.2.5).
     """
 
 
 BY_THE_BROKER: Final = "direct"
-"""The type of a connection that the broker has to itself."""
+"""The connection type of the broker's internal connections, such as those of its shovels."""
 
 
 class Connection(Struct, frozen=True):
@@ -237,13 +262,17 @@ class Monitor:
         self._api = api
 
     def nodes(self) -> list[Node]:
-        """Return the nodes as the one that answers sees them. It waits for a silent peer until the
-        net tick, 12 s."""
+        """Return the cluster's nodes, as the answering node sees them.
+
+        If a peer is unresponsive, the answer may take until the Erlang net tick, 12 s.
+        """
         return self._list(Node, "nodes")
 
     def administrator_ends(self, own_vhost: str) -> int:
-        """Return when the certificate ends that `topology apply` last used, in seconds since 1970;
-        0 if not known."""
+        """Return the expiry of the certificate that `topology apply` last used, or 0 if unknown.
+
+        The time is in seconds since 1970.
+        """
         noted = next(
             (each.description for each in self._list(_Vhost, "vhosts") if each.name == own_vhost),
             "",
@@ -252,20 +281,22 @@ class Monitor:
         return int(seconds) if seconds.isdecimal() else 0
 
     def hub_queues(self, vhost: str) -> list[QueueFlow]:
-        """Return the hub's own queues. The broker gathers no figures of the others."""
+        """Return the hub's own queues, without making the broker gather statistics of the inboxes."""
         return self._flows(
             vhost, HUB_QUEUES, "name,messages_ready,messages_unacknowledged,message_stats.ack"
         )
 
     def ready_bytes(self, vhost: str, queue: str) -> int:
-        """Return the size of the bodies of a queue's ready messages; 0 if they were not counted
-        yet."""
+        """Return the total body size of a queue's ready messages, or 0 if it is not counted yet."""
         answer = self._api.get("queues", vhost, queue, columns="message_bytes_ready")
         return _rows(_QueueSize, [answer])[0].message_bytes_ready
 
     def are_drained(self, vhost: str, queues: Collection[str]) -> bool:
-        """Return whether each of these queues is gone, or was counted and holds no ready or
-        unacknowledged message."""
+        """Return whether each of these queues is either deleted or known to be empty.
+
+        Empty means that the broker has counted its messages, and found none ready or
+        unacknowledged.
+        """
         found = self._flows(
             vhost, exactly(*queues), "name,messages,messages_ready,messages_unacknowledged"
         )
@@ -279,15 +310,19 @@ class Monitor:
         return self._flows(vhost, MESSAGE_INBOXES, "name,messages,message_stats.ack")
 
     def all_queues(self, vhost: str) -> list[QueueDepth]:
-        """Return every queue with its depth. This is the expensive question: ask it rarely."""
+        """Return every queue with its depth. This query is expensive for the broker: call it
+        rarely.
+        """
         return self._list(QueueDepth, "queues", vhost)
 
     def queue_names(self, vhost: str) -> list[str]:
         return [queue.name for queue in self._list(Named, "queues", vhost, disable_stats="true")]
 
     def consumers(self, vhost: str) -> list[Consumer]:
-        """Return all consumers of a vhost; of their channels, only the user. The API has no filter
-        for them."""
+        """Return all consumers of a vhost, because the API cannot filter them.
+
+        Of each consumer's channel, only the user is filled in.
+        """
         columns = "queue.name,consumer_tag,active,channel_details.user"
         return _rows(Consumer, self._api.get("consumers", vhost, columns=columns))
 
@@ -299,8 +334,11 @@ class Monitor:
         )
 
     def connections(self) -> list[Connection]:
-        """Return the connections from outside. A link's shovels log in as its client, who may be
-        away."""
+        """Return the connections from outside the broker.
+
+        The shovels of a link are left out: they log in as the link's client, even while that client
+        is not connected.
+        """
         return [
             each for each in self._list(Connection, "connections") if each.type != BY_THE_BROKER
         ]
@@ -316,18 +354,19 @@ class Monitor:
             return []
 
     def clock_ahead_seconds(self) -> int:
-        """Return how far this machine's clock is ahead of that of the node that answers; 0 if they
-        agree."""
+        """Return how far this machine's clock is ahead of the broker's, or 0 within the tolerance."""
         started = time.monotonic()
         theirs = self._api.clock()
         ahead = time.time() - theirs
-        return (
-            round(ahead) if abs(ahead) > CLOCK_TOLERANCE_SECONDS + time.monotonic() - started else 0
-        )
+        request_seconds = time.monotonic() - started
+        return round(ahead) if abs(ahead) > CLOCK_TOLERANCE_SECONDS + request_seconds else 0
 
     def _flows(self, vhost: str, pattern: str, columns: str) -> list[QueueFlow]:
-        """Return the queues whose names match. One that is deleted between two pages would hide
-        another: begin anew."""
+        """Return the queues whose names match `pattern`, from all pages of the listing.
+
+        Deleting a queue between two pages would hide another queue, so the listing starts again if
+        the total changes.
+        """
         query = {
             "columns": columns,
             "page_size": str(PAGE_SIZE),
@@ -349,13 +388,16 @@ class Monitor:
 
 
 def monitor_of(config: Config, timeout_seconds: float = SHORT_TIMEOUT_SECONDS) -> Monitor | None:
-    """Return the monitor, or None without a monitoring user. Raises ConfigError if the secret is
-    unreadable."""
+    """Return a `Monitor`, or None if no monitoring user is configured.
+
+    Raises ConfigError if the password cannot be read.
+    """
     api = monitor_api(config, timeout_seconds)
     return None if api is None else Monitor(api)
 
 
 def _rows(row: type[Row], answer: Any) -> list[Row]:
+    """Convert a JSON list from the API to structs of type `row`. Raises Unreachable."""
     try:
         return [
             msgspec.convert(_known(each), row)

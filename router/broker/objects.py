@@ -1,4 +1,7 @@
-"""The broker's objects as values. Two values are equal when the broker would treat them alike."""
+"""Exchanges, queues, policies and other broker objects, as immutable values.
+
+Two values are equal when the broker would treat them alike.
+"""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -18,8 +21,9 @@ class Exchange(Struct, frozen=True):
 
 
 class Queue(Struct, frozen=True):
-    """A durable quorum queue, or a stream that keeps `stream_max_bytes`. Arguments can never be
-    changed, so everything else is policy.
+    """A durable quorum queue or, if `stream_max_bytes` is set, a stream of that size.
+
+    A queue's arguments can never be changed, so all other settings are made by policies.
     """
 
     name: str
@@ -30,6 +34,7 @@ class Queue(Struct, frozen=True):
 
     @property
     def arguments(self) -> dict[str, Any]:
+        """The arguments with which the queue is declared."""
         if self.stream_max_bytes:
             limits = {
                 "x-max-length-bytes": self.stream_max_bytes,
@@ -55,6 +60,8 @@ class Binding(Struct, frozen=True):
 
 
 class Policy(Struct, frozen=True):
+    """A RabbitMQ policy, which applies `definition` to the objects whose names match `pattern`."""
+
     name: str
     pattern: str
     apply_to: str
@@ -63,7 +70,7 @@ class Policy(Struct, frozen=True):
 
 
 class Rights(Struct, frozen=True):
-    """What a user may do in a vhost: three patterns."""
+    """A user's permissions in a vhost: the patterns of what it may configure, write and read."""
 
     user: str
     configure: str
@@ -81,22 +88,21 @@ class TopicRights(Struct, frozen=True):
 
 
 class Shovel(Struct, frozen=True):
-    """A dynamic shovel: RabbitMQ's own client, which moves messages from a queue to an exchange,
-    here or elsewhere."""
+    """A dynamic shovel, which moves messages from a queue to an exchange on this or another broker."""
 
     name: str
     value: Mapping[str, object]
 
 
 class UserLimits(Struct, frozen=True):
-    """The connections and channels that a user may have on the whole broker; 0: no limit is set."""
+    """The most connections and channels that a user may have on the broker; 0 means no limit."""
 
     connections: int = 0
     channels: int = 0
 
 
 def policies_in(answers: Iterable[Mapping[str, Any]]) -> tuple[Policy, ...]:
-    """Return the policies of a list that the management API gave."""
+    """Convert the management API's JSON list of policies to `Policy` values."""
     return tuple(
         Policy(
             answer["name"],
@@ -110,6 +116,8 @@ def policies_in(answers: Iterable[Mapping[str, Any]]) -> tuple[Policy, ...]:
 
 
 def series_of(version: str) -> tuple[int, ...]:
-    """Return (4, 3) for a version of RabbitMQ like "4.3.6" or "4.3.0-rc.1", and () for one without
-    numbers."""
+    """Return the major and minor number of a RabbitMQ version, or () if it has no numbers.
+
+    Both "4.3.6" and "4.3.0-rc.1" give (4, 3).
+    """
     return tuple(map(int, re.findall(r"\d+", version)[:2]))

@@ -1,4 +1,4 @@
-"""The hub's consumers of each queue in a vhost, read from the management API."""
+"""Finds out from the management API which of the hub's workers consume each queue of a vhost."""
 
 import asyncio
 import time
@@ -11,16 +11,16 @@ from router.core.assignment import AWAY_SECONDS, QueueConsumers, worker_of
 from router.names import HUB_PREFIXES
 
 READ_TIMEOUT_SECONDS: Final = 2.0
-"""Short, because a stopping worker may have to wait this long."""
+"""The base timeout for listing consumers. It is short because it can delay a worker's stop."""
 READ_TIMEOUT_SECONDS_PER_CLIENT: Final = 0.004
-"""Added to that timeout: six times what an idle broker needs to list a client's consumers."""
+"""The extra timeout for each client: six times what an idle broker needs to list its consumers."""
 
 
 class Consumers:
     """Lists the consumers of a vhost. After a failure, call `read` again each second.
 
-    `changed(why)` is called when the API has not answered for 10 s, and with "" when it answers
-    again.
+    `changed(reason)` is called when the API has not answered for 10 s, and `changed("")` when it
+    answers again.
     """
 
     def __init__(
@@ -46,49 +46,53 @@ class Consumers:
 
         Cancelling does not stop the request, which runs until its timeout.
         """
-        why = ""
+        reason = ""
         seen = None
         try:
             listed = await asyncio.to_thread(self._monitor.consumers, self._vhost)
             seen = group_by_queue(self._living(listed), self._router_user)
         except ManagementError as error:
-            why = str(error)
-        self._note(why)
+            reason = str(error)
+        self._note(reason)
         return seen
 
     def _living(self, listed: list[Consumer]) -> list[Consumer]:
-        """Leave out the consumers that have long had no channel.
+        """Return the listed consumers, except those that have had no channel for `AWAY_SECONDS`.
 
-        The API goes on listing those of a deleted vhost in a new one of the same name (measured on
-        4.2.5). Their dead workers would be given queues, which nobody would read.
+        The API keeps listing the consumers of a deleted vhost in a new vhost of the same name
+        (measured on RabbitMQ 4.2.5). Their dead workers would be assigned queues, which then nobody
+        would consume.
         """
         now = self._clock()
         before = self._without_channel
-        tags = (each.consumer_tag for each in listed if not each.channel_details.user)
-        self._without_channel = since = {tag: before.get(tag, now) for tag in tags}
+        tags = (consumer.consumer_tag for consumer in listed if not consumer.channel_details.user)
+        since = {tag: before.get(tag, now) for tag in tags}
+        self._without_channel = since
         return [
-            each
-            for each in listed
-            if each.channel_details.user or now - since[each.consumer_tag] < AWAY_SECONDS
+            consumer
+            for consumer in listed
+            if consumer.channel_details.user or now - since[consumer.consumer_tag] < AWAY_SECONDS
         ]
 
-    def _note(self, why: str) -> None:
+    def _note(self, reason: str) -> None:
+        """Note the result of a listing ("" for success), and report when an outage begins or ends."""
         now = self._clock()
-        if not why:
+        if not reason:
             self._failing_since = None
         elif self._failing_since is None:
             self._failing_since = now
         away = self._failing_since is not None and now - self._failing_since >= AWAY_SECONDS
         if away is not self._away:
             self._away = away
-            self._changed(why)
+            self._changed(reason)
 
 
 def worker_behind(consumer: Consumer, router_user: str) -> str | None:
-    """Return the id of the worker behind a consumer, or None if the consumer is not the hub's.
+    """Return the id of the worker that a consumer belongs to, or None for a foreign consumer.
 
-    Anybody can choose a worker's tag, so the user decides. While the broker does not know the user
-    yet, the queue does: clients cannot consume from the hub's own.
+    Any client can imitate a worker's consumer tag, so the user must be the router's. While the
+    broker does not report the user yet, the queue's name is enough: clients cannot consume the
+    hub's queues.
     """
     queue = consumer.queue.name
     user = consumer.channel_details.user
@@ -97,7 +101,7 @@ def worker_behind(consumer: Consumer, router_user: str) -> str | None:
 
 
 def group_by_queue(consumers: Iterable[Consumer], router_user: str) -> dict[str, QueueConsumers]:
-    """Return the hub's workers by queue."""
+    """Return, for each queue, the workers that consume it and which of them is active."""
     workers: dict[str, set[str]] = {}
     active: dict[str, str] = {}
     for consumer in consumers:

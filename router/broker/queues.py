@@ -1,5 +1,7 @@
-"""The exchanges, queues and policies that the hub needs in each vhost
-(docs/delivery.md#queue-limits). Pure."""
+"""Describes the exchanges, queues and policies that the hub needs in each vhost. No I/O.
+
+See docs/delivery.md#queue-limits.
+"""
 
 from collections.abc import Iterable
 from math import ceil
@@ -16,58 +18,86 @@ from router.settings.sections import MIB
 
 POLICY_PREFIX: Final = "hub-"
 PRIORITY: Final = 100
-"""The priority of the hub's policies; only `partner_policies` have a higher one. Foreign ones need
-a lower one."""
+"""The priority of the hub's policies. Only `partner_policies` have a higher priority.
+
+Policies that others set must have a lower priority.
+"""
 
 DELIVERY_LIMIT: Final = 20
-"""The delivery limit of queues that dead-letter, above the router's own
-(docs/delivery.md#poison-messages)."""
+"""The delivery limit of queues that have a dead-letter exchange.
+
+It is above the router's own limit for poison messages (docs/delivery.md#poison-messages).
+"""
 DEAD_LETTER_DELIVERY_LIMIT: Final = 2 * DELIVERY_LIMIT
-"""The delivery limit of the dead-letter queues, where each of the router's deliveries counts twice
-(RabbitMQ 4.2), or where a message keeps the count that it came with (4.3).
+"""The delivery limit of the dead-letter queues.
+
+It is doubled because there each delivery to the router counts twice (RabbitMQ 4.2), or a message
+keeps the count from its original queue (4.3).
 """
 NO_DELIVERY_LIMIT: Final = 1_000_000
-"""The limit of queues without a dead-letter exchange. By default 4.x drops a message after 20
-deliveries, and browsing a queue counts.
+"""A delivery limit that is never reached, for queues without a dead-letter exchange.
+
+By default RabbitMQ 4.x drops a message after 20 deliveries, and browsing a queue counts as one.
 """
 PROBE_TTL_MS: Final = 1_000
 PROBE_MAX_BYTES: Final = MIB
 OVERDUE_MAX_BYTES: Final = 16 * MIB
-"""Some fifty thousand requests for notices. The watch asks again for those that find no room."""
+"""The size limit of `hub.overdue`: about fifty thousand requests for notices.
+
+The watch repeats the requests that a full queue rejects.
+"""
 DIRECTORY_MAX_BYTES: Final = 16 * MIB
-"""Some hundred versions of a directory with a thousand clients."""
+"""The size limit of the directory's stream: about a hundred versions with a thousand clients."""
 DIRECTORY_STREAM: Final = Queue(names.DIRECTORY, stream_max_bytes=DIRECTORY_MAX_BYTES)
 EVENTS_MAX_BYTES: Final = 256 * MIB
-"""All that a watch without its file can learn. The oldest events go first, so a hub without a watch
-is not held up."""
+"""The size limit of the event stream, and so of what a watch can recover if it loses its file.
+
+The oldest events are deleted first, so a hub without a watch is never blocked.
+"""
 EVENTS_STREAM: Final = Queue(names.EVENTS, stream_max_bytes=EVENTS_MAX_BYTES, stream_max_age="1D")
 SANDBOX_MAX_BYTES: Final = 16 * MIB
 SANDBOX_MAX_MESSAGES: Final = 8192
 SANDBOX_TTL_MS: Final = 600_000
-"""The copies of test clients' messages outlast a restart of the pages. Where no pages read them,
-they expire."""
+"""How long the copies of test clients' messages wait for the web pages to read them.
+
+This is long enough for the pages to restart. If no pages are running, the copies expire.
+"""
 CASES_MAX_BYTES: Final = 16 * MIB
-"""Room for the vehicle records of about twenty thousand messages."""
+"""The size limit of `hub.cases`: the vehicle state of about twenty thousand messages."""
 CASES_COPY_MAX_BYTES: Final = 4 * MIB
 CASES_COPY_MAX_MESSAGES: Final = 8192
-"""Far more than the last 30 s of records, which is all that a power cut takes from the stream."""
+"""The length limit of `hub.cases.copy`.
+
+It covers far more than the last 30 s, which is the most that a power cut can lose from the stream.
+"""
 DEFAULT_DISPATCH_MAX_BYTES: Final = 256 * MIB
-"""The limit of a dispatch queue, and of the parked messages, where no disk budget is set: 80 000
-cases, or three hours of a large SAMU's traffic.
+"""The size limit of a dispatch queue and of the parking queue, if no disk budget is set.
+
+It holds 80 000 cases, or three hours of a large control room's traffic.
 """
 DISPATCH_MIN_BYTES: Final = 1024
-"""A dispatch queue also limits its count of messages, as if each had this size. Empty ones would
-never fill it."""
+"""The message size from which a dispatch queue's length limit is derived.
+
+A length limit is needed because empty messages would never reach the size limit.
+"""
 PARTNER_SHARE: Final = 4
-"""The limit of a partner hub's dispatch queue against that of another client."""
+"""The size limit of a partner hub's dispatch queue, as a multiple of another client's."""
 RESERVED_DISPATCH_QUEUES: Final = 8
-"""The disk budget has room for so many full dispatch queues in each vhost. Like inboxes, they are
-never all full."""
+"""The number of full dispatch queues that the disk budget allows for in each vhost.
+
+As with inboxes, the budget assumes that they are never all full at once.
+"""
 RETRY_SHARE: Final = 0.5
-"""A retry queue's limit against a dispatch queue's: messages wait there for a minute at most."""
+"""The size limit of a retry queue, as a fraction of a dispatch queue's.
+
+It can be smaller because messages wait there for a minute at most.
+"""
 SMALL_SHARE: Final = 0.25
-"""The same for dead letters, which are settled at once, and for unreadable ones and unknown keys,
-which are rare."""
+"""The size limit of the queues that stay nearly empty, as a fraction of a dispatch queue's.
+
+These are the dead-letter queues, which are consumed at once, and the queues for unreadable messages
+and unknown routing keys, which are rare.
+"""
 
 _PLAIN_QUEUES: Final = (
     names.PARKED,
@@ -76,14 +106,17 @@ _PLAIN_QUEUES: Final = (
     *(delay.name for delay in names.RETRY_QUEUES),
 )
 FANOUT_QUEUES: Final = (*names.DEAD_QUEUES, names.OVERDUE, names.CASES, *_PLAIN_QUEUES)
-"""The queues that have an exchange of their own name."""
+"""The queues that are each fed by a fanout exchange of the same name."""
 DISPATCH_PATTERN: Final = r"^dispatch\.(?!unknown$)"
 INBOX_PATTERN: Final = r"^(?!hub\.|dispatch\.).+\.(message|ack|info)$"
-"""Every possible name of an inbox, with ids of `directory.extra_ids` too, and none of the hub's own
-queues."""
+"""A pattern that matches every possible inbox, and none of the hub's own queues.
+
+It also matches the inboxes of the ids in `directory.extra_ids`.
+"""
 
 
 def hub_exchanges() -> Iterable[Exchange]:
+    """Yield the exchanges that the hub needs in each vhost."""
     yield Exchange(names.UNKNOWN_EXCHANGE, "fanout")
     for queue in FANOUT_QUEUES:
         yield Exchange(queue, "fanout")
@@ -106,8 +139,7 @@ def hub_queues(dispatch_queues: Iterable[str]) -> Iterable[Queue]:
 
 
 def own_max_bytes(dispatch_bytes: int, vhosts: int) -> int:
-    """Return the disk budget that the hub's own queues need if a dispatch queue has the limit
-    `dispatch_bytes`."""
+    """Return the disk space that the hub's own queues need, given a dispatch queue's limit."""
     fixed_bytes = OVERDUE_MAX_BYTES + PROBE_MAX_BYTES + CASES_MAX_BYTES + CASES_COPY_MAX_BYTES
     # The directory has a copy.
     own_vhost_bytes = 2 * DIRECTORY_MAX_BYTES + EVENTS_MAX_BYTES + SANDBOX_MAX_BYTES
@@ -115,8 +147,7 @@ def own_max_bytes(dispatch_bytes: int, vhosts: int) -> int:
 
 
 def dispatch_max_bytes(config: Config, vhosts: int) -> int:
-    """Return the byte limit of a dispatch queue with which the hub's own queues fill the disk
-    budget."""
+    """Return the size limit of a dispatch queue: the largest that fits the disk budget."""
     if not config.topology.disk_budget_bytes or not vhosts:
         return DEFAULT_DISPATCH_MAX_BYTES
     shared_bytes = max(0, config.topology.disk_budget_bytes - own_max_bytes(0, vhosts))
@@ -124,8 +155,10 @@ def dispatch_max_bytes(config: Config, vhosts: int) -> int:
 
 
 def _shares() -> float:
-    """Return the room of a vhost's dispatch, parking, retry and small queues, counted in dispatch
-    queues."""
+    """Return the total capacity of a vhost's variable-size queues, in units of a dispatch queue.
+
+    These are the dispatch queues, the parking queue, the retry queues and the small queues.
+    """
     small = (*names.DEAD_QUEUES, names.UNREADABLE, names.UNKNOWN_QUEUE)
     return (
         RESERVED_DISPATCH_QUEUES
@@ -136,7 +169,7 @@ def _shares() -> float:
 
 
 def queue_limits(config: Config, vhosts: int) -> QueueLimits:
-    """Return the byte limits of the queues that senders share, in a hub with so many vhosts."""
+    """Return the size limits of the queues that senders share, given the number of vhosts."""
     dispatch_bytes = dispatch_max_bytes(config, vhosts)
     return QueueLimits(
         config.topology.inbox_max_bytes, int(dispatch_bytes * RETRY_SHARE), dispatch_bytes
@@ -152,7 +185,7 @@ def entrance_policy(alternate_exchange: str = names.UNKNOWN_EXCHANGE) -> Policy:
 
 
 def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
-    """Yield the policies of each vhost, for a hub with so many vhosts."""
+    """Yield the policies that each vhost needs, given the number of vhosts in the hub."""
     dispatch_bytes = dispatch_max_bytes(config, vhosts)
     limits = queue_limits(config, vhosts)
     small_bytes = int(dispatch_bytes * SMALL_SHARE)
@@ -186,25 +219,25 @@ def hub_policies(config: Config, vhosts: int) -> Iterable[Policy]:
 
 
 def directory_copy_policy() -> Policy:
-    """Return the policy by which each version of the directory replaces the one before in its
-    copy."""
+    """Return the policy that makes `hub.directory.copy` keep only the newest version."""
     pattern = names.exactly(names.DIRECTORY_COPY)
     return _queue_policy("directory-copy", pattern, DIRECTORY_MAX_BYTES, **_keeping_newest(1))
 
 
 def sandbox_policy() -> Policy:
-    """Return the policy by which `hub.sandbox` keeps only the newest copies
-    (docs/delivery.md#copies-for-the-pages)."""
+    """Return the policy that makes `hub.sandbox` keep only the newest copies.
+
+    See docs/delivery.md#copies-for-the-pages.
+    """
     limits = _keeping_newest(SANDBOX_MAX_MESSAGES) | {"message-ttl": SANDBOX_TTL_MS}
     return _queue_policy("sandbox", names.exactly(names.SANDBOX), SANDBOX_MAX_BYTES, **limits)
 
 
 def partner_policies(config: Config, vhosts: int, clients: Iterable[Client]) -> Iterable[Policy]:
-    """Yield the policies that give partner hubs a larger dispatch queue, and inboxes without a
-    delivery limit.
+    """Yield the policies for partner hubs: a larger dispatch queue, and no inbox delivery limit.
 
-    A shovel requeues what the remote hub has no room for and gets it again at once, so a limit
-    would be used up within moments.
+    A shovel requeues each message that the remote hub nacks, and receives it again at once. A
+    delivery limit would be used up within moments.
     """
     partners = [client for client in clients if client.speaks_for]
     if not partners:
@@ -231,7 +264,7 @@ def _dispatch_policy(name: str, pattern: str, max_bytes: int) -> Policy:
 
 
 def _keeping_newest(messages: int) -> dict[str, str | int]:
-    """Return the limit of a queue that holds only copies, and so may drop its oldest message."""
+    """Return the policy keys that keep only the newest `messages`, for a queue of mere copies."""
     return {"overflow": "drop-head", "max-length": messages}
 
 

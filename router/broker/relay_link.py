@@ -1,7 +1,8 @@
-"""Publishes in another vhost what was converted for its clients (docs/delivery.md#other-vhosts).
+"""Publishes converted messages in their recipients' vhost (docs/delivery.md#other-vhosts).
 
-Law: every output gets an answer, and "no answer" is one: after a lost connection or silence the
-session that asked tries again, and goes on with its own connections.
+Invariant: every output gets an outcome. If this connection is lost or a confirm is overdue, the
+outcome is FAILED. The session that relayed the message then retries it, and keeps its own
+connections.
 """
 
 import asyncio
@@ -23,10 +24,11 @@ from router.core.publishing.outputs import Output
 from router.errors import FrameError, MalformedProperties
 
 Answered = Callable[[list[tuple[Output, Outcome]]], None]
+"""A callback that receives outputs, each with the outcome of its publish."""
 
 
 class RelayLink(PersistentLink):
-    """Connects when there is something to publish. `answered` gets the outcome of each output."""
+    """A publishing connection to another vhost, opened when there is something to publish."""
 
     tick_seconds = 0.5
 
@@ -39,13 +41,16 @@ class RelayLink(PersistentLink):
         answered: Answered,
         failed: Callable[[str], None],
     ) -> None:
-        """Create the link. `failed(why)` is called when the connection is lost or cannot be
-        opened."""
+        """Create the link without connecting.
+
+        `answered` receives the outcome of each output. `failed(reason)` is called when the
+        connection is lost or cannot be opened.
+        """
         super().__init__(url("relay"), tls)
         self.max_body_bytes = max_body_bytes
         self._timeout_seconds = confirm_timeout_seconds
         self._answered = answered
-        self._tell_failure = failed
+        self._report_failure = failed
         self._probing = ProbeLink(url("relay trial"), max_body_bytes, confirm_timeout_seconds, tls)
         self.breaker = CircuitBreaker()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -93,8 +98,7 @@ class RelayLink(PersistentLink):
         task.add_done_callback(self._tasks.discard)
 
     def _answer_later(self, answers: list[tuple[Output, Outcome]]) -> None:
-        """Report the outcomes in the loop's next iteration, because the caller is in the middle of
-        a decision."""
+        """Report outcomes in the loop's next iteration, as the caller may be in mid-decision."""
         if answers:
             asyncio.get_running_loop().call_soon(self._answered, answers)
 
@@ -141,8 +145,7 @@ class RelayLink(PersistentLink):
         self._blocked_since = now if blocked else None
 
     def _tick(self, now: float) -> None:
-        """Open the circuit breaker of each inbox whose confirm is overdue, and abort the
-        connection."""
+        """If confirms are overdue, open their inboxes' circuit breakers and abort the connection."""
         if self._ledger is None or self._link is None or self._blocked_since is not None:
             return
         late = self._ledger.older_than(now - self._timeout_seconds)
@@ -150,11 +153,13 @@ class RelayLink(PersistentLink):
             self.breaker.open.update(output.queue for output in late)
             self._link.abort()
 
-    def _failed(self, why: str) -> None:
-        self._tell_failure(why or "the connection was lost")
+    def _failed(self, reason: str) -> None:
+        self._report_failure(reason or "the connection was lost")
 
     def _closed(self) -> None:
         left = [*(self._ledger.drain() if self._ledger is not None else ()), *self._waiting]
-        self._link = self._ledger = self._blocked_since = None
+        self._link = None
+        self._ledger = None
+        self._blocked_since = None
         self._waiting = []
-        self._answer_later([(each, Outcome.FAILED) for each in left])
+        self._answer_later([(output, Outcome.FAILED) for output in left])

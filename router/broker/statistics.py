@@ -1,5 +1,7 @@
-"""What a worker asks the management API, because AMQP does not tell it. No method raises or blocks
-the event loop."""
+"""A worker's queries to the management API, for the facts that AMQP does not provide.
+
+No method raises an exception or blocks the event loop.
+"""
 
 import asyncio
 from collections.abc import Callable, Collection
@@ -11,11 +13,11 @@ from router.core.assignment import QueueConsumers
 
 
 class Statistics:
-    """The questions of one session. `monitor` is None in a hub without a monitoring user, where
-    nothing is known.
+    """One session's access to the management API.
 
-    `changed(why)` is called when the consumers could not be listed for 10 s, and with "" when they
-    can again.
+    `monitor` is None if the hub has no monitoring user; every answer is then "unknown".
+    `changed(reason)` is called when consumers could not be listed for 10 s, and `changed("")` when
+    listing works again.
     """
 
     def __init__(
@@ -32,7 +34,7 @@ class Statistics:
         return None if self._consumers is None else await self._consumers.read()
 
     async def ready_bytes(self, vhost: str, queue: str) -> int:
-        """Return the size of a queue's ready messages some seconds ago, or 0 if it is not known."""
+        """Return the bytes of a queue's ready messages as of a few seconds ago, or 0 if unknown."""
         if self._monitor is None:
             return 0
         try:
@@ -41,8 +43,10 @@ class Statistics:
             return 0
 
     async def are_drained(self, queues: Collection[str]) -> bool:
-        """Return whether these queues are known to have held no ready or unacknowledged message
-        some seconds ago."""
+        """Return whether these queues are known to have been empty a few seconds ago.
+
+        Empty means without ready or unacknowledged messages.
+        """
         if self._monitor is None:
             return False
         try:

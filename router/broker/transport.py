@@ -1,8 +1,7 @@
-"""aiormq's transport with our AMQP reader in front: deliveries and confirms become events, all
-other frames go to aiormq.
+"""A transport for aiormq that passes incoming bytes through the hub's own AMQP reader first.
 
-The events are handled in the same call that received their bytes, before the event loop does
-anything else.
+Deliveries and confirms become events, and all other frames go on to aiormq. The events are handled
+in the same call that received their bytes, before the event loop does anything else.
 """
 
 import asyncio
@@ -21,8 +20,11 @@ from router.amqp.reader import HEARTBEAT_FRAME, RAW_HEADER, Event, Inbound
 from router.errors import FrameError
 
 KEEPALIVE_SECONDS: Final = 1.0
-"""The interval of the heartbeats that we feed to aiormq: it sees no events, and a busy broker sends
-no heartbeats."""
+"""The interval between the artificial heartbeats that are fed to aiormq.
+
+Without them aiormq would consider a busy connection dead: it does not see the deliveries and
+confirms, and a broker that is sending those sends no heartbeats.
+"""
 
 
 def raw_properties(message: DeliveredMessage) -> bytes:
@@ -33,7 +35,7 @@ def raw_properties(message: DeliveredMessage) -> bytes:
 
 
 def cut(transport: asyncio.Transport) -> None:
-    """Abort a transport, also one that is closed already."""
+    """Abort a transport, even if it is already closed."""
     # Debian 12's Python (3.11.2) raises this for a TLS transport that was closed twice, as after a
     # refused handshake.
     with contextlib.suppress(AttributeError):
@@ -41,8 +43,10 @@ def cut(transport: asyncio.Transport) -> None:
 
 
 class FrameProtocol(asyncio.StreamReaderProtocol):
-    """Splits the incoming bytes. `on_events` gets non-empty lists, `on_lost` is called once, and
-    neither may raise."""
+    """Splits incoming bytes into events for the hub and frames for aiormq.
+
+    `on_events` only receives non-empty lists, and `on_lost` is called once. Neither may raise.
+    """
 
     def __init__(
         self,
@@ -58,11 +62,13 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
         self._on_events = on_events
         self._on_writable = on_writable
         self._on_lost = on_lost
-        self._fed_at = self.received_at = self._clock()
+        self.received_at = self._clock()
+        self._fed_at = self.received_at
         self._transport: asyncio.Transport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)  # uvloop's is one by duck typing only
+        # uvloop's transport behaves like an asyncio.Transport, but does not inherit from it.
+        self._transport = cast(asyncio.Transport, transport)
         super().connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
@@ -83,8 +89,11 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
             self._on_events(events)
 
     def keep_alive(self) -> None:
-        """Tell aiormq that the broker lives. Called for events, and by a timer while reading is
-        paused."""
+        """Feed aiormq an artificial heartbeat, if one is due.
+
+        This is called when bytes arrive that aiormq does not see, and periodically while reading is
+        paused.
+        """
         now = self.received_at
         if now - self._fed_at >= KEEPALIVE_SECONDS:
             self._fed_at = now
@@ -104,20 +113,20 @@ class FrameProtocol(asyncio.StreamReaderProtocol):
         self._on_lost = _nothing
         on_lost("connection lost" if exc is None else type(exc).__name__)
 
-    def fail(self, why: str) -> None:
-        """Cut the connection and call `on_lost(why)`."""
+    def fail(self, reason: str) -> None:
+        """Abort the connection and call `on_lost(reason)`."""
         on_lost = self._on_lost
         self._on_lost = _nothing
         if self._transport is not None:
             cut(self._transport)
-        on_lost(why)
+        on_lost(reason)
 
 
 def _nothing(_: str) -> None: ...
 
 
 class FrameTransport(TransportFactory):
-    """The factory that aiormq calls once; `protocol` and `transport` are there afterwards."""
+    """The factory that aiormq calls once to connect. That sets `protocol` and `transport`."""
 
     def __init__(
         self,

@@ -1,7 +1,8 @@
-"""One worker process as its supervisor sees it, and the times after which the supervisor acts.
+"""The supervisor's handle on one worker process, and the timeouts that the supervisor applies.
 
-A worker has a process group of its own: Ctrl-C in a terminal reaches only the supervisor, and cuts
-no drain short. It inherits no descriptor but its end of the link and the memory of crash marks.
+Each worker has its own process group, so Ctrl-C in a terminal reaches only the supervisor and does
+not interrupt a drain. Apart from the standard streams, a worker inherits two descriptors: its end
+of the socket to the supervisor (the "link"), and the shared memory of crash markers.
 """
 
 import os
@@ -33,18 +34,21 @@ LONGEST_LINE_BYTES = 1024 * 1024
 
 
 class Supervision(Struct, frozen=True, kw_only=True):
-    """How many workers there are, and how long the supervisor waits for them. Tests pass shorter
-    times."""
+    """The number of workers, and the supervisor's timeouts for them. Tests pass shorter timeouts."""
 
     workers: int
     config: bytes = b""
-    """Every worker gets the configuration on its standard input: an error written into the file
-    since the hub started must not stop a worker from starting again.
+    """The encoded configuration, which each worker receives on its standard input.
+
+    Workers do not read the file again, so that a mistake made in it since the hub started cannot
+    prevent a restart.
     """
     worker_module: str = WORKER_MODULE
     startup_seconds: float = 60.0
-    """The time allowed until the first heartbeat: imports, schemas and the log may be slow on a
-    busy machine."""
+    """The time allowed until a worker's first heartbeat.
+
+    Imports, compiling schemas and opening the log may be slow on a busy machine.
+    """
     heartbeat_timeout_seconds: float = 10.0
     stack_seconds: float = 0.3
     """The pause between asking a hung worker for its stack and killing it."""
@@ -52,7 +56,7 @@ class Supervision(Struct, frozen=True, kw_only=True):
     grace_seconds: float = 3.0
     """The time that a worker has after its drain to write the log and exit."""
     close_seconds: float = 2.0
-    """To exit after a second signal."""
+    """The time that a worker has to exit after a second stop signal."""
     first_backoff_seconds: float = 0.5
     longest_backoff_seconds: float = 30.0
     steady_seconds: float = 60.0
@@ -60,6 +64,7 @@ class Supervision(Struct, frozen=True, kw_only=True):
 
 
 def supervision_of(config: Config) -> Supervision:
+    """Return the supervisor's settings for this configuration."""
     return Supervision(
         workers=worker_count(config),
         config=as_bytes(config),
@@ -69,16 +74,18 @@ def supervision_of(config: Config) -> Supervision:
 
 
 class RestartPauses:
-    """The pauses between one worker's restarts: none, then 0.5 s doubling up to 30 s, until it
-    lives for 60 s."""
+    """The back-off between the restarts of one worker.
+
+    The first restart is immediate. Then the pause doubles from 0.5 s up to 30 s, and is reset once
+    the worker has run for 60 s.
+    """
 
     def __init__(self, rules: Supervision) -> None:
         self._rules = rules
         self._failures = 0
 
     def after(self, alive_seconds: float) -> float:
-        """Return the seconds to wait before restarting a worker that died at the age of
-        `alive_seconds`."""
+        """Return the seconds to wait before restarting a worker that ran for `alive_seconds`."""
         if alive_seconds >= self._rules.steady_seconds:
             self._failures = 0
         self._failures += 1
@@ -104,7 +111,7 @@ _decode = msgspec.json.Decoder(WorkerReport).decode
 
 
 class Child:
-    """Worker `index`, at most one process at a time. All times are monotonic seconds."""
+    """The worker with the number `index`, across restarts. All times are monotonic seconds."""
 
     def __init__(
         self, index: int, rules: Supervision, metrics: WorkerMetrics, replica: str, marks_fd: int
@@ -116,7 +123,9 @@ class Child:
         self.kill_at: float | None = None
         self.hung = False
         self.beaten = False
+        """Whether the current process has sent its first heartbeat."""
         self.reload_due = False
+        """Whether the process is still to be sent SIGHUP."""
         self.restarts: dict[Cause, int] = {}
         self._rules = rules
         self._replica = replica
@@ -127,20 +136,24 @@ class Child:
         self._last_beat_at: float | None = None
         self._ready = False
         self.why = "is starting"
-        """Why it is not ready."""
+        """The reason why the worker is not ready."""
         self._layout = Layout()
         self._faults: tuple[str, ...] = ()
         self._buffer = b""
 
     def start(self, now: float) -> None:
-        """Start the process. Raises OSError when the machine cannot."""
+        """Start the worker's process. Raises OSError if the operating system cannot start it."""
         self._started_at = now
         self._last_beat_at = None
         self._buffer = b""
         self._ready = False
         self.why = "is starting"
-        self.restart_at = self.kill_at = None
-        self.hung = self.beaten = self.reload_due = False
+        self.restart_at = None
+        self.kill_at = None
+        self.hung = False
+        self.beaten = False
+        self.reload_due = False
+
         ours, theirs = socket.socketpair()
         try:
             self.process = self._spawn(theirs.fileno())
@@ -153,7 +166,7 @@ class Child:
         self.link = ours
 
     def _spawn(self, fd: int) -> subprocess.Popen[bytes]:
-        # -P: a `validators.py` in the current folder is not ours.
+        # -P keeps the current folder off sys.path, where a `validators.py` could shadow ours.
         command = [
             sys.executable,
             "-P",
@@ -173,7 +186,7 @@ class Child:
             command, env=environment, pass_fds=(fd, self._marks_fd), stdin=pipe, process_group=0
         )
         assert process.stdin is not None
-        # Its end is noticed later, like any other.
+        # If the worker has already exited, the supervisor notices that later, as for any exit.
         with suppress(BrokenPipeError), process.stdin as configuration:
             configuration.write(self._rules.config)
         return process
@@ -196,23 +209,24 @@ class Child:
                 self._hear(line, now)
 
     def _hear(self, line: bytes, now: float) -> None:
+        """Handle one line from the worker: a heartbeat, a change of readiness, or metrics."""
         try:
-            said = _decode(line)
+            report = _decode(line)
         except msgspec.DecodeError:
             return  # not the worker's protocol, and so no heartbeat
-        if said.beat is not None:
+        if report.beat is not None:
             self._last_beat_at = now
             self.beaten = True
-        if said.ready is not None:
-            self._ready = said.ready
-            self.why = said.why
-            self._layout = said.layout or self._layout
-            self._faults = said.faults
-        if said.changes:
-            self._metrics.take(self.index, said.changes)
+        if report.ready is not None:
+            self._ready = report.ready
+            self.why = report.why
+            self._layout = report.layout or self._layout
+            self._faults = report.faults
+        if report.changes:
+            self._metrics.take(self.index, report.changes)
 
     def close_link(self) -> None:
-        """Close the link. A living worker reads the end of file and drains."""
+        """Close the socket to the worker. A worker that is still running then drains and exits."""
         if self.link is not None:
             self.link.close()
             self.link = None
@@ -229,15 +243,16 @@ class Child:
         return now >= hang_deadline(self._rules, self._started_at, self._last_beat_at)
 
     def grant(self, seconds: float) -> None:
-        """Move the deadlines, because the supervisor itself was late, for instance while the
-        machine was suspended."""
+        """Extend the heartbeat deadline by `seconds`, for which the supervisor itself was stalled.
+
+        This happens, for example, when the machine is suspended.
+        """
         self._started_at += seconds
         if self._last_beat_at is not None:
             self._last_beat_at += seconds
 
     def condemn(self, now: float) -> None:
-        """Ask a hung process for its stack, which it prints on standard error, and set the time to
-        kill it."""
+        """Have a hung process print its stack on standard error, and schedule its kill."""
         self.hung = True
         self._ready = False
         self.why = "its event loop hangs"
@@ -245,19 +260,23 @@ class Child:
         self.signal(STACK_SIGNAL)
 
     def gone(self, now: float, *, again: bool) -> tuple[Cause, float]:
-        """Record the process's exit, and schedule a restart if `again`. Return the cause and its
-        age in seconds."""
+        """Note that the process has exited, and schedule a restart if `again` is true.
+
+        Return the cause of the exit, and the seconds for which the process ran.
+        """
         code = None if self.process is None else self.process.returncode
-        cause = (
-            Cause.HANG
-            if self.hung
-            else Cause.SIGNAL
-            if code is not None and code < 0
-            else Cause.EXIT
-        )
+        if self.hung:
+            cause = Cause.HANG
+        elif code is not None and code < 0:
+            cause = Cause.SIGNAL
+        else:
+            cause = Cause.EXIT
+
         alive_seconds = now - self._started_at
         self._metrics.ended(self.index)
-        self.process = self.kill_at = self._last_beat_at = None
+        self.process = None
+        self.kill_at = None
+        self._last_beat_at = None
         self._ready = False
         self.why = f"died ({cause})"
         if again:

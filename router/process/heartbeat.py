@@ -1,9 +1,9 @@
-"""A worker's side of the link to its supervisor: heartbeats, readiness, metrics, and the memory of
-crash marks.
+"""A worker's side of the socket to its supervisor, and what else the worker inherits from it.
 
-The event loop itself sends the heartbeat, so a loop that hangs is noticed. An end of file on the
-link means that the supervisor is gone: the worker drains and exits. Sending never blocks the loop,
-and one line at most waits for a supervisor that does not read.
+The worker sends heartbeats, its readiness and its metrics on the socket (the "link"). The event
+loop itself sends the heartbeat, so the supervisor notices a loop that hangs. An end of file on the
+link means that the supervisor is gone: the worker then drains and exits. Sending never blocks the
+loop; if the supervisor does not read, at most one line is buffered.
 """
 
 import asyncio
@@ -25,35 +25,45 @@ from router.observe.metrics import Change
 from router.status.health import Layout
 
 FD_VARIABLE = "HUBEX_SUPERVISOR_FD"
+"""The environment variable with the descriptor of the worker's socket to its supervisor."""
 WORKERS_VARIABLE = "HUBEX_WORKERS"
-REPLICA_VARIABLE = "HUBEX_REPLICA"  # `new_replica_name` of the supervisor
-MARKS_VARIABLE = "HUBEX_MARKS_FD"  # `new_marks_memory` of the supervisor
+"""The environment variable with the number of workers that the supervisor runs."""
+REPLICA_VARIABLE = "HUBEX_REPLICA"
+"""The environment variable with the supervisor's name, from `new_replica_name`."""
+MARKS_VARIABLE = "HUBEX_MARKS_FD"
+"""The environment variable with the descriptor of the crash markers, from `new_marks_memory`."""
 BEAT_SECONDS = 1.0
-# Of its name in a worker's id, which is part of each delivery's consumer tag.
 MACHINE_MAX_CHARACTERS = 48
-REFUSED = 2  # exit code of a worker that cannot use its configuration
-STACK_SIGNAL = signal.SIGUSR1  # a worker prints its stack; sent before a hung one is killed
-LAST_METRICS_SECONDS = 1.0  # a worker that ends waits so long for a supervisor that does not read
+"""The longest host name in a worker's id, which every delivery carries in its consumer tag."""
+REFUSED = 2
+"""The exit code of a worker that cannot use its configuration."""
+STACK_SIGNAL = signal.SIGUSR1
+"""The signal that makes a worker print its stack. It is sent before a hung worker is killed."""
+LAST_METRICS_SECONDS = 1.0
+"""How long an exiting worker waits for the supervisor to read its last metrics."""
 
 
 class WorkerReport(msgspec.Struct, omit_defaults=True):
-    """What a worker sends, one JSON object a line: `{"beat":7}`, `{"ready":false,"why":"…"}` or
-    `{"changes":[…]}`."""
+    """One message from a worker to its supervisor, sent as a line of JSON.
+
+    Examples are `{"beat":7}`, `{"ready":false,"why":"…"}` and `{"changes":[…]}`.
+    """
 
     beat: int | None = None
     ready: bool | None = None
     why: str = ""
     layout: Layout | None = None
+    """The directory version and the vhosts that the worker uses. It is sent with `ready`."""
     faults: tuple[str, ...] = ()
-    """With `ready`: the directory that the worker uses, and what it cannot serve of it."""
+    """The problems that keep the worker from serving the whole directory, sent with `ready`."""
     changes: tuple[Change, ...] = ()
 
 
 class SupervisorLink:
-    """A worker's socket to its supervisor, for the event loop's thread only. Without a descriptor
-    it does nothing.
+    """A worker's socket to its supervisor. Use it only from the event loop's thread.
 
-    `lag_seconds` is how late the event loop was at the last heartbeat.
+    If `fd` is None, as for a worker run by hand, the methods do nothing. `lag_seconds` is how late
+    the event loop was at the last heartbeat.
     """
 
     def __init__(self, fd: int | None) -> None:
@@ -78,8 +88,7 @@ class SupervisorLink:
         return cls(int(named) if named else None)
 
     def start(self, on_gone: Callable[[], None], *, beat_seconds: float = BEAT_SECONDS) -> None:
-        """Start the heartbeat on the running loop. `on_gone` is called once, when the supervisor is
-        gone."""
+        """Start sending heartbeats. `on_gone` is called once if the supervisor disappears."""
         self._loop = asyncio.get_running_loop()
         if self._socket is None:
             return
@@ -92,20 +101,22 @@ class SupervisorLink:
     def ready(
         self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()
     ) -> None:
-        """Send whether the worker is ready, and if not why, when that has changed."""
-        said = WorkerReport(ready=ready, why=why, layout=layout, faults=faults)
-        if said != self._ready:
-            self._ready = said
+        """Send the worker's readiness, and the reason if it is not ready, unless nothing changed."""
+        report = WorkerReport(ready=ready, why=why, layout=layout, faults=faults)
+        if report != self._ready:
+            self._ready = report
             self._send()
 
     def count(self, changes: Iterator[Sequence[Change]]) -> None:
         """Send as many metric changes as the socket accepts now; the rest stay in the iterator."""
-        while self._sent_all() and (some := next(changes, None)) is not None:
-            self._rest = _line(WorkerReport(changes=tuple(some)))
+        while self._sent_all() and (batch := next(changes, None)) is not None:
+            self._rest = _line(WorkerReport(changes=tuple(batch)))
 
     def finish(self, changes: Iterator[Sequence[Change]]) -> None:
-        """Send all metric changes and close the link. Blocks, but gives up if the supervisor reads
-        nothing for 1 s."""
+        """Send all remaining metric changes and close the link.
+
+        This blocks, but stops trying if the supervisor reads nothing for 1 s.
+        """
         if self._socket is not None:
             self._socket.settimeout(LAST_METRICS_SECONDS)
         self.count(changes)
@@ -133,8 +144,10 @@ class SupervisorLink:
             self._timer = self._loop.call_at(due, self._beat, due)
 
     def _send(self, beat: WorkerReport | None = None) -> None:
-        """Send a changed readiness and the heartbeat. While the supervisor does not read,
-        heartbeats are skipped, and the latest readiness waits.
+        """Send the readiness if it has changed, then the heartbeat `beat` if one is given.
+
+        While the supervisor does not read, heartbeats are skipped, and only the latest readiness is
+        kept.
         """
         if self._sent_all() and self._ready is not None and self._ready != self._ready_sent:
             self._rest = _line(self._ready)
@@ -178,13 +191,14 @@ def _ignore() -> None:
     return None
 
 
-def _line(said: WorkerReport) -> bytes:
-    return msgspec.json.encode(said) + b"\n"
+def _line(report: WorkerReport) -> bytes:
+    return msgspec.json.encode(report) + b"\n"
 
 
 def refuse(environ: Mapping[str, str], why: str) -> int:
-    """Say why a worker cannot use its configuration: to the supervisor, or on standard error when
-    there is none. Returns the exit code.
+    """Report why a worker cannot use its configuration, and return the exit code for that.
+
+    The reason goes to the supervisor, or to standard error if there is no supervisor.
     """
     named = environ.get(FD_VARIABLE)
     if not named:
@@ -201,20 +215,22 @@ def supervised_workers(environ: Mapping[str, str]) -> int:
 
 
 def crash_marks(environ: Mapping[str, str]) -> CrashMarkers:
-    """Return the marks that this supervisor's workers share, or private ones for a worker run by
-    hand."""
+    """Return the crash markers that this supervisor's workers share.
+
+    A crash marker says which message a worker was handling when it died. A worker that is run by
+    hand gets private markers.
+    """
     named = environ.get(MARKS_VARIABLE)
     return marks_in(int(named)) if named else CrashMarkers()
 
 
 def marks_in(fd: int) -> CrashMarkers:
-    """Return the marks in a memory that `new_marks_memory` made."""
+    """Return the crash markers in the shared memory `fd`, which `new_marks_memory` created."""
     return CrashMarkers(memoryview(mmap.mmap(fd, MARKS_BYTES)))
 
 
 def new_marks_memory() -> int:
-    """Make the memory of a replica's crash marks, and return its descriptor. The caller closes
-    it."""
+    """Create the shared memory for crash markers. The caller must close the returned descriptor."""
     fd = os.memfd_create("hubex-crash-marks")
     os.ftruncate(fd, MARKS_BYTES)
     return fd

@@ -1,8 +1,7 @@
-"""What this machine, container or service gives the hub: memory and CPUs; and what the hub's
-processes use of it.
+"""Finds the memory and CPUs available to the hub, measures its processes, and tunes the GC.
 
-A control group's limit holds for the groups below it too, so all groups count, from the process's
-own to the topmost one that it sees.
+The limit of a control group (cgroup) also applies to the groups below it. So every group counts,
+from the process's own to the topmost group that the process can see.
 """
 
 import gc
@@ -18,12 +17,15 @@ from router.settings.sections import MIB
 
 PROC: Final = Path("/proc")
 WORKER_BYTES: Final = 90 * MIB
-"""An idle worker with all packs needs less (`hubex_resident_bytes`)."""
+"""An upper bound on the memory of an idle worker with all packs (see `hubex_resident_bytes`)."""
 SUPERVISOR_BYTES: Final = 90 * MIB
+"""The memory that is budgeted for the supervisor."""
 
 UNSETTLED_MAX_BYTES: Final = 64 * MIB
-"""The limit on bodies and reports that wait for confirms, in each vhost of a worker
-(docs/delivery.md#memory)."""
+"""The limit on the bodies and reports that wait for confirms, in each vhost of a worker.
+
+See docs/delivery.md#memory.
+"""
 
 
 def worker_count(config: Config, proc: Path = PROC) -> int:
@@ -32,13 +34,14 @@ def worker_count(config: Config, proc: Path = PROC) -> int:
     A CPU quota is rounded down, because a control group that exhausts it is stopped for the rest of
     each period.
     """
-    return config.workers.count or max(
-        1, int(min((len(os.sched_getaffinity(0)), *cpu_limits(proc))))
-    )
+    if config.workers.count:
+        return config.workers.count
+    cores = len(os.sched_getaffinity(0))
+    return max(1, int(min((cores, *cpu_limits(proc)))))
 
 
 def memory_faults(config: Config, vhosts: int) -> list[str]:
-    """Return a fault if the workers may need more memory for so many vhosts than they have."""
+    """Return a list with one error text if the workers may need more memory than is available."""
     most = config.workers.memory_max_bytes or given_bytes()
     workers = worker_count(config)
     in_hand = config.workers.undecided_max_bytes + UNSETTLED_MAX_BYTES
@@ -54,14 +57,15 @@ def memory_faults(config: Config, vhosts: int) -> list[str]:
 
 
 def needed_bytes(workers: int, vhosts: int, in_hand_max_bytes: int) -> int:
-    """Return the most memory that the hub may need. `in_hand_max_bytes` limits the bodies in one
-    vhost of a worker."""
+    """Return the most memory that the supervisor and its workers may need together.
+
+    `in_hand_max_bytes` is the limit on the message bodies that one worker keeps for one vhost.
+    """
     return SUPERVISOR_BYTES + workers * (WORKER_BYTES + vhosts * in_hand_max_bytes)
 
 
 def given_bytes(proc: Path = PROC) -> int | None:
-    """Return the lowest of the machine's memory and the control groups' limits, or None if none is
-    known."""
+    """Return the memory available: the machine's or a lower cgroup limit. None means unknown."""
     machine = (
         int(line.split()[1]) * 1024
         for line in lines(proc / "meminfo")
@@ -100,11 +104,10 @@ def lines(file: Path) -> list[str]:
 
 
 def _groups(controller: str, proc: Path) -> Iterator[Path]:
-    """Yield the folders of the process's control group and its ancestors, wherever they are
-    mounted."""
+    """Yield the folders of the process's cgroup and of its ancestors, wherever they are mounted."""
     for line in lines(proc / "self" / "mountinfo"):
-        # `34 32 0:31 /docker/x /sys/fs/cgroup/cpu rw,relatime shared:9 - cgroup cgroup
-        # rw,cpu,cpuacct`
+        # An example of a line:
+        # 34 32 0:31 /docker/x /sys/fs/cgroup/cpu rw,relatime shared:9 - cgroup cgroup rw,cpu
         mount, _, file_system = line.partition(" - ")
         _, _, _, root, top, *_ = mount.split(" ")
         kind, _, options = file_system.split(" ", 2)
@@ -114,16 +117,18 @@ def _groups(controller: str, proc: Path) -> Iterator[Path]:
             path = _path(controller, proc)
         else:
             continue
-        # A container may get a path that it cannot see. Then the top of what it sees is its own
-        # group.
+        # In a container, the path may lie outside the visible mount. The top of the mount is
+        # then the container's own group.
         seen = path.is_relative_to(root) and ".." not in path.parts
         group = Path(top, path.relative_to(root) if seen else "")
         yield from (folder for folder in (group, *group.parents) if folder.is_relative_to(top))
 
 
 def _path(controller: str, proc: Path) -> PurePosixPath:
-    """Return the process's control group, from a line like `3:cpu,cpuacct:/path`, or `0::/path` in
-    version 2."""
+    """Return the path of the process's cgroup for a controller.
+
+    The kernel lists it as `3:cpu,cpuacct:/path` in version 1, and as `0::/path` in version 2.
+    """
     for line in lines(proc / "self" / "cgroup"):
         _, controllers, path = line.split(":", 2)
         if controller in controllers.split(","):
@@ -154,8 +159,10 @@ def cpu_seconds(pid: int) -> float | None:
 # ---- Python's garbage collector ------------------------------------------------------------------
 
 YOUNG_OBJECTS: Final = 50_000
-"""Allocations between two garbage collections; Python's default is 700. Messages create no cycles,
-and a hostile one creates 300 000 objects, whose collections would double its cost.
+"""The number of allocations between two garbage collections. Python's default is 700.
+
+Messages create no reference cycles, so frequent collections gain nothing. A hostile message can
+create 300 000 objects, and collecting those would double its cost.
 """
 
 
@@ -167,17 +174,19 @@ def exclude_from_collections() -> None:
 
 
 def collect_closed_connections() -> None:
-    """Free closed connections, with their channels and TLS buffers. They are full of cycles.
+    """Run the garbage collector to free closed connections, their channels and TLS buffers.
 
-    With `YOUNG_OBJECTS`, those of many reconnects would pile up before a collection came by itself
-    (docs/reference/figures.md#memory-over-reconnects).
+    These objects contain reference cycles. As `YOUNG_OBJECTS` makes collections rare, they would
+    otherwise pile up over many reconnects (docs/reference/figures.md#memory-over-reconnects).
     """
     gc.collect()
 
 
 def collect_everything() -> None:
-    """Free a replaced pack: it is full of cycles, and was excluded by
-    `exclude_from_collections`."""
+    """Collect all garbage, including the objects that `exclude_from_collections` excluded.
+
+    Call this after replacing a model pack, because the old pack contains reference cycles.
+    """
     gc.unfreeze()
     gc.collect()
     exclude_from_collections()

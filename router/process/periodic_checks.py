@@ -1,7 +1,7 @@
-"""Checks that the supervisor runs periodically in threads, for health and for the metrics of
-alerts.
+"""Checks that the supervisor runs periodically in threads, to feed health checks and metrics.
 
-A check only reads. What it cannot read keeps its last value, so that an alert on it goes on.
+A check changes nothing on the broker. If it cannot read a value, the previous value is kept, so
+that an alert based on that value keeps firing.
 """
 
 import threading
@@ -17,12 +17,13 @@ from router.observe.events import Fact, Notice
 from router.status.health import Layout
 
 SLOW_PERIOD_SECONDS: Final = 60.0
-"""The period of checks on what changes slowly or is expensive for the broker."""
+"""The period of the checks whose results change slowly, or that are expensive for the broker."""
 
 
 class PeriodicChecks:
-    """Runs `checks` one after the other, with pauses of `period_seconds`. An error in one is logged
-    (`notice`), and the others go on.
+    """Runs `checks` one after the other in a thread, pausing `period_seconds` between rounds.
+
+    An exception in a check is logged through `notice`, and the other checks still run.
     """
 
     def __init__(
@@ -36,8 +37,7 @@ class PeriodicChecks:
         self._thread = threading.Thread(target=self._run, name="hubex-checks", daemon=True)
 
     def start(self, after_seconds: float = 0.0) -> None:
-        """Start the thread, without waiting for the first checks, which come after
-        `after_seconds`."""
+        """Start the thread and return at once. The first round runs after `after_seconds`."""
         self._first_seconds = after_seconds
         self._thread.start()
 
@@ -53,7 +53,7 @@ class PeriodicChecks:
                 try:
                     check()
                 except Exception as error:
-                    # Our bug: without this all gauges would stand still, unnoticed.
+                    # A bug must not end the thread: all gauges would freeze, unnoticed.
                     self._notice(_failed(error))
 
 
@@ -66,9 +66,11 @@ def _failed(error: Exception) -> Notice:
 
 
 class StuckDeadLetters:
-    """Dead letters that the broker could not bring to the hub. They stay in the queue where they
-    died, and only the management API shows them (`messages_dlx`). `messages` may be called from any
-    thread. `monitor` None: not known.
+    """Counts the dead letters that the broker could not move to a dead-letter queue.
+
+    Such messages stay in their original queue, and only the management API shows them
+    (`messages_dlx`). If `monitor` is None, nothing is counted. `messages` may be called from any
+    thread.
     """
 
     def __init__(self, monitor: Monitor | None, layout: Callable[[], Layout]) -> None:
@@ -78,12 +80,11 @@ class StuckDeadLetters:
         self._messages: dict[str, int] = {}
 
     def messages(self) -> Mapping[str, int]:
-        """Return the number of stuck dead letters by vhost. A vhost is missing until the API has
-        answered once."""
+        """Return the number of stuck dead letters by vhost, for the vhosts counted at least once."""
         return self._messages
 
     def check(self) -> None:
-        """Ask about each vhost that was not asked about in the last minute."""
+        """Count the stuck dead letters of each vhost that was not queried in the last minute."""
         if self._monitor is None:
             return
         for vhost in (each.name for each in self._layout().vhosts):

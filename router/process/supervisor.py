@@ -1,12 +1,12 @@
-"""The supervisor starts the workers, watches them and stops them. It has no event loop and handles
-no message.
+"""The supervisor, which starts, watches and stops the workers.
 
-- A worker that ends is logged with its exit code or signal and started again, after a pause. A hung
-  one is killed first.
-- The first signal drains the workers, the second closes them at once, and what is left at the
-  deadline is killed.
-- The hub ends when its first workers cannot use the configuration. Workers that refuse it later are
-  started again.
+It has no event loop and handles no message.
+- When a worker exits, its exit code or signal is logged and it is restarted after a pause. A hung
+  worker is killed first.
+- The first stop signal makes the workers drain, and the second makes them close at once. Workers
+  that still run at the deadline are killed.
+- If a worker cannot use the configuration at its first start, the hub exits. If that happens after
+  a restart, the worker is restarted again.
 """
 
 import os
@@ -27,13 +27,14 @@ from router.process.supervisor_metrics import WorkerMetrics
 from router.status.health import Cause, HubStatus, Phase
 
 LONGEST_TURN_SECONDS = 1.0
-LATE_SECONDS = 1.0  # a turn so late means that the supervisor or the machine was stopped
+"""The longest time that the supervisor's loop waits before it checks on the workers."""
+LATE_SECONDS = 1.0
+"""If the loop wakes up later than this, the supervisor or the machine must have been suspended."""
 WATCHED = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD)
 
 
 class Supervisor:
-    """Runs the workers. Call `run` on the main thread; `status` and `metrics` may be read from
-    any."""
+    """Runs the workers. Call `run` on the main thread; any thread may read `status` and `metrics`."""
 
     def __init__(
         self, rules: Supervision, log: EventLog, *, clock: Callable[[], float] = time.monotonic
@@ -56,31 +57,32 @@ class Supervisor:
         self._turn_seconds = min(LONGEST_TURN_SECONDS, rules.heartbeat_timeout_seconds / 4)
         self.status = HubStatus(clock(), self._phase, (), self._replica)
         self.refused = ""
-        """Why the first workers could not use the configuration, in one line; then the hub has
-        ended by itself."""
+        """The reason why the hub exited because its workers could not use the configuration, or "".
+        """
 
     def run(self) -> int:
-        """Run the hub until a signal stops it. Returns 0 after a clean drain, 1 when a worker was
-        killed, failed, or was closed by a second signal.
+        """Run the hub until a signal stops it, and return the exit code.
+
+        The code is 0 after a clean drain. It is 1 if, while stopping, a worker was killed, failed,
+        or was closed by a second signal.
         """
         with SignalQueue(WATCHED) as signals, self._selector:
             self._selector.register(signals.reader, selectors.EVENT_READ)
-            self._tell("info", "hub_started", f"starting {self._rules.workers} workers")
+            self._log_event("info", "hub_started", f"starting {self._rules.workers} workers")
             now = self._clock()
             while True:
-                self._look_after(now)
+                self._check_workers(now)
                 if self._phase is not Phase.RUNNING and not any(c.process for c in self._children):
                     break
                 now = self._next_turn(now)
                 for number in signals.take():
-                    self._obey(number, now)
+                    self._handle_signal(number, now)
         os.close(self._marks_fd)
-        self._tell("info", "hub_stopped", "stopped" if self._clean else "stopped, not cleanly")
+        self._log_event("info", "hub_stopped", "stopped" if self._clean else "stopped, not cleanly")
         return 0 if self._clean else 1
 
     def _next_turn(self, now: float) -> float:
-        """Wait for a signal, a worker's message or the next deadline, and return the time after
-        it."""
+        """Wait for a signal, a worker's message or the next deadline, and return the current time."""
         due = [self._deadline] if self._deadline is not None else []
         due += [
             at
@@ -101,15 +103,16 @@ class Supervisor:
                 child.grant(late_seconds)
         return after
 
-    def _look_after(self, now: float) -> None:
+    def _check_workers(self, now: float) -> None:
+        """Do what is due for each worker (reap, reload, kill or start), and update `status`."""
         for child in self._children:
             if child.process is not None and child.process.poll() is not None:
-                self._bury(child, now)
+                self._handle_exit(child, now)
             if child.reload_due and child.beaten:
                 child.reload_due = False
                 child.signal(signal.SIGHUP)
             if child.silent_too_long(now):
-                self._tell("error", "worker_hangs", "the event loop hangs: killing it", child)
+                self._log_event("error", "worker_hangs", "the event loop hangs: killing it", child)
                 child.condemn(now)
             if child.kill_at is not None and now >= child.kill_at:
                 child.kill_at = None
@@ -127,13 +130,14 @@ class Supervisor:
             child.start(now)
         except OSError as error:
             child.gone(now, again=True)
-            self._tell("error", "worker_not_started", f"cannot start: {error.strerror}", child)
+            self._log_event("error", "worker_not_started", f"cannot start: {error.strerror}", child)
             return
         assert child.link is not None
         self._selector.register(child.link, selectors.EVENT_READ, child)
-        self._tell("info", "worker_started", "started", child)
+        self._log_event("info", "worker_started", "started", child)
 
-    def _bury(self, child: Child, now: float) -> None:
+    def _handle_exit(self, child: Child, now: float) -> None:
+        """Log the exit of a worker's process, and schedule its restart unless the hub is stopping."""
         assert child.process is not None
         if child.link is not None:
             child.read(now)
@@ -147,7 +151,9 @@ class Supervisor:
         cause, alive_seconds = child.gone(now, again=running and not refused)
         if cause is not Cause.EXIT:
             self._marks.note_kill()
-        # SIGTERM kills a worker that has no handler for it yet, and no message either.
+
+        # SIGTERM kills a worker that has not installed its handler yet. That is a clean stop,
+        # because such a worker has no messages either.
         expected = not running and (code == 0 or (code == -signal.SIGTERM and not beaten))
         self._clean = self._clean and (running or expected)
         facts: dict[str, Fact] = {"pid": pid, "alive_seconds": round(alive_seconds, 3)}
@@ -155,7 +161,7 @@ class Supervisor:
         if running and child.restart_at is not None:
             facts["restart_in_seconds"] = round(child.restart_at - now, 3)
         text = "ended" if expected else f"died ({cause})" + (f": {why}" if code == REFUSED else "")
-        self._tell("info" if expected else "error", "worker_ended", text, child, facts)
+        self._log_event("info" if expected else "error", "worker_ended", text, child, facts)
         if refused:
             self.refused = why
             self._drain(now, "the configuration cannot be used")
@@ -165,20 +171,21 @@ class Supervisor:
             self._selector.unregister(child.link)
             child.close_link()
 
-    def _obey(self, number: signal.Signals, now: float) -> None:
+    def _handle_signal(self, number: signal.Signals, now: float) -> None:
         if number == signal.SIGHUP:
             self._reload()
         elif number in (signal.SIGTERM, signal.SIGINT):
             self._stop(number, now)
 
     def _reload(self) -> None:
-        self._tell("info", "reload", "reading the model packs again")
+        self._log_event("info", "reload", "reading the model packs again")
         for child in self._children:
             if child.process is not None:
-                # Sent after its first heartbeat: without a handler SIGHUP would kill it.
+                # SIGHUP is sent after the first heartbeat, when the worker has a handler for it.
                 child.reload_due = True
 
     def _stop(self, number: signal.Signals, now: float) -> None:
+        """Handle a stop signal: the first drains the workers, the second closes, the third kills."""
         if self._phase is Phase.RUNNING:
             self._drain(now, number.name)
         elif self._phase is Phase.DRAINING:
@@ -196,7 +203,7 @@ class Supervisor:
         self._end_workers(f"{why}: draining for at most {self._rules.drain_seconds:g} s")
 
     def _end_workers(self, text: str) -> None:
-        self._tell("info", "hub_stopping", text)
+        self._log_event("info", "hub_stopping", text)
         for child in self._children:
             child.restart_at = None
             child.signal(signal.SIGTERM)
@@ -206,12 +213,12 @@ class Supervisor:
         for child in self._children:
             if child.process is not None:
                 self._clean = False
-                self._tell(
+                self._log_event(
                     "error", "worker_killed", "did not stop by the deadline: killing it", child
                 )
                 child.signal(signal.SIGKILL)
 
-    def _tell(
+    def _log_event(
         self,
         level: Level,
         name: str,
@@ -219,6 +226,7 @@ class Supervisor:
         child: Child | None = None,
         facts: dict[str, Fact] | None = None,
     ) -> None:
+        """Log an event of the supervisor, about the worker `child` if one is given."""
         known: dict[str, Fact] = {} if facts is None else facts
         if child is not None and child.process is not None:
             known = {"pid": child.process.pid, **known}
@@ -243,10 +251,10 @@ def _signal_name(number: int) -> str:
 
 
 class SignalQueue:
-    """Signals as a queue that a selector can watch: the handlers do nothing, and each number waits
-    in a socket.
+    """Turns signals into bytes on a socket, so that a selector can wait for them.
 
-    Handles `numbers` between enter and exit. For the main thread only.
+    As a context manager, it handles the signals `numbers` until exit. Use it only on the main
+    thread.
     """
 
     def __init__(self, numbers: Iterable[signal.Signals]) -> None:

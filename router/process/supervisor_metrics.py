@@ -1,7 +1,7 @@
-"""What /metrics shows: the metrics of all workers added up, and those of the supervisor itself.
+"""The content of /metrics: the workers' metrics added up, and the supervisor's own metrics.
 
-A worker's counters stay when it ends; its gauges go. All is in the supervisor's memory, so a full
-disk stops nothing.
+When a worker exits, its counters are kept and its gauges are dropped. All values are in the
+supervisor's memory, so metrics keep working when the disk is full.
 """
 
 import os
@@ -31,15 +31,17 @@ REASON_MAX_CHARACTERS: Final = 400
 
 
 class WorkerMetrics(Collector):
-    """The sum of the workers' metrics. The supervisor's loop calls `take` and `ended`; any thread
-    may `collect`."""
+    """The sum of the workers' metrics.
+
+    The supervisor's loop calls `take` and `ended`. Any thread may call `collect`.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._counted: dict[Series, Values] = {}
-        """Counters and histograms, since the hub's start."""
+        """The totals of the counters and histograms since the hub started, by series."""
         self._gauges: defaultdict[int, dict[Series, Values]] = defaultdict(dict)
-        """By worker."""
+        """The latest gauge values of each worker, by the worker's index."""
 
     def take(self, worker: int, changes: Iterable[Change]) -> None:
         """Add the changes that a worker has sent."""
@@ -96,10 +98,10 @@ class WorkerMetrics(Collector):
 
 
 def _kind(change: Change) -> MetricType | None:
-    """Return the type of a change's metric, or None if its name, labels or values do not fit this
-    catalogue.
+    """Return the type of a change's metric, or None if the change does not fit the catalogue.
 
-    After an upgrade, a restarted worker may be newer than its supervisor.
+    A name, labels or values may not fit after an upgrade, when a restarted worker is newer than its
+    supervisor.
     """
     name, *labels = change.series or ("",)
     metric = BY_NAME.get(name)
@@ -190,10 +192,10 @@ class SupervisorMetrics(Collector):
 
 
 def _health_samples(parts: Iterable[Part]) -> dict[str, list[Sample]]:
-    """Return one series for the parts of each kind and name, with the worst health among them.
+    """Return the health metrics: for each kind and name of part, the worst health and the reason.
 
-    The reason is a metric of its own: it may change at each reading, which would start an alert's
-    time anew.
+    The reason is a separate metric, not a label of the health. It may change at each scrape, and a
+    changed label would restart the timer of an alert.
     """
     named: defaultdict[tuple[str, str], list[Part]] = defaultdict(list)
     for part in parts:
@@ -213,6 +215,7 @@ def _health_samples(parts: Iterable[Part]) -> dict[str, list[Sample]]:
 
 
 def registry_of(supervisor: SupervisorMetrics, workers: WorkerMetrics) -> CollectorRegistry:
+    """Return a Prometheus registry with the metrics of the workers and of the supervisor."""
     registry = CollectorRegistry()
     registry.register(workers)
     registry.register(supervisor)

@@ -1,8 +1,10 @@
-"""A worker process: one event loop, and one session for each vhost.
+"""A worker process, which runs one session for each vhost on one event loop.
 
-SIGTERM, SIGINT and the end of the supervisor start a drain with a deadline; a second signal closes
-at once. Sessions begin with the first version of the directory. Each newer version replaces the
+The sessions start when the first version of the directory arrives. Each newer version replaces the
 rules between two decisions, and starts a session for each new vhost.
+
+SIGTERM, SIGINT or the exit of the supervisor starts a drain with a deadline. A second signal closes
+the connections at once.
 """
 
 import argparse
@@ -62,13 +64,15 @@ from router.settings.tls import broker_tls, next_context
 from router.status.health import STREAM_SILENT_SECONDS, STREAMS_SILENT, Layout
 
 WAITS: Final = "waits for the directory (`hubex topology apply` writes its first version)"
+"""The reason for not being ready that a worker reports until it has a directory."""
 STARTING: Final = "its session is starting"
+"""The reason for not being ready that a worker reports for a vhost that was just added."""
 ORPHAN_DRAIN_SECONDS: Final = 8.0
-"""A worker without supervisor ends within 10 s, because nobody else would stop it."""
+"""The longest drain of a worker whose supervisor is gone, so that it exits within 10 s."""
 
 
 class Worker:
-    """The live worker. `run` returns the exit code."""
+    """The state of a running worker: its sessions, its log, its metrics and its supervisor link."""
 
     def __init__(self, config: Config, index: int) -> None:
         self._config = config
@@ -82,10 +86,12 @@ class Worker:
         self._sessions: dict[str, VhostSession] = {}
         self._running: list[asyncio.Task[None]] = []
         self._why: dict[str, str] = {}
-        """Why each session is not ready; "" when it is."""
+        """The reason why each session is not ready, by vhost; "" for a session that is ready."""
         self._joining: set[str] = set()
-        """Vhosts that were added while others ran, until their session is ready. The worker stays
-        ready meanwhile."""
+        """The vhosts that were added to a running worker and whose sessions are not ready yet.
+
+        These sessions do not count against the worker's readiness.
+        """
         self._are_streams_silent = False
         self._link = SupervisorLink.from_environment(os.environ)
         self._stop = asyncio.Event()
@@ -101,7 +107,7 @@ class Worker:
         )
 
     async def run(self) -> int:
-        """Work until told to stop, then drain."""
+        """Route messages until asked to stop, then drain. Return the exit code."""
         loop = asyncio.get_running_loop()
         report_unawaited(loop, self._callback_failed)
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -109,6 +115,8 @@ class Worker:
         loop.add_signal_handler(signal.SIGHUP, self._directory.read_packs)
         self._link.start(self._orphaned)
         self._link.ready(False, WAITS)
+
+        # Start the background tasks. The sessions start when the directory arrives.
         own = self._config.hub.vhost
         follower = self._directory
         link = DirectoryLink(
@@ -133,6 +141,8 @@ class Worker:
         others.append(loop.create_task(self._sandbox.run()))
         publishing = loop.create_task(events.run())
         await self._stop.wait()
+
+        # Drain the sessions, unless a second signal cuts that short.
         tasks = self._running
         stops = [
             loop.create_task(session.stop(self._drain_seconds))
@@ -144,6 +154,8 @@ class Worker:
         ]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         await cancel_all(*tasks, *others)
+
+        # Send the last events, metrics and log lines.
         self._write_deferred_events(math.inf)
         self._flush()
         await events.drain()
@@ -192,7 +204,7 @@ class Worker:
             self._recorders[vhost].know(session.rules.directory.routes.clients.values())
 
     def _report_state(self) -> None:
-        """Tell the supervisor whether this worker is ready, and what it serves of the directory."""
+        """Send the supervisor this worker's readiness, directory version and problems."""
         version = self._directory.version
         faults = list(self._directory.faults())
         waiting = [
@@ -223,10 +235,10 @@ class Worker:
     def _start_session(self, vhost: str, rules: Rules) -> None:
         config = self._config
         recorder = self._recorders[vhost]
-        # The broker refuses larger ones; twice as much allows for another limit there.
+        # The broker refuses larger messages. Doubling allows for a broker with a higher limit.
         max_body_bytes = 2 * config.delivery.max_message_bytes
         confirm_timeout = config.delivery.confirm_timeout_seconds
-        session = self._sessions[vhost] = VhostSession(
+        session = VhostSession(
             lambda role: self._url(vhost, role),
             rules,
             Assignment(
@@ -257,6 +269,7 @@ class Worker:
                 lambda why: recorder.notice("warning", "other_vhost", why),
             ),
         )
+        self._sessions[vhost] = session
         task = asyncio.get_running_loop().create_task(session.run())
         task.add_done_callback(self._session_ended)
         self._running.append(task)
@@ -290,6 +303,7 @@ class Worker:
     # ---- changes of state ------------------------------------------------------------------------
 
     def _session_status(self, vhost: str, ready: bool, why: str) -> None:
+        """Log a change in a session's readiness, and report it to the supervisor."""
         before = self._why[vhost]
         self._why[vhost] = why
         if ready and before != "":
@@ -304,6 +318,7 @@ class Worker:
         self._report_state()
 
     def _session_ended(self, task: asyncio.Task[None]) -> None:
+        """Stop the worker if a session, or the task that follows the directory, has crashed."""
         if not task.cancelled() and (error := task.exception()) is not None:
             self._notice("error", "session_crashed", type(error).__name__)
             self._stop.set()
@@ -324,6 +339,7 @@ class Worker:
     async def _drained(
         self, stops: list[asyncio.Task[None]], runs: list[asyncio.Task[None]]
     ) -> None:
+        """Wait until the sessions have drained, then up to 3 s more for their tasks to end."""
         await asyncio.gather(*stops, return_exceptions=True)
         if runs:
             await asyncio.wait(runs, timeout=3.0)
@@ -338,8 +354,10 @@ class Worker:
             self._check_streams(events)
 
     def _check_streams(self, events: EventLink) -> None:
-        """Report streams that are silent while the sessions work. A broker that blocks all
-        publishers stops both."""
+        """Report a problem if the event stream does not confirm although all sessions are working.
+
+        A resource alarm does not count, because it blocks the sessions as well as the stream.
+        """
         is_blocked = any(
             "blocked" in session.connection_states().values() for session in self._sessions.values()
         )
@@ -361,8 +379,7 @@ class Worker:
         self._log.flush()
 
     def _send_counts(self) -> None:
-        """Send the metrics to the supervisor. A failure is logged, and stops neither the log nor a
-        message."""
+        """Send the metrics to the supervisor. An exception is logged and does not propagate."""
         try:
             self._count()
             self._link.count(self._counts.changes())
@@ -370,6 +387,7 @@ class Worker:
             self._callback_failed(type(error).__name__, traceback_of(error))
 
     def _count(self) -> None:
+        """Copy the current gauges and totals of the sessions and the log into the metrics."""
         cell = self._counts.cell
         for vhost, session in self._sessions.items():
             for name, value in session.gauges().items():
@@ -394,10 +412,10 @@ class Worker:
         cell("hubex_events_published_total").n = self._events.published
         cell("hubex_events_dropped_total").n = self._events.dropped
 
-    def _certificates_read(self, why: str) -> None:
-        """Log why the certificate files are unusable, or with "" that they work again."""
-        if why:
-            self._notice("warning", "certificates_unread", why)
+    def _certificates_read(self, reason: str) -> None:
+        """Log why the certificate files are unusable or, if `reason` is "", that they work again."""
+        if reason:
+            self._notice("warning", "certificates_unread", reason)
         else:
             self._notice("info", "certificates_read", "the certificate files can be used again")
 
@@ -409,23 +427,24 @@ class Worker:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Run a worker. The supervisor passes `--index` and the configuration on standard input; by
-    hand use `--config`."""
+    """Run a worker, and return its exit code.
+
+    The supervisor passes `--index`, and the configuration on standard input. To run a worker by
+    hand, pass `--config`.
+    """
     parser = argparse.ArgumentParser()
     parser.add_argument("--index", type=int, default=0)
     parser.add_argument("--config", type=Path, default=None)
     options = parser.parse_args(arguments)
     hide_values()
-    # Until `exclude_from_collections`: nothing that is loaded becomes garbage, and collections
-    # would take 0.1 s.
+    # Turn garbage collection off until `exclude_from_collections`: nothing that is loaded at the
+    # start becomes garbage, and the collections would take 0.1 s.
     gc.disable()
     try:
-        by_hand = options.config is not None
-        config = (
-            load_config(options.config, os.environ)
-            if by_hand
-            else from_bytes(sys.stdin.buffer.read())
-        )
+        if options.config is not None:
+            config = load_config(options.config, os.environ)
+        else:
+            config = from_bytes(sys.stdin.buffer.read())
         with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
             return runner.run(Worker(config, options.index).run())
     except (SettingsError, DirectoryError) as error:

@@ -163,9 +163,7 @@ class Flow:
         self._wake(pipeline)
 
     def _channel_closed(self, pipeline: Pipeline | None) -> None:
-        """Stop using a pipeline's channels after the broker closed either. The session reopens
-        both.
-        """
+        """Stop using a pipeline's channels after the broker closed one. The session reopens both."""
         if pipeline is not None:
             pipeline.orphan()
 

@@ -69,15 +69,16 @@ class OtherVhosts:
     async def depth(
         self, vhost: str, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS
     ) -> QueueMeasurement | None:
-        """Return a queue's ready messages and its consumers, or None if the broker does not tell
-        them in time."""
+        """Return a queue's counts of ready messages and consumers, or None on timeout or failure."""
         if vhost not in self._asking:
             self._asking[vhost] = self._new_asking(vhost)
         return await self._asking[vhost].depth(queue, timeout_seconds)
 
     async def is_full(self, vhost: str, inbox: str) -> bool:
-        """Return whether an inbox that has just nacked is full; False if the broker does not say
-        so."""
+        """Return whether an inbox that has just nacked a publish is full.
+
+        The inbox counts as full if the broker answers and reports ready messages in it.
+        """
         depth = await self.depth(vhost, inbox)
         is_full = depth is not None and depth.messages > 0
         if is_full and vhost in self._links:

@@ -604,9 +604,7 @@ class Pipeline:
         self._begin()
 
     def abandon(self) -> None:
-        """Forget all inputs and outputs after both channels closed. The broker redelivers the
-        inputs.
-        """
+        """Forget all inputs and outputs after both channels closed. The inputs are redelivered."""
         self.orphan()
         self.outputs.drain()
         self.state = PipelineState.CLOSED

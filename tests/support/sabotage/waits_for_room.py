@@ -18,8 +18,8 @@ def record(
         real_record(self, delivery, why, reader_id)
 
 
-real_record = Pipeline._record
-Pipeline._record = record  # type: ignore[method-assign]
+real_record = Pipeline._log_as_undeliverable
+Pipeline._log_as_undeliverable = record  # type: ignore[method-assign]
 
 if __name__ == "__main__":
     sys.exit(main())

@@ -42,7 +42,7 @@ def test_starting_on_a_full_disk_leaves_no_truncated_bytecode_that_breaks_the_ne
     assert done.returncode == 0, done.stderr[-300:]
 
 
-def test_bytecode_caching_stays_enabled_when_the_disk_has_room() -> None:
+def test_bytecode_caching_stays_enabled_when_the_disk_has_free_space() -> None:
     free = os.statvfs(ROOT)
     if free.f_bavail * free.f_frsize < 2**30:
         pytest.skip("the disk of this checkout is nearly full")

@@ -81,7 +81,7 @@ def test_routing_keys_inboxes_and_dispatch_queues_get_their_protocol_names() -> 
         ("fr.x.info", None, False, True),
     ],
 )
-def test_the_name_of_a_queue_tells_its_kind_even_if_a_client_id_ends_like_an_inbox(
+def test_a_dispatch_queue_is_not_taken_for_an_inbox_when_its_client_id_ends_like_an_inbox(
     queue: str, client_id: str | None, is_shared: bool, is_inbox: bool
 ) -> None:
     assert names.client_of_dispatch_queue(queue) == client_id

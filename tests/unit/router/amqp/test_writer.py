@@ -16,7 +16,7 @@ from router.errors import HubError
 from tests.unit.router.amqp import wire
 
 FRAME_MAX_BYTES = 64
-ROOM_BYTES = FRAME_MAX_BYTES - 8
+PAYLOAD_BYTES = FRAME_MAX_BYTES - 8
 
 
 def unmarshalled(data: bytes) -> list[tuple[int, frame.FrameTypes, int]]:
@@ -67,7 +67,7 @@ def test_a_publish_frame_has_its_exchange_and_routing_key_and_is_mandatory_by_de
     )
 
 
-def test_a_routing_key_that_is_not_utf8_is_written_as_the_bytes_it_was() -> None:
+def test_a_routing_key_that_is_not_utf8_is_written_with_its_original_bytes() -> None:
     key = b"dispatch.\xff\x80"
     assert key in writer.publish_method(1, "hub.shard", key.decode("utf-8", "surrogateescape"))
 
@@ -79,7 +79,16 @@ def test_writing_an_overlong_routing_key_raises_a_hub_error(key: str) -> None:
 
 
 @pytest.mark.parametrize(
-    "size", (0, 1, ROOM_BYTES - 1, ROOM_BYTES, ROOM_BYTES + 1, 3 * ROOM_BYTES, 3 * ROOM_BYTES + 1)
+    "size",
+    (
+        0,
+        1,
+        PAYLOAD_BYTES - 1,
+        PAYLOAD_BYTES,
+        PAYLOAD_BYTES + 1,
+        3 * PAYLOAD_BYTES,
+        3 * PAYLOAD_BYTES + 1,
+    ),
 )
 def test_a_body_is_split_at_frame_max_and_an_empty_one_has_no_frame(size: int) -> None:
     body = bytes(at % 251 for at in range(size))
@@ -88,7 +97,7 @@ def test_a_body_is_split_at_frame_max_and_an_empty_one_has_no_frame(size: int) -
     assert isinstance(head, ContentHeader)
     assert head.body_size == size
     assert head.properties == wire.properties(content_type="application/json", delivery_mode=2)
-    assert len(pieces) == -(-size // ROOM_BYTES)
+    assert len(pieces) == -(-size // PAYLOAD_BYTES)
     assert all(length <= FRAME_MAX_BYTES and channel == 3 for channel, _, length in pieces)
     assert all(isinstance(piece, ContentBody) for _, piece, _ in pieces)
     assert b"".join(piece.value for _, piece, _ in pieces) == body  # type: ignore[union-attr]

@@ -102,7 +102,9 @@ def test_a_fast_sender_is_never_paused_while_its_recipient_keeps_up() -> None:
     ("size_bytes", "offered"), [(1000, FLOOR_MESSAGES - 5), (MIB, FLOOR_BYTES // MIB - 1)]
 )
 @pytest.mark.parametrize("read", [0, 1])
-def test_a_sender_below_the_floor_is_never_paused(size_bytes: int, offered: int, read: int) -> None:
+def test_a_sender_below_the_minimum_backpressure_rate_is_never_paused(
+    size_bytes: int, offered: int, read: int
+) -> None:
     flood = Flood(size_bytes)
     flood.stage.inbox(names.DEAD_INBOX).lose_reader()
     flood.stage.inbox(names.DEAD_INBOX).store(1000, messages=10_000)
@@ -124,18 +126,16 @@ def test_a_flooder_cannot_slow_the_client_that_acknowledges_its_flood() -> None:
     assert answers.rate(10, offered=1000, read=150) == 1000
 
 
-def test_a_recipient_that_reads_nothing_does_not_hold_its_sender_back() -> None:
+def test_a_recipient_that_reads_nothing_does_not_pause_its_sender() -> None:
     assert Flood().rate(5, offered=1000, read=0) == 1000
 
 
-def test_a_recipient_that_reads_very_slowly_holds_its_sender_back_for_a_small_part_of_the_time() -> (
-    None
-):
+def test_a_very_slow_recipient_pauses_its_sender_for_only_a_small_part_of_the_time() -> None:
     flood = Flood()
     assert flood.rate(60, offered=1000, read=5) > 700
 
 
-def test_a_recipient_that_gets_stuck_holds_its_sender_back_for_a_few_seconds_only() -> None:
+def test_a_recipient_that_stops_reading_pauses_its_sender_for_a_few_seconds_only() -> None:
     flood = Flood()
     flood.rate(5, offered=1000, read=200)
     flood.paused_ticks = 0
@@ -153,7 +153,7 @@ def test_a_backlog_from_an_outage_shrinks_while_the_flood_goes_on() -> None:
 @pytest.mark.parametrize(
     "queue", [names.DEAD_INBOX, SDIS.dispatch_queue], ids=("dead letters", "answers")
 )
-def test_a_backlog_of_what_comes_back_slows_a_flood_to_the_floor_until_it_is_gone(
+def test_a_backlog_of_acks_or_dead_letters_slows_a_flood_to_the_minimum_rate_until_drained(
     queue: str,
 ) -> None:
     flood = Flood()
@@ -165,15 +165,13 @@ def test_a_backlog_of_what_comes_back_slows_a_flood_to_the_floor_until_it_is_gon
     assert flood.rate(5, offered=1000, read=1000) > 980
 
 
-def test_a_broker_that_does_not_answer_measurements_pauses_nobody() -> None:
+def test_no_sender_is_paused_when_the_broker_does_not_report_queue_depths() -> None:
     flood = Flood()
     flood.stage.broker.distort = lambda _: None
     assert flood.rate(5, offered=1000, read=200) == 1000
 
 
-def test_a_pause_ends_without_an_error_if_another_queue_of_the_sender_has_begun_a_new_batch() -> (
-    None
-):
+def test_backpressure_ends_cleanly_if_another_queue_of_the_sender_starts_a_new_batch() -> None:
     """`dispatch.unknown` uses the same account as the client's own queue."""
     account, backpressure = (
         InboxAccount(SAMU.id, "test", INBOX, QueueLimits().inbox_bytes, 0.0),
@@ -205,7 +203,7 @@ def test_backpressure_pauses_the_flooders_queue_and_no_other() -> None:
     assert (len(stage.published), stage.last.key) == (BATCH_MESSAGES + 2, INBOX)
 
 
-def test_the_backlog_that_waited_at_the_subscription_is_not_slowed_but_what_follows_it_is() -> None:
+def test_backpressure_applies_only_to_messages_that_arrive_after_the_worker_subscribed() -> None:
     stage = stage_with_dead_letters()
     pipeline = stage.pipeline(QUEUE)
     pipeline.backlog_messages = BATCH_MESSAGES + 10
@@ -216,7 +214,7 @@ def test_the_backlog_that_waited_at_the_subscription_is_not_slowed_but_what_foll
 @pytest.mark.parametrize(
     ("queue", "role"), [(SHARED_QUEUE, Role.DISPATCH), (names.UNKNOWN_QUEUE, Role.UNKNOWN)]
 )
-def test_a_queue_that_clients_share_is_never_slowed(queue: str, role: Role) -> None:
+def test_backpressure_never_pauses_a_queue_that_clients_share(queue: str, role: Role) -> None:
     stage = stage_with_dead_letters()
     stage.deliver(stage.pipeline(queue, role), *[message("a")] * (BATCH_MESSAGES + 1))
     assert len(stage.published) == BATCH_MESSAGES + 1

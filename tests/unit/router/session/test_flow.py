@@ -333,7 +333,7 @@ def test_the_possible_duplicate_header_is_set_only_on_messages_that_may_be_copie
     ]
 
 
-def test_a_repeated_message_id_is_marked_as_a_possible_duplicate_for_ten_minutes(
+def test_a_repeated_message_id_is_flagged_as_a_possible_duplicate_for_ten_minutes(
     stage: Stage,
 ) -> None:
     pipeline = stage.pipelines[0]
@@ -345,7 +345,7 @@ def test_a_repeated_message_id_is_marked_as_a_possible_duplicate_for_ten_minutes
     assert [publish.possible_duplicate for publish in stage.published] == [False, True, False]
 
 
-def test_an_out_of_order_message_is_marked_as_a_possible_duplicate_in_any_time_zone(
+def test_an_out_of_order_message_is_flagged_as_a_possible_duplicate_in_any_time_zone(
     stage: Stage,
 ) -> None:
     dates = (
@@ -367,12 +367,12 @@ def test_an_out_of_order_message_is_marked_as_a_possible_duplicate_in_any_time_z
     ]
 
 
-def test_a_message_resent_after_a_refusal_is_not_marked_as_a_duplicate(stage: Stage) -> None:
+def test_a_message_resent_after_a_refusal_is_not_flagged_as_a_duplicate(stage: Stage) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), message("a"))
     assert stage.kinds == ["report", "forward"] and not stage.last.possible_duplicate
 
 
-def test_the_report_about_a_refused_redelivery_is_marked_as_a_possible_duplicate(
+def test_the_report_about_a_refused_redelivery_is_flagged_as_a_possible_duplicate(
     stage: Stage,
 ) -> None:
     stage.deliver(stage.pipelines[0], message("a", dateTimeExpires=when(-1)), redelivered=True)

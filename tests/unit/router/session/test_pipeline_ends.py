@@ -115,7 +115,7 @@ def test_no_frame_is_written_on_a_channel_that_the_broker_closed(stage: Stage, s
     assert len(stage.published) == 3, "the others go on"
 
 
-def test_a_message_sent_while_the_worker_was_unsubscribed_is_marked_as_a_possible_duplicate(
+def test_a_message_sent_while_the_worker_was_unsubscribed_is_flagged_as_a_possible_duplicate(
     stage: Stage,
 ) -> None:
     pipeline = stage.pipelines[0]

@@ -157,7 +157,7 @@ def test_redeliveries_by_an_inbox_do_not_count_against_its_dead_letter_in_the_hu
 
 
 @pytest.mark.parametrize("own", (1, 2, 4, 16))
-def test_the_report_about_a_dead_letter_redelivered_to_the_hub_is_marked_as_a_duplicate(
+def test_the_report_about_a_dead_letter_redelivered_to_the_hub_is_flagged_as_a_duplicate(
     own: int,
 ) -> None:
     stage = Stage()
@@ -195,7 +195,7 @@ def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
 
 
 @pytest.mark.parametrize("priority, is_marked", ((None, False), (4, False), (5, True)))
-def test_a_high_priority_message_is_marked_as_a_possible_duplicate(
+def test_a_high_priority_message_is_flagged_as_a_possible_duplicate(
     stage: Stage, priority: int | None, is_marked: bool
 ) -> None:
     stage.deliver(stage.pipelines[0], priority=priority)
@@ -222,7 +222,7 @@ def test_a_delivery_count_header_forged_by_a_client_does_not_affect_poison_detec
 
 
 @pytest.mark.parametrize("series, failed, acquired", (((4, 3), 21, 1), ((4, 2), 1, 99)))
-def test_the_first_dead_letter_report_is_not_marked_as_a_duplicate_on_any_rabbitmq_version(
+def test_the_first_dead_letter_report_is_not_flagged_as_a_duplicate_on_any_rabbitmq_version(
     series: tuple[int, int], failed: int, acquired: int
 ) -> None:
     stage = Stage()

@@ -146,7 +146,7 @@ def calm(hub: Hub) -> Hub:
 
 
 @pytest.mark.parametrize("workers", [1, 2, 4, 12])
-def test_an_idle_hub_lists_the_consumers_about_once_a_minute_whatever_its_number_of_workers(
+def test_an_idle_hub_lists_the_consumers_about_once_a_minute_for_any_number_of_workers(
     hub: Hub, workers: int
 ) -> None:
     hub.start(workers)
@@ -168,7 +168,9 @@ def test_after_a_worker_dies_each_queue_has_an_owner_and_a_stand_by_within_secon
     assert {len(who) for who in calm.subscribers.values()} == {2}
 
 
-def test_a_new_worker_gets_its_share_from_a_calm_hub_within_seconds(calm: Hub) -> None:
+def test_a_worker_that_joins_a_stable_hub_gets_its_share_of_queues_within_seconds(
+    calm: Hub,
+) -> None:
     calm.start(1)
     calm.run(10)
     assert calm.loads == [3, 3, 3, 3]
@@ -188,7 +190,7 @@ def test_a_worker_that_replaces_another_within_a_second_is_noticed_by_the_next_d
     assert calm.loads == [4, 4, 4]
 
 
-def test_one_failed_listing_after_a_long_calm_changes_no_subscription(calm: Hub) -> None:
+def test_one_failed_consumer_listing_in_a_stable_hub_changes_no_subscription(calm: Hub) -> None:
     before = {queue: list(who) for queue, who in calm.subscribers.items()}
     calm.answers, calm.listings = False, 0
     while not calm.listings:
@@ -199,7 +201,7 @@ def test_one_failed_listing_after_a_long_calm_changes_no_subscription(calm: Hub)
     assert all(worker.queues.assignment.is_calm for worker in calm.workers)
 
 
-def test_workers_subscribe_to_everything_while_listings_fail_and_share_again_afterwards(
+def test_workers_subscribe_to_all_queues_while_consumer_listings_fail_and_rebalance_later(
     calm: Hub,
 ) -> None:
     calm.answers = False
@@ -210,7 +212,7 @@ def test_workers_subscribe_to_everything_while_listings_fail_and_share_again_aft
     assert {len(who) for who in calm.subscribers.values()} == {2} and calm.loads == [4, 4, 4]
 
 
-def test_the_queue_of_a_new_client_is_read_within_a_second_and_others_keep_their_duplicate_windows(
+def test_a_new_clients_queue_is_consumed_within_a_second_and_duplicate_windows_are_kept(
     calm: Hub,
 ) -> None:
     new, windows = Client("fr.health.new"), dict(calm.workers[0].queues.windows)
@@ -237,7 +239,9 @@ def test_the_queue_of_a_removed_client_is_read_until_the_directory_forgets_that_
     assert removed.dispatch_queue not in calm.workers[0].queues.windows
 
 
-def test_a_new_version_with_the_same_clients_causes_no_listing(calm: Hub) -> None:
+def test_a_new_directory_version_with_the_same_clients_causes_no_consumer_listing(
+    calm: Hub,
+) -> None:
     calm.listings = 0
     calm.change(directory=Directory(CLIENTS, "test"))
     calm.run(20)
@@ -278,7 +282,7 @@ def test_the_clients_own_queues_are_read_only_after_the_shared_ones_are_drained(
     assert old.read_queues == OWN_QUEUES | HUB_QUEUES and old.loads == [6, 6]
 
 
-def test_a_count_from_before_the_switch_does_not_prove_that_the_shared_queues_are_drained(
+def test_a_message_count_from_before_the_upgrade_does_not_prove_shared_queues_are_drained(
     old: Hub,
 ) -> None:
     old.change(has_client_queues=True)
@@ -299,7 +303,7 @@ def test_a_worker_never_returns_to_the_shared_queues_when_the_management_api_fai
     assert old.read_queues == OWN_QUEUES | HUB_QUEUES
 
 
-def test_a_version_without_shared_queues_ends_the_upgrade_even_without_a_management_api(
+def test_a_directory_without_shared_queues_ends_the_upgrade_even_without_a_management_api(
     old: Hub,
 ) -> None:
     old.answers = old.is_drained = False

@@ -90,7 +90,7 @@ def test_many_times_the_quota_is_delivered_to_a_recipient_that_reads() -> None:
     assert (stage.warnings, stage.measuring.used_ratios) == ([], {})
 
 
-def test_a_used_quota_affects_no_other_recipient_and_no_other_sender(spent: Stage) -> None:
+def test_an_exhausted_quota_affects_no_other_recipient_and_no_other_sender(spent: Stage) -> None:
     assert set(send(spent, 20, recipient=SAMU2)) == {"forward"}
     spent.deliver(
         spent.pipeline(SAMU2.dispatch_queue), body(SAMU2, SDIS), key=SAMU2.publish_keys[0]
@@ -98,7 +98,9 @@ def test_a_used_quota_affects_no_other_recipient_and_no_other_sender(spent: Stag
     assert (spent.last.kind, spent.last.key) == ("forward", INBOX)
 
 
-def test_the_next_message_passes_as_soon_as_the_recipient_has_read_one(spent: Stage) -> None:
+def test_a_sender_at_its_quota_can_send_again_once_the_recipient_has_read_a_message(
+    spent: Stage,
+) -> None:
     spent.advance(1.0)
     spent.inbox(INBOX).read(1)
     assert send(spent) == ["forward"]
@@ -117,7 +119,7 @@ def test_messages_that_an_inbox_has_nacked_use_none_of_the_quota_there() -> None
 
 
 @pytest.mark.parametrize("fault", ["no answer", "late answer", "empty answer"])
-def test_a_failed_measurement_lets_messages_pass_and_the_next_good_one_refuses_again(
+def test_the_quota_is_not_enforced_after_a_failed_inbox_measurement_until_one_succeeds(
     spent: Stage, fault: str
 ) -> None:
     if fault == "late answer":
@@ -131,9 +133,7 @@ def test_a_failed_measurement_lets_messages_pass_and_the_next_good_one_refuses_a
     assert send(spent, BATCH_MESSAGES + 1)[-1] == "report"
 
 
-def test_an_inbox_that_others_have_crowded_leaves_a_sender_a_smaller_quota_and_is_seldom_asked_for_bytes() -> (
-    None
-):
+def test_a_crowded_inbox_reduces_a_senders_quota_and_its_size_is_rarely_queried() -> None:
     stage = stage_of()
     stage.inbox(INBOX).lose_reader()
     stage.inbox(INBOX).store(SIZE_BYTES, messages=7 * QUOTA_MESSAGES)
@@ -151,9 +151,7 @@ def test_the_quota_also_applies_in_the_queue_of_unknown_routing_keys(spent: Stag
     assert (spent.last.kind, spent.last.code) == ("report", 501)
 
 
-def test_converted_messages_count_in_the_inbox_of_the_other_vhost_and_statuses_leave_room_for_cases() -> (
-    None
-):
+def test_converted_messages_use_the_target_inbox_quota_and_statuses_leave_space_for_cases() -> None:
     stage = Stage(replace(rules_between(HERE, THERE), limits=QueueLimits(inbox_bytes=8 * 20_000)))
     pipeline, inbox = stage.pipeline(), stage.inbox(FIRE.inboxes[0], "there")
     inbox.lose_reader()
@@ -180,7 +178,7 @@ def test_converted_messages_count_in_the_inbox_of_the_other_vhost_and_statuses_l
 # ---- what the operator sees ----------------------------------------------------------------------
 
 
-def test_one_warning_comes_before_the_first_refusal_even_between_two_refreshes() -> None:
+def test_one_quota_warning_is_logged_before_the_first_refusal_even_between_measurements() -> None:
     stage = stage_of()
     stage.inbox(INBOX).lose_reader()
     assert set(send(stage, QUOTA_MESSAGES // 2 + 1)) == {"forward"}
@@ -191,7 +189,7 @@ def test_one_warning_comes_before_the_first_refusal_even_between_two_refreshes()
     assert stage.measuring.used_ratios == {(SAMU.id, INBOX): 1.0}
 
 
-def test_the_gauge_clears_when_the_recipient_is_back_although_nothing_more_is_sent(
+def test_the_quota_gauge_clears_when_the_recipient_reads_again_without_new_messages(
     spent: Stage,
 ) -> None:
     spent.inbox(INBOX).regain_reader()
@@ -206,7 +204,7 @@ def test_the_gauge_clears_when_the_recipient_is_back_although_nothing_more_is_se
     assert len(spent.warnings) == 2
 
 
-def test_the_gauge_comes_back_after_a_failed_refresh_although_nothing_more_is_sent(
+def test_the_quota_gauge_recovers_after_a_failed_measurement_without_new_messages(
     spent: Stage,
 ) -> None:
     spent.broker.distort = lambda _: None
@@ -232,7 +230,9 @@ def paused(sender: Client = SAMU) -> Stage:
 
 
 @ORDERINGS
-def test_a_pause_changes_neither_the_order_nor_the_duplicate_flags(sender: Client) -> None:
+def test_pausing_to_measure_an_inbox_changes_neither_the_order_nor_the_duplicate_flags(
+    sender: Client,
+) -> None:
     stage = paused(sender)
     stage.deliver(stage.pipelines[0], sized("g"))
     stage.try_held()
@@ -248,15 +248,13 @@ def test_a_pause_changes_neither_the_order_nor_the_duplicate_flags(sender: Clien
     assert stage.acked_tags()[-1] == 8 and not any(stage.shared.sizes.by_place)
 
 
-def test_a_repeat_that_causes_the_pause_keeps_its_duplicate_flag() -> None:
+def test_a_duplicate_that_triggers_an_inbox_measurement_keeps_its_duplicate_flag() -> None:
     stage = stage_of()
     stage.deliver(stage.pipelines[0], *map(sized, "abcda"))
     assert len(stage.measures) == 1 and stage.last.possible_duplicate
 
 
-def test_an_inbox_is_measured_only_after_its_confirms_so_that_stored_messages_are_not_mistaken_for_reading() -> (
-    None
-):
+def test_an_inbox_is_measured_only_after_its_outstanding_publishes_are_confirmed() -> None:
     """The confirms and the depth come on different connections."""
     stage = stage_of()
     stage.awaits_confirms = True
@@ -276,7 +274,7 @@ def test_an_inbox_that_does_not_confirm_pauses_its_sender_for_a_second_only() ->
     assert identifiers(stage.published) == list("abcdef")
 
 
-def test_a_pause_delays_no_other_client() -> None:
+def test_pausing_to_measure_an_inbox_delays_no_other_client() -> None:
     stage = paused()
     stage.deliver(
         stage.pipeline(SAMU2.dispatch_queue), body(SAMU2, SDIS), key=SAMU2.publish_keys[0]
@@ -284,7 +282,7 @@ def test_a_pause_delays_no_other_client() -> None:
     assert stage.last.about == f"{SAMU2.id}_1"
 
 
-def test_a_switch_to_relaxed_order_during_a_pause_keeps_the_order() -> None:
+def test_switching_to_relaxed_order_during_an_inbox_measurement_keeps_the_order() -> None:
     stage = paused(STRICT)
     stage.replace_rules(rules(EasyPack(), (SAMU, SAMU2, SDIS), limits=LIMITS))
     stage.advance(1.0)
@@ -293,7 +291,7 @@ def test_a_switch_to_relaxed_order_during_a_pause_keeps_the_order() -> None:
 
 @ORDERINGS
 @pytest.mark.parametrize("how", ["stop", "hand-over"])
-def test_a_drain_during_a_pause_ends_at_once_and_leaves_the_waiting_messages_to_the_broker(
+def test_a_drain_during_an_inbox_measurement_ends_at_once_and_leaves_messages_unacked(
     sender: Client, how: str
 ) -> None:
     stage = paused(sender)
@@ -309,7 +307,7 @@ def test_a_drain_during_a_pause_ends_at_once_and_leaves_the_waiting_messages_to_
 
 
 @ORDERINGS
-def test_after_a_channel_is_lost_during_a_pause_the_redelivered_messages_go_out_in_order(
+def test_messages_stay_in_order_when_a_channel_is_lost_during_an_inbox_measurement(
     sender: Client,
 ) -> None:
     stage = paused(sender)
@@ -324,9 +322,7 @@ def test_after_a_channel_is_lost_during_a_pause_the_redelivered_messages_go_out_
     assert stage.acked_tags()[-1] == 3 and not any(stage.shared.sizes.by_place)
 
 
-def test_a_held_message_in_strict_order_keeps_its_place_through_the_measurements_of_its_attempts() -> (
-    None
-):
+def test_a_held_strict_order_message_stays_first_when_its_retries_trigger_measurements() -> None:
     stage = stage_of(STRICT)
     stage.deliver(stage.pipelines[0], sized("a"), sized("b"))
     for _ in range(20):
@@ -350,7 +346,7 @@ def nacked(stage: Stage, recipient: Client = SDIS) -> list[str]:
     return stage.kinds[before:]
 
 
-def test_beyond_its_quotas_a_nacked_message_is_parked_and_then_returned_to_its_sender() -> None:
+def test_nacked_messages_are_parked_above_the_retry_quota_and_refused_above_parking_quota() -> None:
     stage = stage_of()
     outcomes = [nacked(stage) for _ in range(2 * SHARED_MESSAGES + 2)]
     assert (
@@ -361,7 +357,7 @@ def test_beyond_its_quotas_a_nacked_message_is_parked_and_then_returned_to_its_s
     assert nacked(stage, recipient=SAMU2) == ["retry"]
 
 
-def test_the_quota_in_parking_is_shown_and_is_free_again_after_an_operator_has_emptied_it() -> None:
+def test_the_parking_quota_is_exported_and_is_freed_when_an_operator_empties_the_queue() -> None:
     stage = stage_of()
     stage.inbox(names.PARKED).lose_reader()
     for _ in range(2 * SHARED_MESSAGES):

@@ -152,7 +152,7 @@ def test_each_outcome_of_a_cross_vhost_publish_triggers_the_action_in_the_outcom
         assert len(stage.relayed) == 2 and stage.relayed[0].body == stage.relayed[1].body
 
 
-def test_a_vehicle_status_waits_until_the_previous_vehicle_record_is_confirmed(
+def test_a_vehicle_status_waits_until_the_previous_vehicle_state_is_confirmed(
     stage: Stage,
 ) -> None:
     pipeline, first = stage.pipelines[0], vehicle("a", "DEPART")
@@ -217,7 +217,7 @@ def sent(stage: Stage, body: bytes, outcome: Outcome = Outcome.CONFIRMED) -> lis
 
 
 @pytest.mark.parametrize("nacked", KINDS)
-def test_a_retried_vehicle_list_is_acked_only_after_its_record_is_confirmed(
+def test_a_retried_vehicle_list_is_acked_only_after_its_vehicle_state_is_confirmed(
     stage: Stage, nacked: OutputKind
 ) -> None:
     body = listed("1", vehicle("a", "DEPART"))
@@ -242,7 +242,7 @@ def test_a_repeated_vehicle_list_is_relayed_each_time() -> None:
 @pytest.mark.parametrize(
     "said, other", ((b".C1", b".C2"), (b'"Actual"', b'"Exercise"')), ids=("case", "exercise")
 )
-def test_vehicle_records_are_separate_for_each_case_and_for_exercises(
+def test_the_vehicle_state_is_separate_for_each_case_and_for_exercises(
     stage: Stage, said: bytes, other: bytes
 ) -> None:
     first = vehicle("a", "DEPART")
@@ -369,7 +369,7 @@ def test_a_new_vehicle_status_under_a_reused_distribution_id_is_still_relayed(st
     assert [statuses(output) for output in stage.relayed] == [["DEPART"], ["ARRIVEE"], ["PEC"]]
 
 
-def test_a_vehicle_list_whose_record_would_exceed_the_max_message_size_is_refused() -> None:
+def test_a_vehicle_list_whose_vehicle_state_would_exceed_the_max_message_size_is_refused() -> None:
     stage = Stage(replace(rules_between(HERE, THERE), max_message_bytes=8192))
     for number, case in enumerate((b".C1", b".C2", b".C2")):
         vehicles = [vehicle(f"{number}{letter}" * 450, "DEPART") for letter in "abcd"]
@@ -515,7 +515,9 @@ def test_vehicle_messages_are_held_in_order_during_a_short_outage_of_the_target_
     assert [each.kind for each in stage.published] == ["retry"]
 
 
-def test_a_vehicle_list_whose_record_is_nacked_is_held_ahead_of_newer_lists(stage: Stage) -> None:
+def test_a_vehicle_list_whose_vehicle_state_is_nacked_is_held_ahead_of_newer_lists(
+    stage: Stage,
+) -> None:
     """From a retry queue it would come back behind a newer list, and replace that one's
     vehicles."""
     sent(stage, listed("1", AMBULANCE))

@@ -153,7 +153,7 @@ def test_a_notice_nacked_by_a_broker_fault_is_resent_each_second_without_a_retry
     assert stage.acked_tags() == [1] and stage.unreported == []
 
 
-def test_a_failing_notice_is_logged_and_given_up_before_the_consumer_timeout() -> None:
+def test_a_failing_notice_is_logged_as_undeliverable_before_the_consumer_timeout() -> None:
     parked(stage := Stage())
     stage.not_running.add(INFO)
     nack_last(stage)

@@ -167,7 +167,9 @@ def test_a_message_that_every_queue_nacks_stays_unacked_while_later_ones_are_del
     assert stage.acked[2:] == [(1, 1, True)] and pipeline.inputs.held == 0
 
 
-def test_a_held_message_moves_to_a_retry_queue_as_soon_as_that_has_room(stage: Stage) -> None:
+def test_a_held_message_moves_to_a_retry_queue_as_soon_as_that_queue_has_capacity(
+    stage: Stage,
+) -> None:
     without_room(stage, "a")
     refuse_all(stage, "report", "retry")
     stage.now += AGAIN_SECONDS

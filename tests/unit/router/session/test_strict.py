@@ -112,7 +112,7 @@ def test_deliveries_behind_a_held_message_are_acked_individually(stage: Stage) -
     assert stage.acked[2:] == [(1, 4, True)]
 
 
-def test_a_strict_order_message_failing_for_a_minute_is_parked_in_order_with_those_behind_it(
+def test_a_strict_order_message_failing_for_a_minute_is_parked_in_order_with_later_ones(
     stage: Stage,
 ) -> None:
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
@@ -155,9 +155,7 @@ def test_held_strict_order_messages_may_fill_the_prefetch_of_their_clients_own_q
     assert stage.kinds == ["forward"] and stage.pipelines[0].inputs.held == 16
 
 
-def test_held_strict_order_messages_are_parked_once_they_exceed_half_the_prefetch_of_a_shared_queue() -> (
-    None
-):
+def test_held_strict_order_messages_are_parked_above_half_the_prefetch_of_a_shared_queue() -> None:
     stage = Stage(strict_rules())
     stage.pipeline(SHARED_QUEUE, prefetch=16)
     stage.deliver(stage.pipelines[0], *(message(str(at)) for at in range(8)))

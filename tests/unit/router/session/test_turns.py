@@ -199,7 +199,7 @@ def test_a_queue_of_costly_messages_gets_no_more_time_than_a_queue_of_cheap_ones
     assert stage.decided(QUEUE) in (3, 4)  # the cheap ones took 24 ms in all
 
 
-def test_a_queue_cannot_save_up_time_while_it_is_idle() -> None:
+def test_an_idle_queue_does_not_accumulate_scheduling_credit() -> None:
     stage = Priced({QUEUE: 0.002, SDIS.dispatch_queue: 0.002})
     late = stage.pipeline(SDIS.dispatch_queue)
     stage.deliver(stage.pipeline(), *[message("a")] * 200)
@@ -211,7 +211,9 @@ def test_a_queue_cannot_save_up_time_while_it_is_idle() -> None:
     assert 9 <= stage.decided(SDIS.dispatch_queue) <= 11
 
 
-def test_after_a_very_costly_decision_its_queue_rests_as_long_while_others_are_served() -> None:
+def test_a_queue_is_paused_for_as_long_as_its_costly_decision_took_while_others_are_served() -> (
+    None
+):
     stage = Priced({QUEUE: 0.5, SDIS.dispatch_queue: 0.0})
     stage.deliver(stage.pipeline(), message("a"), message("b"))
     stage.resume()
@@ -227,7 +229,7 @@ def test_after_a_very_costly_decision_its_queue_rests_as_long_while_others_are_s
     assert identifiers(stage.published) == ["a", "calm", "b"]
 
 
-def test_a_resting_queue_still_acknowledges_what_is_confirmed_and_can_be_drained() -> None:
+def test_a_queue_paused_after_a_costly_decision_still_sends_acks_and_can_be_drained() -> None:
     stage = Priced({QUEUE: 0.5})
     stage.deliver(stage.pipeline(), message("a"), message("b"))
     stage.resume()
@@ -248,7 +250,7 @@ def test_a_resting_queue_still_acknowledges_what_is_confirmed_and_can_be_drained
     ],
     ids=("not so costly", "waiting for a processor", "shared queue", "unknown keys"),
 )
-def test_a_queue_does_not_rest_unless_its_own_client_has_used_much_processor_time(
+def test_a_queue_is_paused_only_if_its_own_client_has_used_much_cpu_time(
     queue: str, role: Role, seconds: float, without_processor: bool
 ) -> None:
     stage = Stage(decision_seconds=seconds, without_processor=without_processor)

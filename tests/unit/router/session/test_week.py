@@ -175,7 +175,7 @@ SENDERS = pytest.mark.parametrize(
 
 
 @SENDERS
-def test_an_hour_of_honest_traffic_with_an_outage_is_neither_refused_nor_held_back(
+def test_an_hour_of_normal_traffic_with_an_outage_triggers_neither_quota_nor_backpressure(
     sender: Callable[[random.Random], Seconds], busiest_inbox: str
 ) -> None:
     simulate(sender, busiest_inbox, 3600)
@@ -187,7 +187,7 @@ def test_an_hour_of_honest_traffic_with_an_outage_is_neither_refused_nor_held_ba
     "router/session/measuring.py",
 )
 @SENDERS
-def test_a_week_of_honest_traffic_with_outages_is_neither_refused_nor_held_back(
+def test_a_week_of_normal_traffic_with_outages_triggers_neither_quota_nor_backpressure(
     sender: Callable[[random.Random], Seconds], busiest_inbox: str
 ) -> None:
     simulate(sender, busiest_inbox, 7 * DAY_SECONDS)
