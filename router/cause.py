@@ -53,7 +53,7 @@ class Cause(str):
 
     @classmethod
     def of_sentences(cls, sentences: tuple[str, str], facts: Mapping[str, str | int]) -> Self:
-        """Build a cause by filling `facts` into the placeholders of a French and an English text."""
+        """Build a cause from a French and an English template, filled with `facts`."""
         template = " / ".join(sentences)
         logged = {key: value if key in _LOGGED_FACTS else "…" for key, value in facts.items()}
         return cls(template.format_map(facts), template.format_map(logged))

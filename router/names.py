@@ -221,7 +221,7 @@ HEADER_NOT_FINAL: Final = "x-hub-not-final"
 """The header of an error report about a message that may still arrive. It is true or absent."""
 
 HEADER_HISTORY: Final = "x-hub-history"
-"""The header with a short history of the message, without any of its payload (string)."""
+"""The header with the time and reason of each retry or parking, without any payload (string)."""
 
 HEADER_REFERENCE: Final = "x-hub-reference"
 """The header with the message's `distributionID`, or `NO_REFERENCE` (string)."""

@@ -173,7 +173,7 @@ class CasesLink(PersistentLink):
 
 
 def _new_barrier() -> bytes:
-    """Return a unique body. A consumer that reads it back has read all that was published before."""
+    """Return a unique body. A consumer that reads it back has read every earlier entry."""
     return uuid.uuid4().hex.encode()
 
 

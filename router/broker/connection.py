@@ -142,7 +142,7 @@ class Link:
         return series_of(str(self._connection.server_properties.get("version", "")))
 
     async def _connect(self) -> None:
-        """Connect, and turn the errors that an operator can fix into a plainly worded BrokerError."""
+        """Connect. Errors that an operator can fix become a BrokerError in plain words."""
         try:
             await self._connection.connect()
         except ProbableAuthenticationError as error:

@@ -31,7 +31,7 @@ class InboxLink:
     async def depth(
         self, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS
     ) -> QueueMeasurement | None:
-        """Return a queue's counts of ready messages and consumers, or None on timeout or failure."""
+        """Return a queue's counts of ready messages and consumers, or None if the call fails."""
         try:
             async with broker_errors(), asyncio.timeout(timeout_seconds), self._asking:
                 return await self._ask(queue)

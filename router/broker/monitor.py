@@ -46,7 +46,10 @@ Row = TypeVar("Row", bound=Struct)
 
 
 class Lack(Struct, frozen=True):
-    """The number of a vhost's queues and streams without a replica on a node, and the first name."""
+    """The queues and streams of a vhost that have no replica on a node.
+
+    `count` is their number, and `first` is the name of the first.
+    """
 
     count: int
     first: str
@@ -281,7 +284,7 @@ class Monitor:
         return int(seconds) if seconds.isdecimal() else 0
 
     def hub_queues(self, vhost: str) -> list[QueueFlow]:
-        """Return the hub's own queues, without making the broker gather statistics of the inboxes."""
+        """Return the hub's own queues. The broker need not gather statistics of the inboxes."""
         return self._flows(
             vhost, HUB_QUEUES, "name,messages_ready,messages_unacknowledged,message_stats.ack"
         )
@@ -310,9 +313,7 @@ class Monitor:
         return self._flows(vhost, MESSAGE_INBOXES, "name,messages,message_stats.ack")
 
     def all_queues(self, vhost: str) -> list[QueueDepth]:
-        """Return every queue with its depth. This query is expensive for the broker: call it
-        rarely.
-        """
+        """Return every queue with its depth. This is expensive for the broker: call it rarely."""
         return self._list(QueueDepth, "queues", vhost)
 
     def queue_names(self, vhost: str) -> list[str]:
@@ -354,7 +355,7 @@ class Monitor:
             return []
 
     def clock_ahead_seconds(self) -> int:
-        """Return how far this machine's clock is ahead of the broker's, or 0 within the tolerance."""
+        """Return how far this machine's clock is ahead of the broker's, or 0 if they agree."""
         started = time.monotonic()
         theirs = self._api.clock()
         ahead = time.time() - theirs

@@ -88,7 +88,7 @@ class TopicRights(Struct, frozen=True):
 
 
 class Shovel(Struct, frozen=True):
-    """A dynamic shovel, which moves messages from a queue to an exchange on this or another broker."""
+    """A dynamic shovel, which moves messages from a queue to a local or remote exchange."""
 
     name: str
     value: Mapping[str, object]

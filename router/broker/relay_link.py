@@ -145,7 +145,7 @@ class RelayLink(PersistentLink):
         self._blocked_since = now if blocked else None
 
     def _tick(self, now: float) -> None:
-        """If confirms are overdue, open their inboxes' circuit breakers and abort the connection."""
+        """If confirms are overdue, open their inboxes' breakers and abort the connection."""
         if self._ledger is None or self._link is None or self._blocked_since is not None:
             return
         late = self._ledger.older_than(now - self._timeout_seconds)

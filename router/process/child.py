@@ -34,7 +34,7 @@ LONGEST_LINE_BYTES = 1024 * 1024
 
 
 class Supervision(Struct, frozen=True, kw_only=True):
-    """The number of workers, and the supervisor's timeouts for them. Tests pass shorter timeouts."""
+    """The number of workers, and the supervisor's timeouts for them, which tests shorten."""
 
     workers: int
     config: bytes = b""

@@ -101,7 +101,7 @@ class SupervisorLink:
     def ready(
         self, ready: bool, why: str = "", layout: Layout | None = None, faults: tuple[str, ...] = ()
     ) -> None:
-        """Send the worker's readiness, and the reason if it is not ready, unless nothing changed."""
+        """Send the worker's readiness, with the reason if it is not ready, when it changes."""
         report = WorkerReport(ready=ready, why=why, layout=layout, faults=faults)
         if report != self._ready:
             self._ready = report

@@ -80,7 +80,7 @@ class StuckDeadLetters:
         self._messages: dict[str, int] = {}
 
     def messages(self) -> Mapping[str, int]:
-        """Return the number of stuck dead letters by vhost, for the vhosts counted at least once."""
+        """Return the number of stuck dead letters of each vhost that has been counted."""
         return self._messages
 
     def check(self) -> None:

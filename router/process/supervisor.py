@@ -34,7 +34,7 @@ WATCHED = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGCHLD)
 
 
 class Supervisor:
-    """Runs the workers. Call `run` on the main thread; any thread may read `status` and `metrics`."""
+    """Runs the workers. Call `run` on the main thread; read `status` and `metrics` from any."""
 
     def __init__(
         self, rules: Supervision, log: EventLog, *, clock: Callable[[], float] = time.monotonic
@@ -82,7 +82,7 @@ class Supervisor:
         return 0 if self._clean else 1
 
     def _next_turn(self, now: float) -> float:
-        """Wait for a signal, a worker's message or the next deadline, and return the current time."""
+        """Wait for a signal, a worker's message or the next deadline, then return the time."""
         due = [self._deadline] if self._deadline is not None else []
         due += [
             at
@@ -137,7 +137,7 @@ class Supervisor:
         self._log_event("info", "worker_started", "started", child)
 
     def _handle_exit(self, child: Child, now: float) -> None:
-        """Log the exit of a worker's process, and schedule its restart unless the hub is stopping."""
+        """Log the exit of a worker, and schedule its restart unless the hub is stopping."""
         assert child.process is not None
         if child.link is not None:
             child.read(now)
@@ -185,7 +185,7 @@ class Supervisor:
                 child.reload_due = True
 
     def _stop(self, number: signal.Signals, now: float) -> None:
-        """Handle a stop signal: the first drains the workers, the second closes, the third kills."""
+        """Handle a stop signal: drain the workers at first, then close them, then kill them."""
         if self._phase is Phase.RUNNING:
             self._drain(now, number.name)
         elif self._phase is Phase.DRAINING:

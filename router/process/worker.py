@@ -413,7 +413,7 @@ class Worker:
         cell("hubex_events_dropped_total").n = self._events.dropped
 
     def _certificates_read(self, reason: str) -> None:
-        """Log why the certificate files are unusable or, if `reason` is "", that they work again."""
+        """Log why the certificate files are unusable. An empty reason means they work again."""
         if reason:
             self._notice("warning", "certificates_unread", reason)
         else:

@@ -236,7 +236,7 @@ class Channels:
             )
 
     def restart(self, pipeline: Pipeline, failure: Failure) -> None:
-        """Replace both channels of a failed pipeline. The broker redelivers its unsettled inputs."""
+        """Replace both channels of a failed pipeline. Its unsettled inputs are redelivered."""
         if self._scope.broke(failure):
             pipeline.restarting = True
             self._scope.spawn(self._restart(pipeline, failure))

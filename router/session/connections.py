@@ -129,7 +129,7 @@ class Connections:
 
     @property
     def met_unreadable(self) -> bool:
-        """Whether a message that the broker cannot deliver ended the shared consuming connection."""
+        """Whether an unreadable message ended the shared consuming connection."""
         return self._consuming.inbound.undeliverable
 
     def _consuming_links(self) -> tuple[Link, ...]:

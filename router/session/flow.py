@@ -163,7 +163,7 @@ class Flow:
         self._wake(pipeline)
 
     def _channel_closed(self, pipeline: Pipeline | None) -> None:
-        """Stop using a pipeline's channels after the broker closed one. The session reopens both."""
+        """Stop using a pipeline after the broker closed one of its channels, until it restarts."""
         if pipeline is not None:
             pipeline.orphan()
 
@@ -308,7 +308,7 @@ class Flow:
             self.finish(output, outcome, now)
 
     def finish(self, output: Output, outcome: Outcome, now: float) -> None:
-        """Pass the outcome of a publish to its pipeline, if this worker still consumes that queue."""
+        """Pass the outcome of a publish to its pipeline, if that pipeline still exists."""
         pipeline = self.pipelines.get(output.delivery.queue)
         if pipeline is not None:
             pipeline.finish(output, outcome, now)
@@ -320,7 +320,7 @@ class Flow:
         self._wake(pipeline)
 
     def replace_rules(self, rules: Rules) -> None:
-        """Use new rules from the next decision on. Held messages that the rules release go first."""
+        """Use new rules from the next decision on, and wake the held messages they release."""
         self.shared.rules = rules
         for pipeline in self.pipelines.values():
             pipeline.waiting.wake_released(rules.directory)
@@ -345,7 +345,7 @@ class Flow:
         pipeline.abandon()
 
     def silent_outputs(self, older_than: float) -> list[Output]:
-        """Return the unconfirmed outputs published before `older_than`, a time of `shared.clock`."""
+        """Return the unconfirmed outputs published before `older_than`, by `shared.clock`."""
         return [
             output
             for pipeline in self.by_publish.values()

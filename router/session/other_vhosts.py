@@ -69,7 +69,7 @@ class OtherVhosts:
     async def depth(
         self, vhost: str, queue: str, timeout_seconds: float = RPC_TIMEOUT_SECONDS
     ) -> QueueMeasurement | None:
-        """Return a queue's counts of ready messages and consumers, or None on timeout or failure."""
+        """Return a queue's counts of ready messages and consumers, or None if the call fails."""
         if vhost not in self._asking:
             self._asking[vhost] = self._new_asking(vhost)
         return await self._asking[vhost].depth(queue, timeout_seconds)

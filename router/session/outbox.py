@@ -31,7 +31,7 @@ class AskInboxes(Struct, frozen=True):
 
 
 class Resubscribe(Struct, frozen=True):
-    """A request to drain and close a queue's consuming channel, and subscribe with a new prefetch."""
+    """A request to drain a queue's consuming channel, and subscribe again with a new prefetch."""
 
     queue: str
 
@@ -117,7 +117,7 @@ class Outbox:
         self.requests: list[Request] = []
 
     def write(self, publishing: Link, consuming: Link) -> None:
-        """Write the waiting publishes and acknowledgements, and relay the outputs for other vhosts."""
+        """Write the waiting publishes and acknowledgements, and relay outputs to other vhosts."""
         if not self.gathering:
             if self.frames:
                 publishing.write(b"".join(self.frames))

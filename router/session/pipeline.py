@@ -185,7 +185,7 @@ class Pipeline:
         return triage is Triage.DECIDE
 
     def _decide(self, delivery: Delivery) -> None:
-        """Ask the core for a decision, or apply the fallback of a message that is no longer held."""
+        """Ask the core for a decision, or apply the fallback of a message held for too long."""
         shared = self._shared
         fallback = delivery.exit
         rules = shared.rules
@@ -290,7 +290,7 @@ class Pipeline:
         self._shared.outbox.requests.append(Measure(self.source.queue, account, backpressure))
 
     def awaits_confirm_of(self, inbox: str) -> bool:
-        """Return whether a publish to `inbox` is unconfirmed, so that a measurement could miss it."""
+        """Return whether a publish to `inbox` is unconfirmed, so a measurement could miss it."""
         decisions = (delivery.decision for delivery in self.inputs.unsettled())
         return any(
             isinstance(decision, Forward | Relay) and decision.queue == inbox
@@ -483,7 +483,7 @@ class Pipeline:
             self._handle_internal_error(delivery, error)
 
     def _step(self, output: Output, step: Step, reason: str) -> None:
-        """Carry out one step from the table of outcomes. `reason` is used if the step is a retry."""
+        """Carry out one step from the table of outcomes. `reason` is the reason for a retry."""
         shared = self._shared
         delivery = output.delivery
         decision = output.delivery.decision
@@ -597,7 +597,7 @@ class Pipeline:
         self._acknowledge()
 
     def orphan(self) -> None:
-        """Forget the inputs of a consuming channel that has closed: they can no longer be settled."""
+        """Forget the inputs of a closed consuming channel, as they can no longer be settled."""
         self.stop()
         self.inputs.leave_to_broker(DeliveryState.UNSETTLED)
         del self._shared.outbox.to_acknowledge[self.inputs]

@@ -57,7 +57,7 @@ class Queues:
         self._is_drained = False
 
     async def follow(self, scope: ConnectionScope, flow: Flow, channels: Channels) -> None:
-        """Subscribe to queues and hand queues over as the assignment requires. Raises BrokerError."""
+        """Subscribe to queues or hand them over, as the assignment requires. Raises BrokerError."""
         await self._follow_directory(flow.shared.rules)
         await self._notice_changes(flow, channels)
         for queue, pipeline in flow.pipelines.items():

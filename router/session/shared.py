@@ -51,13 +51,13 @@ def sources_of(dispatch_queues: Iterable[str]) -> list[SourceQueue]:
 
 
 def groups_of(sources: list[SourceQueue]) -> tuple[list[str], list[str]]:
-    """Split the queues into dispatch queues and others, to spread each group evenly over workers."""
+    """Split the queues into dispatch queues and others. Workers share each group evenly."""
     dispatch_queues = [source.queue for source in sources if source.role is Role.DISPATCH]
     return dispatch_queues, [source.queue for source in sources if source.role is not Role.DISPATCH]
 
 
 class Observer(Protocol):
-    """The interface through which a session logs and counts. Methods must be cheap and not raise."""
+    """What a session calls to write logs and metrics. Methods must be cheap and never raise."""
 
     def received(self, delivery: Delivery, wall: float) -> None:
         """Note that a message got its first decision, at `wall` in epoch seconds."""

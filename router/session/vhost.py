@@ -177,7 +177,7 @@ class VhostSession:
         self._status(False, "stopped")
 
     async def stop(self, deadline_seconds: float) -> None:
-        """Stop deciding, settle the inputs that are confirmed within the deadline, and disconnect."""
+        """Stop deciding, settle the inputs confirmed within the deadline, and disconnect."""
         self._stopping.set()
         connections = self._connections
         if connections is not None:

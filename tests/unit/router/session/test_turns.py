@@ -32,9 +32,7 @@ def test_busy_queues_are_served_round_robin_in_batches_of_16(stage: Stage) -> No
     assert runs == ("a" * 16 + "b" * 16) * 2 + "a" * 8 + "b" * 8
 
 
-def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_the_next_queue() -> (
-    None
-):
+def test_routing_yields_after_its_time_slice_and_resumes_with_the_next_queue() -> None:
     stage = Stage(decision_seconds=0.015)
     flood, calm = stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.block()
