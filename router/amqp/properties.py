@@ -122,7 +122,7 @@ class Properties(Struct, eq=False):
         return encoded
 
     def all_client_headers(self) -> bytes:
-        """Return all the client's text headers, encoded, for a copy that the hub will read again."""
+        """Return all the client's text headers, encoded, for a retried or parked copy."""
         return b"".join(self.headers.texts.values())
 
 

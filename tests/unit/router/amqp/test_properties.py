@@ -1,5 +1,4 @@
-"""Properties: sliced and put together again as pamqp reads them; only a client's short texts travel
-on."""
+"""Tests of the AMQP properties parser and encoder, with pamqp as the reference."""
 
 import struct
 from datetime import UTC, datetime
@@ -53,12 +52,12 @@ FIELDS = (
 
 
 def encoded(values: Basic.Properties) -> bytes:
-    """As it stands in a content header: flags, then values."""
+    """Encode properties as in a content header: the flags, then the values."""
     return ContentHeader(0, 0, values).marshal()[12:]
 
 
 def decoded(raw: bytes) -> dict[str, object]:
-    """What pamqp reads in it. (It does not tell an empty text from none.)"""
+    """Decode properties with pamqp, which does not distinguish empty from absent text."""
     read = ContentHeader()
     read.unmarshal(b"\x00\x3c\x00\x00" + bytes(8) + raw)
     found = {name: getattr(read.properties, name) for name in FIELDS}
@@ -74,7 +73,7 @@ def forwarded(raw: bytes, hub_headers: bytes = b"", expiration_ms: int | None = 
 
 
 def table(*entries: bytes) -> bytes:
-    """Raw properties that are headers alone."""
+    """Return encoded properties that consist only of a header table."""
     inside = b"".join(entries)
     return b"\x20\x00" + struct.pack(">I", len(inside)) + inside
 
@@ -223,8 +222,7 @@ def test_forwarding_strips_headers_reserved_for_the_hub_or_the_broker(name: str)
 
 
 def test_the_first_of_two_headers_with_the_same_name_is_used() -> None:
-    """The broker writes its own count over the first and leaves another, which a client made up,
-    behind it."""
+    """The broker overwrites the first delivery count, and leaves a forged second one."""
     assert (
         parse(table(entry("x-delivery-count", 1), entry("x-delivery-count", 8))).number(
             "x-delivery-count"
@@ -281,7 +279,7 @@ def test_a_message_without_properties_is_parsed_and_forwarded_as_persistent() ->
 def test_forwarding_keeps_content_type_correlation_id_and_message_id_out_of_all_properties() -> (
     None
 ):
-    """Written by hand: pamqp writes no empty text, no cluster id, no delivery mode 0."""
+    """The bytes are written by hand, because pamqp cannot write some of these values."""
 
     def text(value: bytes) -> bytes:
         return bytes((len(value),)) + value
@@ -447,7 +445,7 @@ def test_a_header_of_an_unknown_amqp_type_is_malformed(kind: str) -> None:
 
 
 def deep(kind: bytes, levels: int) -> bytes:
-    """A table in a table, or an array in an array, this deep."""
+    """Return a header value of tables or arrays that are nested to the given depth."""
     value = b"t\x01"
     between = b"\x00" if kind == b"F" else b""
     for _ in range(levels):
@@ -473,9 +471,7 @@ def test_the_parser_does_not_descend_into_deeply_nested_headers(kind: bytes) -> 
 
 
 def test_client_headers_are_limited_in_size_so_that_hub_headers_still_fit_in_the_frame() -> None:
-    """A content header is one frame: a client that fills it would make the hub write one that the
-    broker cuts the connection for, again and again.
-    """
+    """A content header that exceeds one frame makes the broker close the connection."""
     room = MAX_HEADER_BYTES - len(header(b"big", b"S\x00\x00\x00\x00"))
     at_most = header(b"big", b"S" + struct.pack(">I", room) + b"h" * room)
     assert parse(table(at_most))
@@ -502,8 +498,7 @@ def test_hub_headers_have_a_size_limit_separate_from_that_of_client_headers() ->
 
 
 def survive(raw: bytes) -> Properties | None:
-    """Parse; only MalformedProperties may come out, and whatever was read can be forwarded and read
-    again."""
+    """Check that parsing raises only MalformedProperties, and that its result can be forwarded."""
     try:
         found = parse(raw)
     except MalformedProperties:
@@ -585,7 +580,7 @@ def test_unknown_property_flags_are_rejected_as_malformed(flags: int) -> None:
 
 
 def test_two_messages_that_share_a_cached_header_table_keep_their_own_properties() -> None:
-    """Sorted tables are shared between messages; nothing of one may show in the other."""
+    """Parsed header tables are shared, so one message's values must not leak into another."""
     first = parse(
         encoded(Basic.Properties(content_type="a", headers={"x-hub-key": "k", "n": 1}, user_id="u"))
     )

@@ -1,5 +1,4 @@
-"""The frame reader: the same events and the same rest wherever the stream is cut, and only
-FrameError for garbage."""
+"""Tests of the frame reader: it accepts any split of the stream, and raises only FrameError."""
 
 from struct import pack
 
@@ -282,7 +281,7 @@ def test_the_frame_reader_rejects_an_oversized_body_from_its_content_header_alon
 
 
 def test_a_delivery_with_tag_zero_is_a_frame_error() -> None:
-    """Tag 0 means every delivery when it is acknowledged; no broker gives it."""
+    """Acknowledging tag 0 would acknowledge every delivery, so no broker uses that tag."""
     data, _ = wire.deliver(0, b"")
     with pytest.raises(FrameError):
         fed(data)
@@ -292,8 +291,7 @@ def test_a_delivery_with_tag_zero_is_a_frame_error() -> None:
 
 
 def survive(pieces: list[bytes]) -> None:
-    """Feed until the parser refuses; it may refuse with FrameError only, and hold no more than its
-    bounds."""
+    """Feed bytes to the reader, and check that it raises only FrameError and bounds its memory."""
     parser, events = wire.inbound(), []
     given_bytes = 0
     passed_bytes = 0
@@ -319,7 +317,7 @@ def test_the_frame_reader_raises_only_frame_errors_on_random_bytes(pieces: list[
 
 @st.composite
 def almost_frames(draw: st.DrawFn) -> bytes:
-    """Frames whose outside is right, so that the fields inside are reached."""
+    """Generate frames with valid framing, so that the reader gets to their fields."""
     methods = (DELIVER, RETURN, ACK, NACK)
     start = draw(
         st.sampled_from((b"", *methods, *(method[:4] for method in methods), b"\x00\x3c\x00\x00"))

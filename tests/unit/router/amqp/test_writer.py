@@ -1,5 +1,4 @@
-"""The frames that the hub writes itself are what pamqp reads: publishes with their content,
-acknowledgements."""
+"""Tests that pamqp can read the publishes and acknowledgements that the hub writes."""
 
 import pytest
 from hypothesis import given
@@ -20,7 +19,7 @@ PAYLOAD_BYTES = FRAME_MAX_BYTES - 8
 
 
 def unmarshalled(data: bytes) -> list[tuple[int, frame.FrameTypes, int]]:
-    """Channel, frame and length of each frame; there may be nothing between or behind them."""
+    """Return the channel, frame and length of each frame, and check that no bytes are left."""
     found = []
     while data:
         length, channel, read = frame.unmarshal(data)
@@ -142,7 +141,7 @@ def test_the_publish_sequence_number_is_written_as_a_header_and_read_from_a_retu
 
 
 def test_the_frame_reader_reads_back_the_content_frames_of_the_frame_writer() -> None:
-    """A publish is laid out as a delivery is, but for its method."""
+    """A publish has the same frames as a delivery, except for its method frame."""
     raw = wire.raw(wire.properties(headers={"a": 1}))
     _, event = wire.deliver(1, b"z" * 700, values=wire.properties(headers={"a": 1}))
     method = frame.marshal(

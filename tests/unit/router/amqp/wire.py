@@ -1,5 +1,4 @@
-"""The broker's side of the wire, written by pamqp: frames as bytes, and what the frame reader must
-make of them."""
+"""Builds a broker's frames with pamqp, together with the events that the reader must produce."""
 
 import struct
 
@@ -20,7 +19,7 @@ def properties(**values: object) -> Basic.Properties:
 
 
 def raw(values: Basic.Properties) -> bytes:
-    """A property list as it stands in a content header: flags, then values."""
+    """Encode a property list as in a content header: the flags, then the values."""
     return header.ContentHeader(0, 0, values).marshal()[12:]
 
 
@@ -45,7 +44,7 @@ def deliver(
     routing_key: str = "fr.health.hub.samu050.out.message",
     values: Basic.Properties | None = None,
 ) -> tuple[bytes, Content]:
-    """A delivery as bytes, and as the event that it is."""
+    """Return the bytes of a delivery, and the event that the reader must produce for them."""
     values = values or properties(content_type="application/json", delivery_mode=2)
     method = Basic.Deliver("hubex.1.0.dispatch.00", tag, redelivered, exchange, routing_key)
     data = frame.marshal(method, channel) + content(values, payload, channel)
@@ -76,7 +75,7 @@ def nack(number: int, multiple: bool = False, channel: int = PUBLISHING) -> tupl
 
 
 def inbound(*taken: int) -> Inbound:
-    """A parser that has taken the hot channels of the examples, or those named."""
+    """Return a reader that has claimed the given channels, by default those of the examples."""
     made = Inbound(FRAME_MAX_BYTES, BODY_MAX_BYTES)
     for channel in taken or (CONSUMING, PUBLISHING):
         made.take_channel(channel)
@@ -84,8 +83,7 @@ def inbound(*taken: int) -> Inbound:
 
 
 def unwrapped(data: bytes) -> bytes:
-    """Frames that were passed on, as they had come: with the properties that aiormq does not
-    decode."""
+    """Undo `wrap_properties` on the frames that the reader passed on to aiormq."""
     came, at = b"", 0
     while at < len(data):
         size, channel, read = frame.unmarshal(data[at:])
@@ -98,7 +96,7 @@ def unwrapped(data: bytes) -> bytes:
 
 
 def held_bytes(parser: Inbound) -> int:
-    """What the parser keeps between two feeds."""
+    """Return the number of bytes that the reader buffers between two calls of `feed`."""
     chunks = (chunk for content in parser._partial.values() for chunk in content.chunks)
     return len(parser._rest) + sum(map(len, chunks))
 
@@ -126,8 +124,7 @@ def _split(made: tuple[bytes, Content], at_frame: int, between: list[Step]) -> l
 
 
 def conversation() -> list[Step]:
-    """What a broker may say on one connection: every kind of frame that the frame reader must know
-    or pass on."""
+    """Return a broker's byte stream with every kind of frame that the reader must handle."""
     cold, _ = returned(b"for aiormq", channel=COLD)
     headers = {"a": "b", "n": [1, {"deep": True}], "CC": ["x"]}
     return [

@@ -1,5 +1,4 @@
-"""What aiormq raises when the broker or the network fails is the broker's blame, and never a crash
-of the session."""
+"""Tests that aiormq's errors become BrokerError, and that channels are closed safely."""
 
 import asyncio
 from types import SimpleNamespace
@@ -51,8 +50,7 @@ def test_a_task_cancellation_is_not_turned_into_a_broker_error() -> None:
 
 
 def test_closing_a_channel_does_not_affect_a_new_channel_with_the_same_number() -> None:
-    """Otherwise nobody would read what the broker delivers there, and its queue would stand
-    still."""
+    """Otherwise the deliveries on the new channel would be ignored, and its queue would stall."""
 
     async def play() -> None:
         link = Link(URL("amqp://nowhere"), 1000, lambda _: None, ignore, lambda _: None)

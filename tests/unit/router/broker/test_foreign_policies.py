@@ -1,5 +1,4 @@
-"""Policies of others that lose or refuse messages, by every key and for every queue; and those that
-do no harm."""
+"""Tests that foreign policies are reported if they can lose or refuse messages, and only then."""
 
 import pytest
 
@@ -66,7 +65,7 @@ def test_a_harmful_policy_that_matches_all_queues_is_reported_once() -> None:
 def test_a_harmful_policy_on_the_directory_stream_is_reported(
     definition: dict[str, str | int],
 ) -> None:
-    """The hub has no policy for it: one of any priority rules it."""
+    """The hub has no policy for this stream, so a foreign policy of any priority applies."""
     own, _ = desired_vhosts(config_in(), version(A))
     policy = Policy("weak", r"^hub\.dir", "all", 0, definition)
     for others, operators in (([policy], []), ([], [policy])):

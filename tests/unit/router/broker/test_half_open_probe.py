@@ -1,5 +1,4 @@
-"""The half-open probe of an inbox: what became of one publish on a connection of its own. The
-connection is a fake."""
+"""Tests of the circuit breaker's half-open probe, on a fake connection."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -22,7 +21,7 @@ from tests.unit.router.session.stage import Channel, Publish, publishes
 
 
 class FakeLink:
-    """A connection as a probe sees it."""
+    """A stand-in for the `Link` that a probe uses."""
 
     made: list["FakeLink"] = []
     refuses = False
@@ -206,7 +205,7 @@ def test_a_late_close_of_an_old_connection_does_not_fail_the_next_inbox_probe(
 def test_an_inbox_probe_fails_when_its_connection_closes_right_after_opening(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """It ends after the broker's last answer, before the probe's task goes on."""
+    """The connection ends after the broker's last answer, before the probe's task resumes."""
 
     async def ends(link: FakeLink, confirms: bool) -> Channel:
         link.lost("reset")

@@ -1,4 +1,4 @@
-"""The management client: every failure by whose fault it is, in one line, without the secret."""
+"""Tests of the management client: each failure raises the right class, and hides the password."""
 
 import base64
 import json
@@ -26,7 +26,7 @@ SECRET = "pa55:Wörd"
 
 
 class Server(HTTPServer):
-    """Answers everything with `answer`; keeps what it was asked."""
+    """An HTTP server that replies to every request with `answer`, and keeps the requests."""
 
     answer: tuple[int, bytes] = (200, b"{}")
     location: str = ""

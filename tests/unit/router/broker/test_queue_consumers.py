@@ -1,4 +1,4 @@
-"""Who consumes what, read from the management API's answer."""
+"""Tests of how the consumers of each queue are read from the management API."""
 
 import asyncio
 from typing import Any
@@ -18,7 +18,7 @@ def seen(answer: Any) -> dict[str, QueueConsumers]:
 
 
 def consumer(queue: str, tag: str, active: bool = False, channel: Any = None) -> dict[str, Any]:
-    """As RabbitMQ 3.10.8 tells it, in part."""
+    """Return part of a consumer's entry, as the management API of RabbitMQ 3.10.8 gives it."""
     return {
         "channel_details": channel or [],
         "active": active,
@@ -71,7 +71,7 @@ def test_a_management_response_that_is_not_a_consumer_list_raises_unreachable(an
 
 
 class Api(Management):
-    """Answers, or fails, in turn."""
+    """A fake management API that gives the prepared answers or errors, one for each request."""
 
     def __init__(self, *answers: Any) -> None:
         super().__init__("http://nowhere", "monitor", "secret")

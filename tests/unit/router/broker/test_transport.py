@@ -1,5 +1,4 @@
-"""The protocol under aiormq's reader: hot frames are told in the very call, the rest is passed on,
-garbage ends it."""
+"""Tests of the transport, which turns deliveries into events and passes other frames to aiormq."""
 
 import asyncio
 import ssl
@@ -17,7 +16,7 @@ from tests.unit.router.amqp import wire
 
 
 class Socket(asyncio.Transport):
-    """A transport that takes note."""
+    """A fake asyncio transport that notes the calls made to it."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -31,7 +30,7 @@ class Socket(asyncio.Transport):
 
 
 class Ends:
-    """A connected protocol, what it told, and what aiormq would read."""
+    """A connected `FrameProtocol`, with the callbacks that it made and its output for aiormq."""
 
     def __init__(self) -> None:
         self.now = 50.0
@@ -50,7 +49,7 @@ class Ends:
         self.protocol.connection_made(self.socket)
 
     def read(self) -> bytes:
-        """What has come for aiormq since."""
+        """Return the bytes that were passed to aiormq since the last call."""
         found = bytes(self.reader._buffer)  # type: ignore[attr-defined]
         self.reader._buffer.clear()  # type: ignore[attr-defined]
         return found

@@ -14,7 +14,7 @@ from tests.support.waiting import PATIENCE_SECONDS
 
 @pytest.fixture
 def ends() -> Iterator[tuple[socket.socket, int]]:
-    """The supervisor's end, and the descriptor that a worker gets."""
+    """Create a link: the supervisor's socket, and the descriptor that a worker would inherit."""
     ours, theirs = socket.socketpair()
     ours.settimeout(2.0)
     with ours:
@@ -124,7 +124,7 @@ def test_readiness_reports_do_not_block_on_a_stalled_supervisor_and_the_latest_a
 
 
 def counted(series: int) -> Counts:
-    """As many as the clients of a large directory have."""
+    """Return as many metric counts as the clients of a large directory produce."""
     counts = Counts()
     for number in range(series):
         metric = ("hubex_unreported_total", "hubex_dead_letters_total")[number % 2]
@@ -133,7 +133,7 @@ def counted(series: int) -> Counts:
 
 
 def told(said: bytes) -> int:
-    """How many messages the changes in these whole lines tell of."""
+    """Return the number of messages that the metric changes in these complete lines count."""
     lines = [json.loads(line) for line in said.splitlines()]
     return sum(values[0] for line in lines for _, values in line.get("changes", ()))
 

@@ -1,4 +1,4 @@
-"""What a hub may need, and what the machine gives."""
+"""Tests of the hub's memory estimate, and of how memory and CPU limits are detected."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""What the supervisor looks at, and what it keeps while nobody answers."""
+"""Tests of the supervisor's periodic checks, including when the management API is down."""
 
 import threading
 from typing import Any
@@ -14,7 +14,7 @@ from router.status.health import Layout
 
 
 class Api(Management):
-    """A management API with two queues, or away."""
+    """A fake management API with two queues, which can be made unreachable."""
 
     def __init__(self) -> None:
         self.stuck: int | None = 2

@@ -77,7 +77,7 @@ def shown(totals: WorkerMetrics) -> set[str]:
 
 @pytest.fixture
 def totals() -> Iterator[WorkerMetrics]:
-    """Of two workers."""
+    """Return the combined metrics of two workers."""
     totals = WorkerMetrics()
     for worker in (0, 1):
         added_up(counted(worker + 1), totals, worker)

@@ -1,5 +1,6 @@
-"""What a worker makes of the versions of the directory, without a broker: new rules are taken
-whole, or the old ones stay and the log says why.
+"""Tests of how a worker applies directory versions, without a broker.
+
+Either the new rules are applied completely, or the old rules stay and the log says why.
 """
 
 import asyncio
@@ -60,7 +61,7 @@ class Stage:
         path.write_text(json.dumps({**json.loads(path.read_text("utf-8")), **changes}), "utf-8")
 
     def play(self, play: Play) -> None:
-        """On a loop, and nothing of the worker is left running."""
+        """Run a test on an event loop, and leave none of the worker's tasks running."""
 
         async def whole() -> None:
             try:
@@ -84,7 +85,7 @@ class Stage:
         return replace(now, content=replace(now.content, vhosts=vhosts), pack_digests=digests)
 
     async def comes(self, now: Version, **packs: str) -> None:
-        """Hand over a version as the directory's stream does."""
+        """Give the worker a directory version, as the directory's stream would."""
         self.follower.take(self.applied(now, **packs))
         await self.loaded()
 
@@ -113,7 +114,7 @@ class Stage:
         return {name: each.rules.pack.name for name, each in self.worker._sessions.items()}
 
     def notices(self, name: str = "") -> list[str]:
-        """The texts of the notices so far, of all but sessions that find no broker."""
+        """Return the texts logged so far, except those about sessions that find no broker."""
         self.worker._log.flush()
         self.worker._log.close()
         lines = [line for line in read(self.log.read_bytes()) if line["name"] != "session_down"]
@@ -196,7 +197,7 @@ def test_a_new_vhost_gets_a_session_and_the_worker_stays_ready_meanwhile(stage: 
 
 
 def test_a_directory_version_that_removes_a_vhost_stops_the_worker(stage: Stage) -> None:
-    """Its supervisor starts it again. Until then the old rules hold."""
+    """The supervisor then restarts the worker. Until then, the old rules apply."""
 
     async def play() -> None:
         await stage.comes(version(A))

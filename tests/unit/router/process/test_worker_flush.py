@@ -1,4 +1,4 @@
-"""What a worker does a few times a second, beside its messages."""
+"""Tests of the periodic flush of a worker's log and metrics."""
 
 import asyncio
 import json

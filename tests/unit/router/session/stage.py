@@ -1,5 +1,7 @@
-"""A flow on a stage, without loop and socket. The test is the broker: it delivers, confirms,
-returns, reads along."""
+"""A test harness (the "stage") that runs a real flow without an event loop or sockets.
+
+The test plays the broker: it delivers, confirms and returns messages, and reads what was published.
+"""
 
 from collections.abc import Callable, Iterable
 from typing import Any
@@ -61,7 +63,7 @@ NOWHERE = Client("fr.health.nowhere")
 
 
 class Channel:
-    """All that a pipeline wants to know of a channel."""
+    """A stand-in for an aiormq channel, with only what a pipeline uses."""
 
     def __init__(self, number: int) -> None:
         self.number = number
@@ -82,7 +84,7 @@ class Publish:
 
     @property
     def kind(self) -> str:
-        """forward, retry, park or report."""
+        """The kind of this publish: "forward", "retry", "park" or "report"."""
         if self.exchange == names.PARKED:
             return "park"
         if self.exchange in RETRY_QUEUES:
@@ -96,7 +98,7 @@ class Publish:
 
     @property
     def error(self) -> dict[str, Any]:
-        """What an error report says."""
+        """The content of the error report that this publish carries."""
         message = orjson.loads(self.body)["content"][0]["jsonContent"]["embeddedJsonContent"][
             "message"
         ]
@@ -110,7 +112,7 @@ class Publish:
 
     @property
     def about(self) -> str:
-        """The distributionID of the input that it comes from."""
+        """The distributionID of the input that caused this publish."""
         if self.kind == "report":
             reference: str = self.error["referencedDistributionID"]
             return reference
@@ -122,7 +124,7 @@ class Publish:
 
 
 def publishes(data: bytes) -> list[Publish]:
-    """The publishes in what was written, frame by frame."""
+    """Parse the written frames, and return the publishes in them."""
     found: list[Publish] = []
     while data:
         length, channel, method = frame.unmarshal(data)
@@ -142,15 +144,14 @@ def publishes(data: bytes) -> list[Publish]:
 
 
 class Wire:
-    """A connection that only writes, to a function."""
+    """A fake connection that passes everything written on it to a function."""
 
     def __init__(self, write: Callable[[bytes], None]) -> None:
         self.write = write
 
 
 class Unplugged(Connections):
-    """The connections of a stage: what they do with a flow and its outbox is real, their sockets
-    are not."""
+    """The real `Connections` logic for a flow and its outbox, without sockets."""
 
     def __init__(self, stage: "Stage") -> None:
         self.flow, self.scope, self._loop, self._resumes = stage.flow, stage, stage, False  # type: ignore[assignment]
@@ -175,7 +176,7 @@ class Stage:
         without_processor: bool = False,
         observer: Observer | None = None,
     ) -> None:
-        """`without_processor`: all that decisions take is the wait for a processor."""
+        """With `without_processor`, the time that decisions take is not counted as CPU time."""
         self.now, self.wall = 1000.0, NOW
         self.breaker = CircuitBreaker()
         self.writes: list[tuple[str, int]] = []
@@ -321,29 +322,29 @@ class Stage:
         self.now += max(0.0, until - self.shared.clock())
 
     def finish(self, output: Output, outcome: Outcome) -> None:
-        """As after the confirm timeout, or when an `info` inbox was asked."""
+        """Give an output its outcome, as after a confirm timeout or a check of an `info` inbox."""
         self.flow.finish(output, outcome, self.now)
         self.proceed()
 
     def end_probe(self, output: Output, outcome: Outcome) -> None:
-        """As when the probe's own connection has this outcome."""
+        """End a half-open probe with this outcome."""
         self.answer(output, self.breaker.probed(output.queue, outcome, 0.0))
 
     def answer(self, output: Output, outcome: Outcome) -> None:
-        """Of a publish in another vhost."""
+        """Give a publish in another vhost its outcome."""
         if outcome is Outcome.CONFIRMED:
             self.inbox(output.queue, output.vhost).store(len(output.body))
         self.flow.answered(output, outcome, self.now)
         self.proceed()
 
     def catch_up(self, done: bool = True) -> None:
-        """What others told of vehicles is read, or cannot be."""
+        """End the wait for the vehicle state, with success or with a timeout."""
         while self.behind:
             self.flow.catch_up(self.behind.pop(), done)
         self.proceed()
 
     def late(self, seconds: float = 30.0) -> list[Output]:
-        """Outputs without a confirm for so long."""
+        """Return the outputs that have been unconfirmed for the given time."""
         return self.flow.silent_outputs(self.now - seconds)
 
     def try_held(self) -> None:
@@ -359,7 +360,7 @@ class Stage:
         self.proceed()
 
     def leave(self, pipeline: Pipeline) -> None:
-        """It decides nothing more."""
+        """Make a pipeline stop deciding."""
         pipeline.stop()
         self.proceed()
 
@@ -416,7 +417,7 @@ class Stage:
         return self.reopen(made)
 
     def reopen(self, pipeline: Pipeline) -> Pipeline:
-        """Both channels anew, as the session does it."""
+        """Replace both channels of a pipeline, as the session does after a failure."""
         self._last_channel += 1
         channel = Channel(self._last_channel)
         pipeline.publish_on(channel)  # type: ignore[arg-type]
@@ -435,7 +436,7 @@ class Stage:
         redelivered: bool = False,
         **values: Any,
     ) -> Content:
-        """A delivery that the broker has for a pipeline, with the next tag."""
+        """Build a delivery for a pipeline, with the next delivery tag."""
         channel = pipeline.consume_number
         tag = self._tags[channel] = self._tags.get(channel, 0) + 1
         raw = raw_properties(**values)
@@ -444,7 +445,7 @@ class Stage:
         )
 
     def from_hub(self, pipeline: Pipeline, payload: bytes | None = None, **values: Any) -> Content:
-        """As `content`, given back by the hub itself."""
+        """Like `content`, but for a message that the hub itself published back to the queue."""
         headers = {**published_by(KEY), **values.pop("headers", {})}
         queue = pipeline.source.queue
         return self.content(
@@ -452,7 +453,7 @@ class Stage:
         )
 
     def deliver(self, pipeline: Pipeline, *payloads: bytes, **values: Any) -> None:
-        """A batch of deliveries."""
+        """Deliver a batch of messages to the flow."""
         self.consumed(
             [self.content(pipeline, payload, **values) for payload in payloads or (body(),)]
         )
@@ -481,7 +482,7 @@ class Stage:
         self.answered([Confirm(channel, number, multiple, stored)])
 
     def give_back(self, publish: Publish) -> None:
-        """A mandatory publish without a queue: the return comes before its confirm."""
+        """Return a publish as unroutable. The `basic.return` comes before the confirm."""
         self.answered(
             [self.return_of(publish), Confirm(publish.channel, publish.number, False, True)]
         )
@@ -495,7 +496,7 @@ class Stage:
         self.answered([Blocked(blocked)])
 
     def confirm_all(self, seen: int = 0) -> None:
-        """Confirm everything that is open, and what comes of it, until nothing is."""
+        """Confirm every outstanding publish, and those that follow, until none is left."""
         while any(len(each.outputs) for each in self.pipelines):
             for each in self.pipelines:
                 if len(each.outputs):
@@ -522,5 +523,5 @@ def message(name: str, **changes: Any) -> bytes:
 
 
 def identifiers(found: Iterable[Publish]) -> list[str]:
-    """The names that `message` gave."""
+    """Return the names that `message` gave to the messages."""
     return [publish.about.rpartition("_")[2] for publish in found]

@@ -1,4 +1,4 @@
-"""A flood is slowed to the pace of its recipient, but never below the floor."""
+"""Tests that a flood is slowed to its recipient's pace, but never below a minimum rate."""
 
 import pytest
 

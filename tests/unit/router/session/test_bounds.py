@@ -1,4 +1,4 @@
-"""What stops deciding: silence, a resource alarm, and the bounds on memory."""
+"""Tests of what pauses routing: missing confirms, resource alarms and memory limits."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def test_the_confirm_timeout_of_each_publish_runs_from_its_own_publish_time(stag
 
 
 def test_all_inboxes_with_a_confirm_timeout_are_detected_together(stage: Stage) -> None:
-    """Or each costs a reconnect of its own, and everything prefetched a delivery count with it."""
+    """Otherwise each inbox would cost a reconnect, and each reconnect raises delivery counts."""
     stage.deliver(stage.pipelines[0], message("a"), message("b", recipient=SAMU2), message("c"))
     stage.now += 31
     assert {output.queue for output in stage.late()} == {INBOX, SAMU2.inboxes[0]}
@@ -129,7 +129,7 @@ def test_routing_pauses_while_unconfirmed_bytes_exceed_their_limit() -> None:
 def test_each_message_and_report_counts_once_in_unsettled_bytes_until_it_is_settled(
     stage: Stage,
 ) -> None:
-    """Inputs, whatever becomes of them, and the reports, which have bodies of their own."""
+    """Inputs count whatever their decision; reports count too, as they have their own bodies."""
     pipeline = stage.pipelines[0]
     inputs = message("a"), message("b", dateTimeExpires=when(-1)), message("c"), message("d")
     stage.deliver(pipeline, *inputs[:3])
@@ -147,7 +147,7 @@ def test_each_message_and_report_counts_once_in_unsettled_bytes_until_it_is_sett
 
 
 def in_hand(stage: Stage) -> int:
-    """Bytes of all the different bodies that the flow still refers to."""
+    """Return the total size of the distinct bodies that the flow still refers to."""
     deliveries = [
         one
         for pipeline in stage.pipelines
@@ -188,7 +188,7 @@ def test_refused_messages_count_against_the_memory_limit_until_their_reports_are
 def test_a_confirmed_message_frees_its_body_even_while_its_ack_waits_for_an_earlier_one(
     stage: Stage,
 ) -> None:
-    """It cannot be acknowledged yet; its body is not needed for that."""
+    """The message cannot be acknowledged yet, but the acknowledgement does not need the body."""
     head = message("0")
     stage.deliver(
         stage.pipelines[0],
@@ -204,15 +204,14 @@ def test_a_confirmed_message_frees_its_body_even_while_its_ack_waits_for_an_earl
 
 
 def test_raw_message_properties_are_freed_after_parsing(stage: Stage) -> None:
-    """They may be as long as a frame, and nobody counts them."""
+    """Raw properties may be as long as a frame, and no memory limit counts them."""
     stage.deliver(stage.pipelines[0], message("a"), headers={"own": "x" * 100_000})
     assert [one.raw_properties for one in stage.received_from] == [b""] and stage.last.code == 300
 
 
 @pytest.mark.parametrize("how", ("abandon", "isolate"))
 def test_socket_reading_resumes_when_the_channel_whose_backlog_paused_it_closes(how: str) -> None:
-    """Nothing is left to decide, so no decision will ever resume it; unread, not even the channel's
-    close-ok comes."""
+    """No later decision would resume reading, and even `channel.close-ok` would go unread."""
     size = len(message("0"))
     stage = Stage(pending_max_bytes=2 * size)
     pipeline = stage.pipeline()

@@ -1,4 +1,4 @@
-"""An inbox that is silent: one half-open probe at a time, and the others are retried."""
+"""Tests of an inbox that does not confirm: one message at a time probes it, others are retried."""
 
 import pytest
 
@@ -125,7 +125,7 @@ def test_a_501_report_for_an_inbox_with_an_open_breaker_is_sent_as_a_probe(stage
 
 
 def test_an_outage_of_many_inboxes_costs_one_reconnect(stage: Stage) -> None:
-    """A delivery count grows by two at most. Each inbox that was silent is found out at once."""
+    """All unresponsive inboxes are detected at once, so delivery counts grow by two at most."""
     pipeline = stage.pipelines[0]
     clients = [f"fr.health.s{at}" for at in range(30)]
     stage.replace_rules(rules(EasyPack(), (SAMU, *map(Client, clients))))

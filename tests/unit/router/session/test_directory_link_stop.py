@@ -13,8 +13,7 @@ from router.directory.reader import DirectoryLink
 def test_the_directory_reader_stops_on_cancel_even_if_a_closing_connection_swallows_it(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """As when the broker closes the connection while the worker stops: seen as workers that
-    connected for ever."""
+    """This happens if the broker closes the connection while the worker is stopping."""
     told: list[str] = []
 
     async def lost(*_: Any) -> None:

@@ -1,8 +1,7 @@
-"""Nothing is stuck, settled without proof or tried without a pause, on any path and in any
-interleaving.
+"""A state machine test that no message gets stuck, is acked too early, or is retried at once.
 
-`test_settlement` reads the wire of one vhost. This machine reads the outputs, so it can have
-relays, cases, quotas, dead letters, overdue requests and hand-overs.
+`test_settlement` checks the bytes written in one vhost. This machine checks the outputs instead, so
+it also covers relays, vehicle state, quotas, dead letters, overdue requests and hand-overs.
 """
 
 from collections import Counter
@@ -205,7 +204,7 @@ class EveryRole(RuleBasedStateMachine):
 
     @rule(which=st.integers(0, len(OTHER_QUEUES)), failing=st.sets(st.sampled_from(OutputKind)))
     def a_queue_is_handed_over(self, which: int, failing: set[OutputKind]) -> None:
-        """It is drained without the clock, whatever the broker answers."""
+        """Check that the queue drains without time passing, whatever the broker answers."""
         self.stage.leave(pipeline := self.stage.pipelines[which])
         self.the_broker_answers_everything_while_the_clock_stands(failing)
         assert len(pipeline.inputs) == 0

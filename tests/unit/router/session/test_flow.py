@@ -1,5 +1,4 @@
-"""The data path without a loop: what is decided is written, what is confirmed is settled, and
-nothing else."""
+"""Tests of the message path: decisions are published, and only confirmed inputs are acked."""
 
 from typing import Any
 
@@ -177,7 +176,7 @@ def test_a_refused_error_report_is_acked_even_when_the_parking_queue_is_full(sta
 
 
 def test_a_return_is_matched_to_the_right_publish_when_two_share_a_message_id(stage: Stage) -> None:
-    """One delivered, one 501: the return is matched by the publish number alone."""
+    """One is delivered and one gets error 501: only the publish number identifies a return."""
     pipeline = stage.pipelines[0]
     stage.consumed(
         [
@@ -240,7 +239,7 @@ def test_a_return_without_a_publish_sequence_header_closes_the_connection(stage:
 
 
 def open_output(stage: Stage, kind: OutputKind) -> Output:
-    """An open output of this kind, by the shortest way there."""
+    """Return an unconfirmed output of this kind, produced in the simplest way."""
     pipeline = stage.pipelines[0]
     if kind is OutputKind.FORWARD:
         stage.deliver(pipeline, message("a"))
@@ -259,7 +258,7 @@ def open_output(stage: Stage, kind: OutputKind) -> Output:
 
 
 def finish(stage: Stage, output: Output, outcome: Outcome) -> None:
-    """As the broker or the session brings it about."""
+    """Give an output an outcome in the way that the broker or the session would."""
     number = stage.last.number if stage.published else 0
     if outcome in (Outcome.SILENT, Outcome.FAILED):
         stage.finish(output, outcome)

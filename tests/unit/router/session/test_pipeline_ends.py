@@ -98,7 +98,7 @@ def test_abandoning_the_channels_of_one_queue_does_not_affect_another_queue(stag
 
 @pytest.mark.parametrize("side", ("consuming", "publishing"))
 def test_no_frame_is_written_on_a_channel_that_the_broker_closed(stage: Stage, side: str) -> None:
-    """Not even before aiormq has told: a frame on a closed channel costs the connection."""
+    """This holds before aiormq reports the close too: such a frame would end the connection."""
     pipeline, other = stage.pipelines[0], stage.pipeline(SAMU2.dispatch_queue)
     stage.deliver(pipeline, message("a"), message("b"))
     assert stage.kinds == ["forward", "forward"]

@@ -1,5 +1,4 @@
-"""Messages that crashed workers are parked, and those that may have are decided on one at a
-time."""
+"""Tests that messages that crashed workers are parked, and that suspects are handled singly."""
 
 from unittest.mock import Mock
 
@@ -182,7 +181,7 @@ def test_a_dead_letter_redelivered_through_eight_crashes_is_reported_without_par
 
 
 def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
-    """The later one's acknowledgement is cumulative, and would settle it."""
+    """The later acknowledgement is cumulative, so it would also cover the dead letter."""
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     # Settled at once: it needs no report.

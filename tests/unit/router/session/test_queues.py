@@ -138,7 +138,7 @@ def hub(monkeypatch: pytest.MonkeyPatch) -> Hub:
 
 @pytest.fixture
 def calm(hub: Hub) -> Hub:
-    """Three workers that have long agreed."""
+    """Return a hub of three workers whose queue assignment has long been stable."""
     hub.start(3)
     hub.run(100)
     assert hub.loads == [4, 4, 4]

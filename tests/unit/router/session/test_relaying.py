@@ -1,5 +1,4 @@
-"""Messages to clients of another vhost: one unit of outputs, the record about vehicles, and what
-comes if one fails."""
+"""Tests of messages to clients in another vhost, of the vehicle state, and of their failures."""
 
 import gc
 import json
@@ -54,7 +53,7 @@ def statuses(output: Output) -> list[str]:
 
 
 def settled(stage: Stage) -> bool:
-    """Every input is acknowledged, and no byte is counted any more."""
+    """Check that every input is acknowledged, and that no bytes count against the limits."""
     return (
         stage.shared.sizes.unsettled_bytes == stage.shared.sizes.pending_bytes == 0
         and not stage.bugs
@@ -171,8 +170,7 @@ def test_a_vehicle_status_waits_until_the_previous_vehicle_state_is_confirmed(
 def test_vehicle_messages_held_for_an_unknown_client_are_relayed_in_order_once_it_is_added() -> (
     None
 ):
-    """They waited for a version of the directory that knows it, which gives them back all at
-    once."""
+    """The directory version that adds the client releases all its messages at once."""
     known, first = rules_between(HERE, THERE), vehicle("a", "DEPART")
     stage = Stage(replace(known, directory=Directory((SAMU2,), "v")))
     stage.deliver(
@@ -194,7 +192,7 @@ def test_vehicle_messages_held_for_an_unknown_client_are_relayed_in_order_once_i
 def test_a_vehicle_status_redelivered_after_being_stored_converts_to_the_same_bytes(
     stage: Stage,
 ) -> None:
-    """As after a crash between the record's confirm and the acknowledgement."""
+    """This happens after a crash between the vehicle state's confirm and the acknowledgement."""
     first = vehicle("a", "DEPART")
     messages = [listed("1", first), changed("2", first, "ARRIVEE", 1)]
     for body in (*messages, messages[-1]):
@@ -206,7 +204,7 @@ def test_a_vehicle_status_redelivered_after_being_stored_converts_to_the_same_by
 
 
 def sent(stage: Stage, body: bytes, outcome: Outcome = Outcome.CONFIRMED) -> list[Output]:
-    """What a message became in the other vhost, which answers each with `outcome`."""
+    """Return what a message became in the other vhost, where each publish gets `outcome`."""
     before = len(stage.relayed)
     stage.deliver(stage.pipelines[0] if stage.pipelines else stage.pipeline(), body)
     stage.catch_up()
@@ -297,7 +295,7 @@ def test_converted_copies_count_as_unsettled_bytes_until_all_have_an_outcome(las
 
 
 def ids(outputs: list[Output]) -> list[str]:
-    """Return the end of each distributionID, with a star where the message is marked."""
+    """Return the end of each distributionID, with a star if the duplicate flag is set."""
     marks = [
         parse(output.properties(1)).value(names.HEADER_POSSIBLE_DUPLICATE) for output in outputs
     ]
@@ -385,7 +383,7 @@ def test_a_vehicle_list_whose_vehicle_state_would_exceed_the_max_message_size_is
 def test_vehicle_messages_from_the_unknown_key_queue_are_relayed_one_at_a_time(
     stage: Stage,
 ) -> None:
-    """They wait there while their client's dispatch queue is missing."""
+    """Messages arrive in that queue while their client's dispatch queue is missing."""
     pipeline, first = stage.pipeline(names.UNKNOWN_QUEUE, Role.UNKNOWN), vehicle("a", "DEPART")
     stage.deliver(pipeline, listed("1", first), changed("2", first, "ARRIVEE", 1))
     stage.catch_up()
@@ -444,7 +442,7 @@ def test_a_message_converted_into_several_is_acked_only_after_all_are_confirmed(
 
 
 def test_settled_cross_vhost_messages_are_freed_without_the_garbage_collector() -> None:
-    """Which comes so seldom that a worker would hold a hundred megabytes of settled messages."""
+    """Collections are so rare that a worker would keep 100 MB of settled messages."""
     gc.collect()
     gc.disable()
     try:
@@ -538,7 +536,7 @@ def test_a_message_waiting_for_the_vehicle_stream_is_not_relayed_after_its_consu
 
 
 def test_a_message_retried_for_an_unreadable_vehicle_stream_no_longer_counts_as_held() -> None:
-    """Its client has left strict order meanwhile, so it has no sequence."""
+    """The client has meanwhile left strict order, so the message belongs to no sequence."""
     stage = Stage(rules_between(HERE, THERE, replace(SAMU, ordering=Ordering.STRICT), SAMU2))
     stage.deliver(pipeline := stage.pipeline(), listed("1", vehicle("a", "DEPART")))
     stage.replace_rules(rules_between(HERE, THERE))

@@ -1,5 +1,6 @@
-"""A report is sent, tried again if the broker failed, or recorded if its client does not listen. It
-never waits for room.
+"""Tests that an error report is delivered, retried, or logged as undeliverable.
+
+It is retried if the broker failed. It never waits for a full inbox to have free space.
 """
 
 from collections.abc import Callable
@@ -105,7 +106,7 @@ def test_a_report_for_a_client_with_reports_disabled_is_logged_instead_of_publis
 def test_a_message_goes_to_a_retry_queue_when_a_broker_fault_loses_its_final_report(
     begin: Begin, is_late: bool
 ) -> None:
-    """A nack that is late, or whose inbox counts no message, is not that of a full inbox."""
+    """A late nack, or a nack from an empty inbox, does not mean that the inbox is full."""
     begin(stage := Stage())
     if is_late:
         stage.now += 15.0

@@ -1,5 +1,4 @@
-"""What an inbox does not take: retried, then parked and reported, and what happens when nothing has
-room."""
+"""Tests of messages that an inbox nacks: retries, parking, and the case that all queues are full."""
 
 import pytest
 from msgspec.structs import replace
@@ -95,8 +94,9 @@ def test_a_message_for_a_vhost_without_its_schema_pack_goes_to_a_retry_queue(sta
 
 
 def without_room(stage: Stage, *names_of: str) -> None:
-    """Messages after their last retry whose recipient and the parking queue take nothing. A nack of
-    their sender's `info` inbox is the broker's fault.
+    """Set up messages after their last retry, which both the inbox and parking will nack.
+
+    A nack from the sender's `info` inbox counts as a failure of the broker.
     """
     pipeline = stage.pipelines[0]
     stage.not_running.add(SAMU.inbox("info"))
@@ -107,7 +107,7 @@ def without_room(stage: Stage, *names_of: str) -> None:
 
 
 def refuse_all(stage: Stage, *kinds: str) -> None:
-    """Nack every open publish of these kinds, and what comes of it."""
+    """Nack every outstanding publish of these kinds, and those that follow from the nacks."""
     pipeline = stage.pipelines[0]
     while numbers := [at for at in pipeline.outputs._open if stage.published[at - 1].kind in kinds]:
         stage.confirm(numbers[0], stored=False)
@@ -183,7 +183,7 @@ def test_a_held_message_moves_to_a_retry_queue_as_soon_as_that_queue_has_capacit
 def test_a_poison_message_that_cannot_be_parked_or_reported_stays_unacked_and_unparsed(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Back from a retry queue it would have no count, and end the workers anew."""
+    """A retry queue would reset the delivery count, and the message would crash workers again."""
     monkeypatch.setattr(decide_module, "read_json", lambda *_: pytest.fail("decoded"))
     stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(

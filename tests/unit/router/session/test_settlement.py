@@ -1,9 +1,8 @@
-"""The law of settlement, against random interleavings: an input is never acknowledged before every
-output's confirm.
+"""A state machine test that no input is acknowledged before all its outputs are confirmed.
 
-The machine is the broker. It delivers, redelivers what was not acknowledged when a channel goes,
-confirms one by one or many at once, nacks, returns, blocks. It keeps its own books from what is
-written on the wire alone, and checks each acknowledgement against them.
+The machine plays the broker, in random order. It delivers, redelivers after a channel closes,
+confirms singly or in batches, nacks, returns and blocks. It keeps its own accounts (the "books")
+from the written bytes alone, and checks each acknowledgement against them.
 """
 
 from collections.abc import Iterable
@@ -248,7 +247,7 @@ class Books(RuleBasedStateMachine):
         self.lose(self.stage.pipelines[which])
 
     def lose(self, pipeline: Pipeline) -> None:
-        """The broker takes everything unsettled back and delivers it again, in its place."""
+        """Close the channels, so that the broker redelivers all unsettled messages in order."""
         self.stage.abandon(pipeline)
         self.look()
         for one in self.stage.published:
@@ -273,7 +272,7 @@ class Books(RuleBasedStateMachine):
 
     @rule(is_running=st.booleans())
     def the_info_inboxes_stop_or_start(self, is_running: bool) -> None:
-        """One that runs nacks only when it is full."""
+        """Stop or start the `info` inboxes. A running inbox nacks only when it is full."""
         self.stage.not_running = set() if is_running else {SAMU.inbox("info"), NEW.inbox("info")}
 
     @precondition(lambda self: self.open_trials())
@@ -289,8 +288,7 @@ class Books(RuleBasedStateMachine):
     @precondition(lambda self: self.orphans)
     @rule(outcome=st.sampled_from(Outcome))
     def end_an_orphaned_trial(self, outcome: Outcome) -> None:
-        """Its input was given back to the broker: whatever became of it settles and publishes
-        nothing."""
+        """End a probe whose input was requeued. Nothing may be settled or published for it."""
         output = self.orphans.pop()
         published, settled = len(self.stage.published), len(self.stage.settlements)
         self.stage.end_probe(output, outcome)
@@ -308,8 +306,7 @@ class Books(RuleBasedStateMachine):
     # ---- what the books say ----------------------------------------------------------------------
 
     def look(self) -> None:
-        """Enter what was written since; check each acknowledgement by what was entered before
-        it."""
+        """Read the newly written frames, and check each acknowledgement against earlier ones."""
         assert self.stage.failures == [] and self.stage.bugs == []
         for one in self.stage.published[self.seen_publishes :]:
             self.state[one.channel, one.number] = OPEN
@@ -462,8 +459,7 @@ class Books(RuleBasedStateMachine):
 
 
 class StrictBooks(Books):
-    """The same law, and nothing of a client in strict order goes out before what came before it is
-    settled."""
+    """Also checks that a strict-order message is published only after earlier ones are settled."""
 
     ordering = Ordering.STRICT
 
@@ -485,7 +481,7 @@ class StrictBooks(Books):
 
 
 class ChangingBooks(Books):
-    """The same law while its client changes its ordering, whatever it has under way."""
+    """Checks the same invariant while the client changes its ordering with messages in flight."""
 
     @rule(ordering=st.sampled_from(Ordering))
     def the_client_gets_an_ordering(self, ordering: Ordering) -> None:
@@ -495,7 +491,7 @@ class ChangingBooks(Books):
 
 
 def waiting_in_line(pipeline: Pipeline) -> list[Delivery]:
-    """Followers, heads that wait for another attempt, and those whose turn it is."""
+    """Return the messages that wait in a sequence: queued, held, or ready for their turn."""
     lines = pipeline.waiting.sequences.values()
     waiting = [
         one

@@ -1,4 +1,4 @@
-"""Clients in strict order: what fails is tried again in its place, followers wait, others pass."""
+"""Tests of strict order: a failed message is retried in place while the client's others wait."""
 
 import pytest
 from msgspec import structs
@@ -92,8 +92,7 @@ def test_in_strict_order_a_nacked_message_is_republished_before_later_ones(stage
 def test_in_strict_order_the_next_message_is_published_after_a_confirmed_half_open_probe(
     stage: Stage,
 ) -> None:
-    """Its confirm comes by another connection: nothing else may happen in the queue for a long
-    time."""
+    """The confirm comes on another connection, and no other event may wake the queue."""
     stage.breaker.open.add(SDIS.inboxes[0])
     stage.deliver(stage.pipelines[0], message("a"), message("b"))
     stage.end_probe(stage.probes[0], Outcome.CONFIRMED)
@@ -258,8 +257,7 @@ def test_strict_order_restarts_from_the_redeliveries_after_a_channel_is_reopened
 def test_a_handover_acks_confirmed_messages_behind_an_unpublished_strict_order_message(
     stage: Stage,
 ) -> None:
-    """Nothing is under way that could end the wait for it: hand-over and queue stood still for
-    good."""
+    """No outstanding confirm could end the wait, so the hand-over would otherwise hang."""
     (pipeline,) = stage.pipelines
     stage.deliver(pipeline, message("a"), message("b"))
     others(stage, "x")
@@ -292,7 +290,7 @@ def relax(stage: Stage) -> None:
 
 
 def story(stage: Stage) -> list[str]:
-    """What was published for each, `+` where it is marked."""
+    """Return what was published for each message, with `+` if the duplicate flag is set."""
     return [
         f"{one.kind} {identifiers([one])[0]}{'+' * one.possible_duplicate}"
         for one in stage.published
@@ -340,7 +338,7 @@ def test_switching_to_relaxed_order_during_a_broker_alarm_keeps_waiting_messages
 def test_switching_to_relaxed_order_forwards_the_messages_behind_a_parked_one_in_order(
     stage: Stage,
 ) -> None:
-    """The one that is overtaken is parked, and marked when it is replayed."""
+    """The overtaken message is parked, and gets the duplicate flag when it is replayed."""
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS)):
         nack(stage)
@@ -374,8 +372,7 @@ def test_switching_to_strict_order_takes_effect_from_the_next_message(stage: Sta
 def test_strict_order_messages_are_not_parked_when_parking_the_first_one_failed(
     stage: Stage,
 ) -> None:
-    """Nothing took it, and its recipient takes it again before parking has room: they are
-    delivered, all of them."""
+    """The inbox recovers before the parking queue does, so all the messages are delivered."""
     stage.not_running.add(SAMU.inbox("info"))
     stage.deliver(stage.pipelines[0], *(message(name) for name in "abc"))
     for _ in range(int(HELD_MAX_SECONDS / AGAIN_SECONDS)):

@@ -1,5 +1,4 @@
-"""Whose turn it is, seen at what the data path writes: fair to those who have few, and seldom a
-write for a flood."""
+"""Tests of scheduling: quiet queues are not delayed, and a flood is written in large batches."""
 
 import pytest
 
@@ -48,8 +47,7 @@ def test_routing_yields_after_its_time_slice_and_resumes_with_the_next_queue() -
 
 
 def test_deliveries_read_between_two_time_slices_are_routed_only_when_routing_resumes() -> None:
-    """However many reads there are: a flood's bytes do not keep the others' in the socket, a turn
-    for each read."""
+    """With a turn for each read, a flood would keep other deliveries waiting in the socket."""
     stage = Stage(decision_seconds=0.015)
     flood, calm = stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.block()
@@ -91,8 +89,7 @@ def test_waiting_for_a_cpu_does_not_make_a_message_count_as_slow_for_scheduling(
 
 @pytest.fixture
 def costly() -> Stage:
-    """A flood of forty that cost 2.5 ms each: the first is published, two more wait for the turn's
-    end."""
+    """Set up 40 messages of 2.5 ms each: one is published, two wait for the end of the turn."""
     stage = Stage(decision_seconds=0.0025)
     stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(40)))
     for _ in range(2):
@@ -127,8 +124,7 @@ def test_buffered_publishes_are_flushed_before_their_channel_is_closed(costly: S
 
 @pytest.fixture
 def backlog() -> Stage:
-    """250 messages that take 3 ms each, so four a turn: one turn is written, the second is
-    gathered."""
+    """Set up 250 messages of 3 ms each. One turn's publishes are written, the next buffered."""
     stage = Stage(decision_seconds=0.003, without_processor=True)
     stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(250)))
     stage.resume()

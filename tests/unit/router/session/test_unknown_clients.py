@@ -90,7 +90,7 @@ def test_messages_keep_their_order_when_their_client_is_added_while_routing_is_p
 
 
 def test_messages_held_for_an_unknown_client_are_published_only_once_after_it_is_added() -> None:
-    """Its second copy would be published without its body, which is let go with the first."""
+    """A second publish would have no body, because the body is freed after the first."""
     stage = Stage(known(), decision_seconds=2 * TURN_SECONDS)
     pipeline = stage.pipeline(SHARED_QUEUE)
     stage.deliver(pipeline, *sent("a", "b"), key=IN_OUT.publish_keys[0])
@@ -205,7 +205,7 @@ def test_adding_a_client_while_its_messages_are_being_parked_delivers_the_rest(
 def test_dead_letters_of_an_unknown_client_are_reported_once_the_directory_adds_it(
     stage: Stage, client: Client
 ) -> None:
-    """Another worker knew them already, and forwarded the message."""
+    """Another worker already knew the client, and forwarded the message."""
     pipeline = stage.pipeline(names.DEAD_INBOX, Role.DEAD_INBOX)
     headers = {
         names.HEADER_CLIENT: NEW,
@@ -247,7 +247,7 @@ def test_held_messages_of_an_unknown_client_are_released_when_their_channel_clos
 def test_adding_a_client_during_a_broker_alarm_delivers_its_messages_not_yet_parked(
     stage: Stage,
 ) -> None:
-    """The next one is ready, and waits for the end of a resource alarm."""
+    """The client's next message is ready, but waits for the resource alarm to end."""
     stage.deliver(stage.pipelines[0], *sent("a", "b"), key=IN_OUT.publish_keys[0])
     while not stage.published:
         wait(stage, AGAIN_SECONDS)

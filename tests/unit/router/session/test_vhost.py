@@ -1,5 +1,4 @@
-"""What a session makes of its flow's requests, without a connection. (The rest is for the tests on
-a broker.)"""
+"""Tests of how a session carries out its flow's requests, without a real connection."""
 
 import asyncio
 import time
@@ -37,8 +36,10 @@ NOTHING_KNOWN = Statistics(None, "v", "hubex-router", print)
 
 
 class Slow:
-    """A link that opens no channel before `due` are asked for; `subscribed` are the queues that
-    were."""
+    """A fake link that opens no channel until `due` channels have been requested.
+
+    `subscribed` lists the queues that were subscribed to.
+    """
 
     def __init__(self, due: int) -> None:
         self._due, self._asked, self._all = due, 0, asyncio.Event()
@@ -160,7 +161,7 @@ def test_the_broker_reply_timeout_restarts_after_a_resource_alarm(alarm_seconds:
 
 
 class Carrying(Connections):
-    """Connections that only note which of their parts they ask."""
+    """Fake connections that only note which of their methods are called."""
 
     def __init__(self, stage: Stage, scope: ConnectionScope) -> None:
         self.asked: list[Any] = []
@@ -215,8 +216,7 @@ def test_a_half_open_probe_cancelled_before_it_starts_does_not_block_later_probe
 
 
 def test_a_worker_subscribes_to_all_its_assigned_queues_concurrently() -> None:
-    """One queue after the other, a start with a backlog took seconds: each answer came behind the
-    messages so far."""
+    """Subscribing one by one is slow with a backlog, as each answer waits behind deliveries."""
     queues = [client.dispatch_queue for client in CLIENTS]
 
     async def play(scope: ConnectionScope) -> None:
@@ -229,8 +229,7 @@ def test_a_worker_subscribes_to_all_its_assigned_queues_concurrently() -> None:
 
 
 def test_duplicate_detection_survives_a_reconnect_of_the_hub() -> None:
-    """What was read from a queue outlives its channels: a client sends again what it saw no confirm
-    of, on its own."""
+    """The ids must outlive the channel, as a client resends messages that it saw no confirm for."""
     queues, marked = queues_of_a_lone_worker(), []
 
     async def play(scope: ConnectionScope) -> None:
@@ -310,7 +309,7 @@ def test_a_pipeline_restart_reopens_both_channels_and_clears_its_unconfirmed_sta
 
 
 def test_a_configured_prefetch_of_one_is_not_mistaken_for_poison_isolation() -> None:
-    """Each settled message would make the pipeline subscribe anew."""
+    """Otherwise each settled message would make the pipeline subscribe again."""
     stage = Stage()
     stage.deliver(stage.pipeline(prefetch=1))
     stage.confirm(1)
@@ -348,7 +347,7 @@ def session(status: Callable[[bool, str], None], statistics: Any = NOTHING_KNOWN
 
 
 class Brief(Connections):
-    """Connections to a broker that is always there."""
+    """Fake connections to a broker that is always available."""
 
     met_unreadable = False
 

@@ -1,5 +1,4 @@
-"""Honest traffic, message by message, through the real quotas, measurements and backpressure by a
-simulated clock."""
+"""Simulates normal traffic, message by message, through the real quotas and backpressure."""
 
 import random
 from collections.abc import Callable, Iterator, Sequence

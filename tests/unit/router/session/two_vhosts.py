@@ -17,7 +17,7 @@ CASE = "fr.health.samu440.C1"
 
 
 def rules_between(here: Side, there: Side, *clients: Client) -> Rules:
-    """SAMU and SAMU2, or else these clients, here; FIRE and FLAT there."""
+    """Return rules with the given clients (or SAMU and SAMU2) here, and FIRE and FLAT elsewhere."""
     return making.rules_between(
         here, there, clients or (SAMU, SAMU2), (replace(FIRE, speaks_for=("fr.fire",)), FLAT)
     )
