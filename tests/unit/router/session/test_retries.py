@@ -1,4 +1,4 @@
-"""Tests of messages that an inbox nacks: retries, parking, and the case that all queues are full."""
+"""Tests of messages that an inbox nacks: retries, parking, and what happens if both fail."""
 
 import pytest
 from msgspec.structs import replace
