@@ -1,5 +1,4 @@
-"""Messages that crashed workers are parked, and those that may have are decided on one at a
-time."""
+"""Tests that messages that crashed workers are parked, and that suspects are handled singly."""
 
 from unittest.mock import Mock
 
@@ -157,7 +156,7 @@ def test_redeliveries_by_an_inbox_do_not_count_against_its_dead_letter_in_the_hu
 
 
 @pytest.mark.parametrize("own", (1, 2, 4, 16))
-def test_the_report_about_a_dead_letter_redelivered_to_the_hub_is_marked_as_a_duplicate(
+def test_the_report_about_a_dead_letter_redelivered_to_the_hub_is_flagged_as_a_duplicate(
     own: int,
 ) -> None:
     stage = Stage()
@@ -182,7 +181,7 @@ def test_a_dead_letter_redelivered_through_eight_crashes_is_reported_without_par
 
 
 def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
-    """The later one's acknowledgement is cumulative, and would settle it."""
+    """The later acknowledgement is cumulative, so it would also cover the dead letter."""
     stage = Stage()
     pipeline = stage.pipeline(role=Role.DEAD_INBOX, queue=names.DEAD_INBOX)
     # Settled at once: it needs no report.
@@ -195,7 +194,7 @@ def test_a_dead_letter_is_requeued_before_a_later_one_is_acknowledged() -> None:
 
 
 @pytest.mark.parametrize("priority, is_marked", ((None, False), (4, False), (5, True)))
-def test_a_high_priority_message_is_marked_as_a_possible_duplicate(
+def test_a_high_priority_message_is_flagged_as_a_possible_duplicate(
     stage: Stage, priority: int | None, is_marked: bool
 ) -> None:
     stage.deliver(stage.pipelines[0], priority=priority)
@@ -222,7 +221,7 @@ def test_a_delivery_count_header_forged_by_a_client_does_not_affect_poison_detec
 
 
 @pytest.mark.parametrize("series, failed, acquired", (((4, 3), 21, 1), ((4, 2), 1, 99)))
-def test_the_first_dead_letter_report_is_not_marked_as_a_duplicate_on_any_rabbitmq_version(
+def test_the_first_dead_letter_report_is_not_flagged_as_a_duplicate_on_any_rabbitmq_version(
     series: tuple[int, int], failed: int, acquired: int
 ) -> None:
     stage = Stage()

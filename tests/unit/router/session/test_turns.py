@@ -1,5 +1,4 @@
-"""Whose turn it is, seen at what the data path writes: fair to those who have few, and seldom a
-write for a flood."""
+"""Tests of scheduling: quiet queues are not delayed, and a flood is written in large batches."""
 
 import pytest
 
@@ -32,9 +31,7 @@ def test_busy_queues_are_served_round_robin_in_batches_of_16(stage: Stage) -> No
     assert runs == ("a" * 16 + "b" * 16) * 2 + "a" * 8 + "b" * 8
 
 
-def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_the_next_queue() -> (
-    None
-):
+def test_routing_yields_after_its_time_slice_and_resumes_with_the_next_queue() -> None:
     stage = Stage(decision_seconds=0.015)
     flood, calm = stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.block()
@@ -50,8 +47,7 @@ def test_routing_yields_to_the_event_loop_after_its_time_slice_and_resumes_with_
 
 
 def test_deliveries_read_between_two_time_slices_are_routed_only_when_routing_resumes() -> None:
-    """However many reads there are: a flood's bytes do not keep the others' in the socket, a turn
-    for each read."""
+    """With a turn for each read, a flood would keep other deliveries waiting in the socket."""
     stage = Stage(decision_seconds=0.015)
     flood, calm = stage.pipeline(), stage.pipeline(SDIS.dispatch_queue)
     stage.block()
@@ -93,8 +89,7 @@ def test_waiting_for_a_cpu_does_not_make_a_message_count_as_slow_for_scheduling(
 
 @pytest.fixture
 def costly() -> Stage:
-    """A flood of forty that cost 2.5 ms each: the first is published, two more wait for the turn's
-    end."""
+    """Set up 40 messages of 2.5 ms each: one is published, two wait for the end of the turn."""
     stage = Stage(decision_seconds=0.0025)
     stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(40)))
     for _ in range(2):
@@ -129,8 +124,7 @@ def test_buffered_publishes_are_flushed_before_their_channel_is_closed(costly: S
 
 @pytest.fixture
 def backlog() -> Stage:
-    """250 messages that take 3 ms each, so four a turn: one turn is written, the second is
-    gathered."""
+    """Set up 250 messages of 3 ms each. One turn's publishes are written, the next buffered."""
     stage = Stage(decision_seconds=0.003, without_processor=True)
     stage.deliver(stage.pipeline(), *(message(f"a{at}") for at in range(250)))
     stage.resume()
@@ -199,7 +193,7 @@ def test_a_queue_of_costly_messages_gets_no_more_time_than_a_queue_of_cheap_ones
     assert stage.decided(QUEUE) in (3, 4)  # the cheap ones took 24 ms in all
 
 
-def test_a_queue_cannot_save_up_time_while_it_is_idle() -> None:
+def test_an_idle_queue_does_not_accumulate_scheduling_credit() -> None:
     stage = Priced({QUEUE: 0.002, SDIS.dispatch_queue: 0.002})
     late = stage.pipeline(SDIS.dispatch_queue)
     stage.deliver(stage.pipeline(), *[message("a")] * 200)
@@ -211,7 +205,9 @@ def test_a_queue_cannot_save_up_time_while_it_is_idle() -> None:
     assert 9 <= stage.decided(SDIS.dispatch_queue) <= 11
 
 
-def test_after_a_very_costly_decision_its_queue_rests_as_long_while_others_are_served() -> None:
+def test_a_queue_is_paused_for_as_long_as_its_costly_decision_took_while_others_are_served() -> (
+    None
+):
     stage = Priced({QUEUE: 0.5, SDIS.dispatch_queue: 0.0})
     stage.deliver(stage.pipeline(), message("a"), message("b"))
     stage.resume()
@@ -227,7 +223,7 @@ def test_after_a_very_costly_decision_its_queue_rests_as_long_while_others_are_s
     assert identifiers(stage.published) == ["a", "calm", "b"]
 
 
-def test_a_resting_queue_still_acknowledges_what_is_confirmed_and_can_be_drained() -> None:
+def test_a_queue_paused_after_a_costly_decision_still_sends_acks_and_can_be_drained() -> None:
     stage = Priced({QUEUE: 0.5})
     stage.deliver(stage.pipeline(), message("a"), message("b"))
     stage.resume()
@@ -248,7 +244,7 @@ def test_a_resting_queue_still_acknowledges_what_is_confirmed_and_can_be_drained
     ],
     ids=("not so costly", "waiting for a processor", "shared queue", "unknown keys"),
 )
-def test_a_queue_does_not_rest_unless_its_own_client_has_used_much_processor_time(
+def test_a_queue_is_paused_only_if_its_own_client_has_used_much_cpu_time(
     queue: str, role: Role, seconds: float, without_processor: bool
 ) -> None:
     stage = Stage(decision_seconds=seconds, without_processor=without_processor)
