@@ -112,8 +112,8 @@ def _play(hub: DemoHub) -> list[Handled]:
 def _show_on_pages(config: Config, played: list[Handled]) -> None:
     """Give the pages the bodies that the demo's clients have written, and have taken out of their
     inboxes."""
-    from web.sandbox.contents import message_of  # only a demo that stays up needs them
-    from web.sandbox.history import History
+    from web.sandbox.messages.contents import message_of  # only a demo that stays up needs them
+    from web.sandbox.messages.history import History
 
     with closing(History(config.ihm.file)) as history:
         for each in played:

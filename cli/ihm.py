@@ -17,7 +17,7 @@ from router.settings.config import Config
 from router.settings.tls import PkiError
 
 if TYPE_CHECKING:
-    from web.sandbox.downloads import Download
+    from web.sandbox.connection.downloads import Download
     from web.shared.access import Access
 
 
@@ -92,7 +92,7 @@ def revoke(
     until revoked.
     """
     from router.observe.audit import Audit
-    from web.sandbox.downloads import downloaded_keys
+    from web.sandbox.connection.downloads import downloaded_keys
 
     with _access(context, config) as (settings, access):
         _note(settings, "ihm revoke", guest=guest)

@@ -31,20 +31,23 @@ from router.core.directory.version import ChangeKind, Version
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from router.settings.packs import Packs
+from web.operators import operations
 from web.operators.overview import Overview
 from web.public.serving import Public, is_public
-from web.sandbox import api, robot_api
-from web.sandbox.following import Following
-from web.sandbox.history import History
-from web.sandbox.mailboxes import Mailboxes
-from web.sandbox.players import Players
+from web.sandbox.api import client as client_api
+from web.sandbox.connection.mailboxes import Mailboxes
+from web.sandbox.connection.players import Players
+from web.sandbox.messages.following import Following
+from web.sandbox.messages.history import History
+from web.sandbox.messages.sent_copies import SentCopies
 from web.sandbox.recette import api as recette_api
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import Store
+from web.sandbox.robot import api as robot_api
 from web.sandbox.robot.partner import Robots
-from web.sandbox.sent_copies import SentCopies
 from web.sandbox.specs import serving
 from web.sandbox.specs.site import Site
+from web.sandbox.state import Sandbox
 from web.shared.access import Access
 from web.shared.body_limit import BodyLimit
 from web.shared.fairness import SWITCH_SECONDS
@@ -120,6 +123,11 @@ async def _broker_away(request: Request, error: Exception) -> Response:
     return await _wrong(request, ApiError(503, french, f"The broker cannot be used: {error}"))
 
 
+async def _alive(_: Request) -> Response:
+    """Answer the liveness probe."""
+    return Response("ok\n")
+
+
 async def _page(request: Request) -> Response:
     """Serve the single-page application, which renders whatever its URL names."""
     return FileResponse(PAGES / "index.html")
@@ -163,7 +171,9 @@ def application(config: Config) -> Starlette:
 
     app = Starlette(
         routes=[
-            *api.ROUTES,
+            Route("/livez", _alive),
+            *client_api.ROUTES,
+            *operations.ROUTES,
             *robot_api.ROUTES,
             *Login(config).routes(),
             *Public(parties).routes(),
@@ -186,18 +196,14 @@ def application(config: Config) -> Starlette:
         exception_handlers={HTTPException: _wrong, ClientError: _broker_away},
         lifespan=living,
     )
+
+    # Each folder's handlers find their own state here, so no folder imports another audience.
+    app.state.hub = Hub(parties, access)
+    app.state.overview = Overview(config, monitor_of(config))
+    app.state.sandbox = Sandbox(parties, history, mailboxes, robots, following, by_name)
+    app.state.robots = robots
     app.state.recette = recette
     app.state.specifications = Site(config, parties.vhosts)
-    app.state.hub = Hub(
-        parties,
-        history,
-        access,
-        mailboxes,
-        robots,
-        following,
-        Overview(config, monitor_of(config)),
-        by_name,
-    )
     return app
 
 

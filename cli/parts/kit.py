@@ -14,7 +14,7 @@ from router.directory.rules import rules_of
 from router.settings.config import Config
 from router.settings.packs import Packs
 from router.settings.strict import SettingsError
-from web.sandbox.players import Player, Players
+from web.sandbox.connection.players import Player, Players
 from web.sandbox.specs.kit import SECRET, kit
 
 _PRIVATE: Final = 0o600

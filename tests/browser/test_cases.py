@@ -22,7 +22,7 @@ from tests.support.hub import FENCE, S, wait_until
 from tests.support.ihm import Site, enter, running_site, say
 from tests.support.messages import inner
 from tests.support.pages import Guest
-from web.sandbox.history import id_of_digest
+from web.sandbox.messages.history import id_of_digest
 
 pytestmark = pytest.mark.covers("web", "watch/index.py")
 

@@ -43,8 +43,8 @@ def site(tls_cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) ->
     "examples",
     "web/sandbox/specs/kit.py",
     "web/sandbox/robot",
-    "web/sandbox/mailboxes.py",
-    "web/sandbox/sheet.py",
+    "web/sandbox/connection/mailboxes.py",
+    "web/sandbox/connection/sheet.py",
 )
 @pytest.mark.parametrize("install", EDITORS)
 def test_the_getting_started_guide_leads_from_an_invitation_to_an_acknowledged_message(

@@ -3,11 +3,12 @@ content."""
 
 import asyncio
 import time
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
+from starlette.routing import Route
 
 from admin.trace.search import MOST_EVENTS, by_filters, by_id
 from admin.trace.story import TracedMessage as Traced
@@ -15,6 +16,7 @@ from router.settings.config import Config
 from watch.api import EventsError, Query
 from watch.index import is_named, listed_ids
 from watch.state import State
+from web.operators.overview import Overview
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
 
@@ -26,8 +28,9 @@ def _require_operator(request: Request) -> None:
 async def overview(request: Request) -> Response:
     """Return the figures of the whole hub, to operators only."""
     _require_operator(request)
-    hub = hub_of(request)
-    return answer(await asyncio.to_thread(hub.overview.figures, await hub.parties.newest_content()))
+    source: Overview = request.app.state.overview
+    directory = await hub_of(request).parties.newest_content()
+    return answer(await asyncio.to_thread(source.figures, directory))
 
 
 async def operations(request: Request) -> Response:
@@ -97,3 +100,6 @@ def _with_command(message: Traced) -> dict[str, Any]:
     which = f"show {message.distribution_id}" if message.distribution_id else "list"
     command = {"command": f"hubex parked {which}"} if message.outcome is State.PARKED else {}
     return {**msgspec.to_builtins(message), **command}
+
+
+ROUTES: Final = [Route("/api/operations", operations), Route("/api/overview", overview)]

@@ -1,4 +1,4 @@
-// What the recipient will get, where the hub converts the message, and what is lost on the way (web/sandbox/preview.py).
+// What the recipient will get, where the hub converts the message, and what is lost on the way (web/sandbox/api/preview.py).
 
 import { html } from "/vendor/lit-html.js";
 import { fieldList, halfOf } from "./cause.js";

@@ -7,7 +7,7 @@ import { command, copyButton, failed } from "./parts.js";
 import { showPlayer } from "./shell.js";
 import { say, text } from "./texts.js";
 
-/** Each tick of web/sandbox/sheet.py, and what to do while it is the next one. */
+/** Each tick of web/sandbox/connection/sheet.py, and what to do while it is the next one. */
 const TICKS = {
   connected: [
     say("Connexion de votre logiciel", "Connection of your software"),

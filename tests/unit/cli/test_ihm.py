@@ -5,7 +5,7 @@ import pytest
 from deploy.pki.authority import Authority
 from router.observe.audit import Audit
 from tests.support.shell import Shell
-from web.sandbox.downloads import note_download
+from web.sandbox.connection.downloads import note_download
 
 A, B = "fr.health.a", "fr.fire.b"
 

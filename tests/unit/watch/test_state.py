@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from router.observe.events import ACTIONS, MessageEvent, message_event
 from tests.unit.admin.trace.making import SAMU, SDIS, at, common, passed
 from watch.state import State, statuses
-from web.sandbox.history import History
+from web.sandbox.messages.history import History
 
 OTHER = "fr.health.samu770"
 

@@ -27,7 +27,8 @@ from router.observe.audit import Audit
 from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
 from validators import Lang
-from web.sandbox.players import Player
+from web.sandbox.connection.players import Player
+from web.sandbox.connection.software import software_connections
 from web.sandbox.recette import report, view
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
@@ -37,16 +38,14 @@ from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import LastRun
 from web.sandbox.recette.values import Kind, Mark
-from web.sandbox.software import software_connections
+from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
-from web.shared.hub import Hub
 from web.shared.parties import Party
 from web.shared.requests import (
     ApiError,
     answer,
     body_of,
     guest_of,
-    hub_of,
     number_of,
     off_loop,
     playable_of,
@@ -61,7 +60,7 @@ memory."""
 _ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
 """What a person may accept, with a reason."""
 _Line = Annotated[str, Meta(max_length=200)]
-_Handler = Callable[[Request, Hub, Party], Awaitable[Response]]
+_Handler = Callable[[Request, Sandbox, Party], Awaitable[Response]]
 
 
 class _Upload(Struct):
@@ -103,21 +102,21 @@ def _runner(request: Request) -> Runner:
 
 def _books(request: Request, party: Party) -> dict[str, Shelved]:
     """Return the client's books by key. A guest's copy of one of the hub's is that book."""
-    own = own_book(hub_of(request).packs["v3"])
+    own = own_book(sandbox_of(request).packs["v3"])
     books = {own.edition.key: shelved(msgspec.json.encode(own), "hubex")} if own else {}
     for book in _runner(request).store.books(party.client.id):
         books.setdefault(book.edition.key, book)
     return books
 
 
-def _described(request: Request, hub: Hub, run: Run) -> view.View:
-    models = view.models_in(pack_folder(run.pack, hub.parties.config.packs.folder))
+def _described(request: Request, sandbox: Sandbox, run: Run) -> view.View:
+    models = view.models_in(pack_folder(run.pack, sandbox.parties.config.packs.folder))
     return view.describe(run, models, _lang(request))
 
 
-async def _shown(request: Request, hub: Hub, run: Run) -> Response:
+async def _shown(request: Request, sandbox: Sandbox, run: Run) -> Response:
     more = {"hub_away": _runner(request).why_waiting(run)}
-    return await run_in_threadpool(lambda: answer(_described(request, hub, run) | more))
+    return await run_in_threadpool(lambda: answer(_described(request, sandbox, run) | more))
 
 
 def _run(request: Request, party: Party, identifier: str) -> Run:
@@ -126,18 +125,18 @@ def _run(request: Request, party: Party, identifier: str) -> Run:
     return run
 
 
-async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
+async def _software(sandbox: Sandbox, party: Party) -> dict[str, str] | None:
     """Return how the client's software names itself, by vhost; None if the broker cannot be
     asked."""
     # Not the guest's, whose pages must not wait for a slow broker.
     async with turn(party.client.id):
-        found = await asyncio.to_thread(software_connections, hub.parties.config, party.client)
+        found = await asyncio.to_thread(software_connections, sandbox.parties.config, party.client)
     return None if found is None else {each.vhost: each.software for each in found}
 
 
-async def cases(request: Request, hub: Hub, party: Party) -> Response:
+async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """List the books, with where each case is played and how it ended last."""
-    stages = await stages_of(party, hub.parties, hub.robots)
+    stages = await stages_of(party, sandbox.parties, sandbox.robots)
     lang = _lang(request)
     async with turn(guest_of(request)):
         books = _books(request, party).values()
@@ -165,16 +164,16 @@ def _listed(
     }
 
 
-async def software(request: Request, hub: Hub, party: Party) -> Response:
-    return answer({"connected": await _software(hub, party)})
+async def software(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    return answer({"connected": await _software(sandbox, party)})
 
 
-async def upload(request: Request, hub: Hub, party: Party) -> Response:
+async def upload(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Check a book, and offer it to this client alone."""
     async with turn(guest := guest_of(request)):
         sent = await body_of(request, _Upload)
         book, findings = await run_in_threadpool(
-            read_book, sent.name, sent.book, sent.files, [*hub.packs.values()]
+            read_book, sent.name, sent.book, sent.files, [*sandbox.packs.values()]
         )
         if book is None:
             errors = [each for each in findings if each.is_error]
@@ -187,20 +186,20 @@ async def upload(request: Request, hub: Hub, party: Party) -> Response:
     return answer({"key": book.edition.key})
 
 
-async def start(request: Request, hub: Hub, party: Party) -> Response:
+async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Begin a run of a case. From now on software plays the client."""
     asked = await body_of(request, _Start)
     guest = guest_of(request)
-    stages = await stages_of(party, hub.parties, hub.robots)
-    connected = await _software(hub, party) or {}
+    stages = await stages_of(party, sandbox.parties, sandbox.robots)
+    connected = await _software(sandbox, party) or {}
     async with turn(guest):
         book = _books(request, party).get(asked.book)
         if book is None or asked.number >= len(book.cases):
             raise ApiError(404, "Ce cahier n'a pas ce cas.", "No such case in this book.")
         if not (where := offer(case := book.case(asked.number), stages)).partner:
             raise ApiError(409, *where.why)
-        if hub.mailboxes.player(party) is not Player.SOFTWARE:
-            await hub.mailboxes.set_player(party, Player.SOFTWARE)
+        if sandbox.mailboxes.player(party) is not Player.SOFTWARE:
+            await sandbox.mailboxes.set_player(party, Player.SOFTWARE)
         earlier = (
             run.software
             for run in _runner(request).store.latest(party.client.id, 1)
@@ -229,14 +228,14 @@ async def start(request: Request, hub: Hub, party: Party) -> Response:
             people=[guest.name],
             health_side=where.health_side,
         )
-        Audit.of(hub.parties.config, guest.person).note(
+        Audit.of(sandbox.parties.config, guest.person).note(
             "ihm recette", guest=guest.name, client=run.client, id=run.id
         )
         _runner(request).start(run)
-        return await _shown(request, hub, run)
+        return await _shown(request, sandbox, run)
 
 
-async def follow(request: Request, hub: Hub, party: Party) -> Response:
+async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Return a run, or as `current` the open one that changed last (null: none).
 
     With `after`, wait up to 10 s for a `changed_at` that is later."""
@@ -260,30 +259,30 @@ async def follow(request: Request, hub: Hub, party: Party) -> Response:
                 guest_of(request, party)  # the invitation may have ended meanwhile
                 if identifier == "current":
                     return (
-                        await _shown(request, hub, _run(request, party, found))
+                        await _shown(request, sandbox, _run(request, party, found))
                         if found
                         else answer(None)
                     )
                 runner.keep_alive(run := _run(request, party, identifier))
-                return await _shown(request, hub, run)
+                return await _shown(request, sandbox, run)
         with suppress(TimeoutError):
             await asyncio.wait_for(more.wait(), until - time.monotonic())
 
 
-async def act(request: Request, hub: Hub, party: Party) -> Response:
+async def act(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Change a run as a person asks."""
     asked = await body_of(request, _Action)
     guest = guest_of(request)
     identifier = request.path_params["run"]
     async with turn(guest):
         is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
-        connected = (await _software(hub, party) if is_unknown else None) or {}
+        connected = (await _software(sandbox, party) if is_unknown else None) or {}
         run = _run(request, party, identifier)
         _change(_runner(request), run, asked, guest.name)
         run.connected_as = run.connected_as or connected.get(run.vhost, "")
         run.people = list(dict.fromkeys((*run.people, guest.name)))
         _runner(request).save(run)
-        return await _shown(request, hub, run)
+        return await _shown(request, sandbox, run)
 
 
 def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
@@ -327,7 +326,7 @@ def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
         value.comment = asked.text if value.mark in (Mark.CLOSE, Mark.WRONG) else ""
 
 
-async def write_report(request: Request, hub: Hub, party: Party) -> Response:
+async def write_report(request: Request, sandbox: Sandbox, party: Party) -> Response:
     """Return the report of the runs that `run` names, as `html`, `json` or JUnit `xml`."""
     names = dict.fromkeys(
         name for each in request.query_params.getlist("run") for name in each.split(",")
@@ -357,16 +356,18 @@ async def write_report(request: Request, hub: Hub, party: Party) -> Response:
             )
         book = _books(request, party).get(runs[0].edition.key)
         facts = confirmation_of(
-            runs, len(book.cases) if book else None, hub.parties.config.hub.id, time.time()
+            runs, len(book.cases) if book else None, sandbox.parties.config.hub.id, time.time()
         )
         return await run_in_threadpool(
-            _report, request, hub, runs, _runner(request).store.issue(facts)
+            _report, request, sandbox, runs, _runner(request).store.issue(facts)
         )
 
 
-def _report(request: Request, hub: Hub, runs: list[Run], issued: Confirmation) -> Response:
+def _report(request: Request, sandbox: Sandbox, runs: list[Run], issued: Confirmation) -> Response:
     summary = view.summarise(
-        [_described(request, hub, run) for run in runs], issued, hub.parties.config.ihm.address
+        [_described(request, sandbox, run) for run in runs],
+        issued,
+        sandbox.parties.config.ihm.address,
     )
     match request.path_params["form"]:
         case "json":
@@ -399,7 +400,7 @@ async def confirm_report(request: Request) -> Response:
 def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
     async def handle(request: Request) -> Response:
         try:
-            return await handler(request, hub_of(request), await playable_of(request))
+            return await handler(request, sandbox_of(request), await playable_of(request))
         except (ClientError, SettingsError, sqlite3.Error) as error:
             raise ApiError(
                 503, f"Le hub est indisponible : {error}", f"The hub is not available: {error}"

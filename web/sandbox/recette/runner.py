@@ -20,7 +20,7 @@ from router.settings.strict import SettingsError
 from router.status.health import Health
 from watch.state import State
 from web.sandbox import stories
-from web.sandbox.history import History
+from web.sandbox.messages.history import History
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.run import Run
 from web.sandbox.recette.store import Store

@@ -36,8 +36,8 @@ from router.observe.crash_output import traceback_of
 from router.observe.logs import complain_on_stderr
 from router.settings.strict import SettingsError
 from validators.documents import judge
-from web.sandbox.contents import message_of
-from web.sandbox.history import History
+from web.sandbox.messages.contents import message_of
+from web.sandbox.messages.history import History
 from web.sandbox.robot.replies import (
     CALLS_FOR_VEHICLES,
     answer_to_request,

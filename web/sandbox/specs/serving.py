@@ -16,13 +16,14 @@ from router.core.directory.clients import Client, clients_of_login
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.tls import PkiError, certificate_file
-from web.sandbox.downloads import note_download
-from web.sandbox.players import Player
+from web.sandbox.connection.downloads import note_download
+from web.sandbox.connection.players import Player
 from web.sandbox.specs.kit import kit, zipped
 from web.sandbox.specs.site import Site
+from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
-from web.shared.requests import ApiError, find_guest, guest_of, hub_of, off_loop, party_of
+from web.shared.requests import ApiError, find_guest, guest_of, off_loop, party_of
 
 
 async def _to_folder(_: Request) -> Response:
@@ -38,7 +39,7 @@ async def _file(request: Request) -> Response:
 
 def _read(request: Request) -> Response:
     site: Site = request.app.state.specifications
-    parties = hub_of(request).parties
+    parties = sandbox_of(request).parties
     if site.vhosts != parties.vhosts:
         site = request.app.state.specifications = Site(parties.config, parties.vhosts)
     name = request.path_params["name"] or "index.html"
@@ -55,17 +56,19 @@ async def _kit(request: Request) -> Response:
     """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the
     client."""
     party = await party_of(request)
-    hub = hub_of(request)
-    config = hub.parties.config
+    sandbox = sandbox_of(request)
+    config = sandbox.parties.config
     all_rules = {
         name: rules
-        for name in await hub.parties.directories()
-        if (rules := await hub.parties.rules(name))
+        for name in await sandbox.parties.directories()
+        if (rules := await sandbox.parties.rules(name))
     }
     if party.vhost not in all_rules:
         raise HTTPException(404)
     try:
-        identity = await asyncio.to_thread(_identity, config, party, hub.parties.content.clients)
+        identity = await asyncio.to_thread(
+            _identity, config, party, sandbox.parties.content.clients
+        )
         content = await off_loop(
             request, lambda: zipped(kit(config, all_rules, party.vhost, party.client, identity))
         )
@@ -76,7 +79,7 @@ async def _kit(request: Request) -> Response:
             f"A certificate cannot be read: {error}",
         ) from None
     if party.playable:
-        await hub.mailboxes.set_player(party, Player.SOFTWARE)
+        await sandbox.mailboxes.set_player(party, Player.SOFTWARE)
     guest = guest_of(request)
     note_download(Audit.of(config, guest.person), guest.name, party.client.id, identity)
     # `revoke` ends the invitation and then reads the log: either it finds this line, or this check

@@ -13,8 +13,8 @@ import pytest
 from router.settings.strict import SettingsError
 from tests.support.recette import PACK, report_of
 from watch.state import State
-from web.sandbox.history import History
-from web.sandbox.players import Player, Players
+from web.sandbox.connection.players import Player, Players
+from web.sandbox.messages.history import History
 from web.sandbox.recette import report
 from web.sandbox.recette.store import Store
 from web.shared.access import Access

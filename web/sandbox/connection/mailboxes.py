@@ -18,10 +18,10 @@ from clientlib.connect import ClientError, as_in_force, client_login, connected
 from clientlib.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from router.broker.connection import cancel_all
 from router.settings.strict import SettingsError
-from web.sandbox.contents import message_of
-from web.sandbox.history import History
-from web.sandbox.players import Player, Players
-from web.sandbox.software import PAGE_CONNECTION_NAME
+from web.sandbox.connection.players import Player, Players
+from web.sandbox.connection.software import PAGE_CONNECTION_NAME
+from web.sandbox.messages.contents import message_of
+from web.sandbox.messages.history import History
 from web.shared.fairness import resting
 from web.shared.parties import Parties, Party
 

@@ -7,8 +7,8 @@ import pytest
 from router.broker.management import ManagementError
 from router.core.directory.clients import Client
 from router.settings.config import Config
-from web.sandbox import software
-from web.sandbox.software import PAGE_CONNECTION_NAME, Connection, software_connections
+from web.sandbox.connection import software
+from web.sandbox.connection.software import PAGE_CONNECTION_NAME, Connection, software_connections
 
 
 def test_client_software_connections_exclude_the_web_ui_and_are_unknown_if_the_api_fails(

@@ -12,7 +12,7 @@ from clientlib.connect import ClientError
 from clientlib.messages import summary, use_case_of
 from router.observe.audit import Audit
 from web.sandbox import stories
-from web.sandbox.robot.partner import Behaviour
+from web.sandbox.robot.partner import Behaviour, Robots
 from web.shared.hub import Hub
 from web.shared.parties import Party
 from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, playable_of
@@ -30,6 +30,11 @@ class _Order(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
     """The id of the case that the story continues; by default a new one."""
 
 
+def _robots(request: Request) -> Robots:
+    robots: Robots = request.app.state.robots
+    return robots
+
+
 async def describe(request: Request) -> Response:
     """Return how the robots treat this client, and each robot with the stories that it can tell
     it."""
@@ -39,14 +44,14 @@ async def describe(request: Request) -> Response:
         {
             "id": robot.client.id,
             "is_health": robot.client.is_health,
-            "trouble": hub.robots.trouble_of(robot.name),
+            "trouble": _robots(request).trouble_of(robot.name),
             "stories": await _stories(hub, robot, party),
         }
-        for robot in await hub.robots.partners_of(party)
+        for robot in await _robots(request).partners_of(party)
     ]
     return answer(
         {
-            "behaviour": hub.robots.behaviours.get(party.client.id, Behaviour.ANSWERS),
+            "behaviour": _robots(request).behaviours.get(party.client.id, Behaviour.ANSWERS),
             "robots": robots,
         }
     )
@@ -55,7 +60,7 @@ async def describe(request: Request) -> Response:
 async def behave(request: Request) -> Response:
     """Set how the robots treat this client."""
     party = await playable_of(request)
-    hub_of(request).robots.behaviours[party.client.id] = (await body_of(request, _Wish)).behaviour
+    _robots(request).behaviours[party.client.id] = (await body_of(request, _Wish)).behaviour
     return await describe(request)
 
 
@@ -65,7 +70,9 @@ async def tell(request: Request) -> Response:
     hub = hub_of(request)
     order = await body_of(request, _Order)
     partners = [
-        each for each in await hub.robots.partners_of(party) if order.robot in ("", each.client.id)
+        each
+        for each in await _robots(request).partners_of(party)
+        if order.robot in ("", each.client.id)
     ]
     told = {robot: await _stories(hub, robot, party) for robot in partners}
     robot = next((robot for robot, names in told.items() if order.story in names), None)
@@ -88,7 +95,7 @@ async def tell(request: Request) -> Response:
         "ihm robot", guest=guest.name, client=party.client.id, id=identifier
     )
     try:
-        await hub.robots.send(robot, body, hub.robots.copies_for(party.client.id))
+        await _robots(request).send(robot, body, _robots(request).copies_for(party.client.id))
     except ClientError as error:
         raise ApiError(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
     content: dict[str, Any] = next(iter(use_case_of(orjson.loads(body)).values()))

@@ -17,8 +17,8 @@ from clientlib.connect import ClientError, connected, refusals, router_login
 from router.names import SANDBOX
 from router.observe.sandbox import SandboxCopy, decode_copy
 from router.settings.strict import SettingsError
-from web.sandbox.contents import published_message
-from web.sandbox.history import History
+from web.sandbox.messages.contents import published_message
+from web.sandbox.messages.history import History
 from web.shared.fairness import resting
 from web.shared.parties import Parties
 

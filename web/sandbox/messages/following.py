@@ -11,7 +11,7 @@ from typing import Final
 from clientlib.connect import ClientError
 from router.settings.strict import SettingsError
 from watch.api import EventsError, WatchClient
-from web.sandbox.history import History
+from web.sandbox.messages.history import History
 from web.shared.access import Access
 from web.shared.parties import Parties
 

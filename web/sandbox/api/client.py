@@ -26,27 +26,25 @@ from validators import Pack
 from validators.documents import Format, convert_document, judge, verdict
 from validators.xml.writing import Unwritable
 from watch.state import State, Status
-from web.operators.operations import operations, overview
 from web.sandbox import stories
-from web.sandbox.cases import case
-from web.sandbox.checking import check, convert, packs
-from web.sandbox.contents import as_published, cause_in, published_message, written_in
-from web.sandbox.event_stream import EventStream
-from web.sandbox.history import Copy, MessageRow
-from web.sandbox.players import Player
-from web.sandbox.preview import preview
-from web.sandbox.sheet import checklist, connected_and_reading, facts
-from web.sandbox.software import PAGE_CONNECTION_NAME
+from web.sandbox.api.cases import case
+from web.sandbox.api.checking import check, convert, packs
+from web.sandbox.api.event_stream import EventStream
+from web.sandbox.api.preview import preview
+from web.sandbox.connection.players import Player
+from web.sandbox.connection.sheet import checklist, connected_and_reading, facts
+from web.sandbox.connection.software import PAGE_CONNECTION_NAME
+from web.sandbox.messages.contents import as_published, cause_in, published_message, written_in
+from web.sandbox.messages.history import Copy, MessageRow
 from web.sandbox.specs.kit import COMMANDS, robot_for
+from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
-from web.shared.hub import Hub
 from web.shared.parties import Party
 from web.shared.requests import (
     ApiError,
     answer,
     find_guest,
     guest_of,
-    hub_of,
     number_of,
     off_loop,
     party_of,
@@ -66,7 +64,7 @@ MOST_NAMES: Final = 2000
 
 async def me(request: Request) -> Response:
     """Return the guest and the clients that they may act as, or null without an invitation."""
-    parties = hub_of(request).parties
+    parties = sandbox_of(request).parties
     guest = find_guest(request)
     if guest is None:
         return answer(None)
@@ -77,7 +75,7 @@ async def me(request: Request) -> Response:
             "vhost": party.vhost,
             "pack": party.pack,
             "playable": party.playable,
-            "player": hub_of(request).mailboxes.player(party),
+            "player": sandbox_of(request).mailboxes.player(party),
         }
         for client_id in guest.clients
         for party in await parties.of(client_id)
@@ -97,20 +95,20 @@ async def names(request: Request) -> Response:
     """Return the name of each party whose id is a line of the body."""
     guest_of(request)
     ids = (await request.body()).decode(errors="replace").splitlines()
-    return answer(hub_of(request).parties.names(ids[:MOST_NAMES]))
+    return answer(sandbox_of(request).parties.names(ids[:MOST_NAMES]))
 
 
 async def choose_player(request: Request) -> Response:
     """Set who plays the client: the body is `page` or `software`."""
     party = await playable_of(request)
-    hub = hub_of(request)
+    sandbox = sandbox_of(request)
     try:
         player = Player((await request.body()).decode())
     except ValueError:
         raise ApiError(
             400, "Écrivez `page` ou `software`.", "Write `page` or `software`."
         ) from None
-    await hub.mailboxes.set_player(party, player)
+    await sandbox.mailboxes.set_player(party, player)
     return answer({"player": player})
 
 
@@ -121,7 +119,7 @@ async def messages(request: Request) -> Response:
     """List a client's messages. `last` is the change number from which the stream should
     continue."""
     party = await party_of(request)
-    history = hub_of(request).history
+    history = sandbox_of(request).history
     words = request.query_params.get("words", "")
     before = number_of(request, "before", float("inf"))
     async with turn(guest_of(request)):
@@ -133,19 +131,19 @@ async def messages(request: Request) -> Response:
 async def message(request: Request) -> Response:
     """Return one message with its stages, its answers and its content."""
     party = await party_of(request)
-    hub = hub_of(request)
-    found = _found(hub, party, request.path_params["id"])
-    status = hub.history.status(found, party.client.id)
-    answers = hub.history.answers(found, party.client.id)
+    sandbox = sandbox_of(request)
+    found = _found(sandbox, party, request.path_params["id"])
+    status = sandbox.history.status(found, party.client.id)
+    answers = sandbox.history.answers(found, party.client.id)
     return answer(
         {
             "message": found,
             "stages": [] if status is None else describe(status).stages,
             # The cause is for the sender: it may name rules of the sharing policy.
-            "cause": _cause(hub, party, status, answers)
+            "cause": _cause(sandbox, party, status, answers)
             if status and found.publisher == party.client.id
             else "",
-            "notice": _notice(hub, party, status, answers),
+            "notice": _notice(sandbox, party, status, answers),
             "answers": answers,
             "content": await _content_for(request, party, found) if party.playable else None,
             "conversion": await _conversion(request, party, found, status),
@@ -153,42 +151,45 @@ async def message(request: Request) -> Response:
     )
 
 
-def _cause(hub: Hub, party: Party, status: Status, answers: list[MessageRow]) -> str:
+def _cause(sandbox: Sandbox, party: Party, status: Status, answers: list[MessageRow]) -> str:
     """Return why a message was refused: from its error report if the page has read that, else from
     the hub's event.
 
     The event masks all that the sender wrote, and has nothing of a recipient's own report.
     """
-    author = hub.parties.config.hub.id if status.answer is None else status.answer.client
+    author = sandbox.parties.config.hub.id if status.answer is None else status.answer.client
     is_refused = status.state not in (State.SENT, State.DELIVERED, State.ACKNOWLEDGED)
     for report in reversed(answers if is_refused else ()):
         # An id may be sent again: an earlier report is about other content. A second allows for two
         # clocks.
         if report.publisher == author and report.at > status.last.at.timestamp() - 1:
-            body = hub.history.body(report, party.client.id)
-            if body and (cause := cause_in(body, hub.parties.packs[party.vhost])):
+            body = sandbox.history.body(report, party.client.id)
+            if body and (cause := cause_in(body, sandbox.parties.packs[party.vhost])):
                 return cause
     return describe(status).cause
 
 
-def _notice(hub: Hub, party: Party, status: Status | None, answers: list[MessageRow]) -> str:
+def _notice(
+    sandbox: Sandbox, party: Party, status: Status | None, answers: list[MessageRow]
+) -> str:
     """Return the words of the overdue notice that the page has read, while its message is
     unacknowledged."""
     if status is None or status.state is not State.DELIVERED or status.delivered_at is None:
         return ""
     for report in answers:
-        is_notice = report.publisher == hub.parties.config.hub.id and report.title.startswith(
+        is_notice = report.publisher == sandbox.parties.config.hub.id and report.title.startswith(
             "500 "
         )
         if is_notice and report.at > status.delivered_at.timestamp():
             return cause_in(
-                hub.history.body(report, party.client.id) or b"", hub.parties.packs[party.vhost]
+                sandbox.history.body(report, party.client.id) or b"",
+                sandbox.parties.packs[party.vhost],
             )
     return ""
 
 
-def _found(hub: Hub, party: Party, identifier: str) -> MessageRow:
-    found = hub.history.message(party.vhost, party.client.id, identifier)
+def _found(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
+    found = sandbox.history.message(party.vhost, party.client.id, identifier)
     if found is None:
         raise ApiError(404, "Ce client n'a pas ce message.", "This client has no such message.")
     return found
@@ -197,7 +198,7 @@ def _found(hub: Hub, party: Party, identifier: str) -> MessageRow:
 async def _content_for(request: Request, party: Party, found: MessageRow) -> dict[str, Any] | None:
     """Return a message's content as the client sent or read it, else as a robot did; None if it is
     unknown."""
-    copy = hub_of(request).history.copy(found, party.client.id)
+    copy = sandbox_of(request).history.copy(found, party.client.id)
     return next(iter(await _contents(request, [copy] if copy else [])), None)
 
 
@@ -218,7 +219,7 @@ async def _conversion(
     other: list[Copy] = []
     is_sender = found.publisher == party.client.id
     if party.playable:
-        history = hub_of(request).history
+        history = sandbox_of(request).history
         other_id = found.recipient if is_sender else found.publisher
         own = history.copies_at(found, party.client.id)
         other = history.copies_at(found, party.client.id, by_robot=True)
@@ -237,7 +238,7 @@ async def _conversion(
 async def _contents(request: Request, copies: list[Copy]) -> list[dict[str, Any]]:
     """Return the content of each copy whose vhost is still there. `robot_pack` marks a robot's
     copy."""
-    parties = hub_of(request).parties
+    parties = sandbox_of(request).parties
     contents = []
     for copy in copies:
         vhost = parties.content.vhost(copy.vhost)
@@ -280,25 +281,25 @@ async def stream(request: Request) -> Response:
     """
     party = await party_of(request)
     shown = request.headers.get("last-event-id") or request.query_params.get("after", "")
-    number = int(shown) if shown.isdecimal() else hub_of(request).history.last_change
-    return EventStream(request, _changes(hub_of(request), party, number))
+    number = int(shown) if shown.isdecimal() else sandbox_of(request).history.last_change
+    return EventStream(request, _changes(sandbox_of(request), party, number))
 
 
-async def _changes(hub: Hub, party: Party, number: int) -> AsyncGenerator[bytes, None]:
+async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes, None]:
     told: object = None
-    with hub.mailboxes.looked_at(party):
+    with sandbox.mailboxes.looked_at(party):
         while True:
-            more = hub.history.more
-            player = hub.mailboxes.player(party)
-            reading = hub.mailboxes.reading(party)
-            state = {"player": player, "reading": reading, "hub": hub.following.why}
+            more = sandbox.history.more
+            player = sandbox.mailboxes.player(party)
+            reading = sandbox.mailboxes.reading(party)
+            state = {"player": player, "reading": reading, "hub": sandbox.following.why}
             if state != told:
                 told = state
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
             async with turn((_changes, party.client.id)):
-                changed = hub.history.changed_since(number, party.vhost, party.client.id)
+                changed = sandbox.history.changed_since(number, party.vhost, party.client.id)
             # others' changes are passed once.
-            number = changed[-1].changed if changed else hub.history.last_change
+            number = changed[-1].changed if changed else sandbox.history.last_change
             if changed:
                 yield b"event: messages\nid: %d\ndata: %b\n\n" % (
                     number,
@@ -322,16 +323,16 @@ async def publish(request: Request) -> Response:
 async def acknowledge(request: Request) -> Response:
     """Send the functional acknowledgement of a received message, with the models' `step`."""
     party = await playable_of(request)
-    hub = hub_of(request)
-    found = _found(hub, party, request.path_params["id"])
-    body = hub.history.body(found, party.client.id)
+    sandbox = sandbox_of(request)
+    found = _found(sandbox, party, request.path_params["id"])
+    body = sandbox.history.body(found, party.client.id)
     if body is None or found.recipient != party.client.id:
         raise ApiError(
             409, "Ce message n'a pas été reçu ici.", "This message was not received here."
         )
     step = request.query_params.get("step", RECEIVED)
     read = await off_loop(request, lambda: summary(body))
-    pack = hub.parties.packs[party.vhost]
+    pack = sandbox.parties.packs[party.vhost]
     if step == RECEIVED:
         answered = answer_to(read, party.client.id, pack)
     else:
@@ -342,24 +343,24 @@ async def acknowledge(request: Request) -> Response:
 
 
 async def _sent(request: Request, party: Party, written: bytes, kind: str) -> Response:
-    hub = hub_of(request)
+    sandbox = sandbox_of(request)
     guest = guest_of(request)
-    pack = hub.parties.packs[party.vhost]
+    pack = sandbox.parties.packs[party.vhost]
     body = await off_loop(request, lambda: as_published(party.client, pack, written))
     row = await off_loop(
         request, lambda: published_message(body, pack, party.vhost, party.client.id)
     )
-    state = State.UNKNOWN if hub.following.why else State.SENT
+    state = State.UNKNOWN if sandbox.following.why else State.SENT
     row = msgspec.structs.replace(row, state=state)
     try:
         kind = kind_of(summary(body), kind)
-        Audit.of(hub.parties.config, guest.person).note(
+        Audit.of(sandbox.parties.config, guest.person).note(
             "ihm send", guest=guest.name, client=party.client.id, id=row.id
         )
-        hub.history.keep_body(row, party.client.id, body)
+        sandbox.history.keep_body(row, party.client.id, body)
         async with asyncio.timeout(SEND_SECONDS):
             await send(
-                hub.parties.config,
+                sandbox.parties.config,
                 party.client.id,
                 body,
                 kind=kind,
@@ -387,15 +388,15 @@ async def peers(request: Request) -> Response:
     The first is the pages' default. Those on the other side of the sandbox are left out.
     """
     party = await party_of(request)
-    directory = await hub_of(request).parties.directory(party.vhost)
+    directory = await sandbox_of(request).parties.directory(party.vhost)
     everybody = (
         client_id
-        for each in (await hub_of(request).parties.directories()).values()
+        for each in (await sandbox_of(request).parties.directories()).values()
         for client_id in each.by_id
     )
     routes = filter(None, map(directory.route, dict.fromkeys((*directory.by_id, *everybody))))
     allowed = (route.reader.id for route in routes if party.client.may_exchange_with(route.reader))
-    config = hub_of(request).parties.config
+    config = sandbox_of(request).parties.config
     first = robot_for(config, directory, party.client)
     others = (client_id for client_id in allowed if client_id != party.client.id)
     return answer(
@@ -412,12 +413,12 @@ async def draft(request: Request) -> Response:
     message (`again`).
     """
     party = await playable_of(request)
-    hub = hub_of(request)
+    sandbox = sandbox_of(request)
     asked = request.query_params
-    pack = hub.parties.packs[party.vhost]
+    pack = sandbox.parties.packs[party.vhost]
     recipient = asked.get("to", "")
     if identifier := asked.get("again", ""):
-        body = old = hub.history.body(_found(hub, party, identifier), party.client.id)
+        body = old = sandbox.history.body(_found(sandbox, party, identifier), party.client.id)
         with suppress(ClientError):  # without an envelope it stays as it was sent
             body = await off_loop(
                 request,
@@ -444,35 +445,31 @@ async def sheet(request: Request) -> Response:
     """Return what an editor needs to connect this client, and which of the first steps already
     work."""
     party = await party_of(request)
-    hub = hub_of(request)
+    sandbox = sandbox_of(request)
     receiving_vhosts = [
-        vhost.name for vhost in hub.parties.vhosts if party.client.receives_on(vhost.name)
+        vhost.name for vhost in sandbox.parties.vhosts if party.client.receives_on(vhost.name)
     ]
     # Not the guest's, whose other pages must not wait for a slow broker.
     async with turn(party.client.id):
         by, readers = await asyncio.to_thread(
-            connected_and_reading, hub.parties.config, party, receiving_vhosts
+            connected_and_reading, sandbox.parties.config, party, receiving_vhosts
         )
-        steps = checklist(by, readers, hub.history.by_software(party.vhost, party.client.id))
-    robot = robot_for(hub.parties.config, await hub.parties.directory(party.vhost), party.client)
-    values = facts(hub.parties.config, party, robot, receiving_vhosts)
+        steps = checklist(by, readers, sandbox.history.by_software(party.vhost, party.client.id))
+    robot = robot_for(
+        sandbox.parties.config, await sandbox.parties.directory(party.vhost), party.client
+    )
+    values = facts(sandbox.parties.config, party, robot, receiving_vhosts)
     return answer(
         {
             "facts": values,
             "steps": steps,
             "commands": COMMANDS,
-            "player": hub.mailboxes.player(party),
+            "player": sandbox.mailboxes.player(party),
         }
     )
 
 
-async def alive(_: Request) -> Response:
-    """Answer the liveness probe."""
-    return Response("ok\n")
-
-
 ROUTES: Final = [
-    Route("/livez", alive),
     Route("/api/me", me),
     Route("/api/names", names, methods=["POST"]),
     Route("/api/c/{client}/messages", messages),
@@ -486,8 +483,6 @@ ROUTES: Final = [
     Route("/api/c/{client}/draft", draft),
     Route("/api/c/{client}/preview", preview, methods=["POST"]),
     Route("/api/c/{client}/facts", sheet),
-    Route("/api/operations", operations),
-    Route("/api/overview", overview),
     Route("/packs", packs),
     Route("/api/stories", all_stories),
     Route("/check", check, methods=["POST"]),

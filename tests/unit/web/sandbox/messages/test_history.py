@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from router.observe.events import MessageEvent
 from watch.state import State
-from web.sandbox import history as history_module
-from web.sandbox.history import (
+from web.sandbox.messages import history as history_module
+from web.sandbox.messages.history import (
     KEPT_SECONDS,
     PAGE_ROWS,
     Copy,
@@ -23,7 +23,7 @@ from web.sandbox.history import (
     Software,
     id_of_digest,
 )
-from web.sandbox.recent import EVENTS_MAX
+from web.sandbox.messages.recent import EVENTS_MAX
 
 SENDER, RECIPIENT, STRANGER = "fr.health.samu050", "fr.fire.sdis50", "fr.health.samu330"
 

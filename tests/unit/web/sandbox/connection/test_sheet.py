@@ -2,8 +2,8 @@
 
 import pytest
 
-from web.sandbox.history import Software
-from web.sandbox.sheet import checklist
+from web.sandbox.connection.sheet import checklist
+from web.sandbox.messages.history import Software
 
 
 @pytest.mark.parametrize(

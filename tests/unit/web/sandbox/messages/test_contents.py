@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from tests.unit.validators.support import pack
-from web.sandbox.contents import title
+from web.sandbox.messages.contents import title
 
 HOME = {"locationKind": {"code": "L01.00.00", "label": "Domicile"}}
 FALL = {"whatsHappen": {"code": "C02.08.01", "label": "Chute"}}

@@ -13,9 +13,10 @@ from router.settings.strict import SettingsError
 from validators import Pack
 from validators.documents import Document, convert_document, judge, verdict
 from validators.xml.writing import Unwritable
+from web.sandbox.api.preview import preview_of
 from web.sandbox.case.warnings import contradictions_in
-from web.sandbox.preview import preview_of
-from web.shared.requests import ApiError, answer, find_guest, hub_of, off_loop
+from web.sandbox.state import sandbox_of
+from web.shared.requests import ApiError, answer, find_guest, off_loop
 
 
 async def check(request: Request) -> Response:
@@ -39,7 +40,7 @@ async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
     """Return a warning if the hub would refuse the message from the guest's client: its sender, or
     else the first."""
     guest = find_guest(request)
-    parties = hub_of(request).parties
+    parties = sandbox_of(request).parties
     body = await request.body()
     own = [
         party
@@ -80,7 +81,7 @@ async def convert(request: Request) -> Response:
 
 async def packs(request: Request) -> Response:
     """List the model packs. Their files are served under `/packs/<name>/`."""
-    return answer(list(hub_of(request).packs))
+    return answer(list(sandbox_of(request).packs))
 
 
 async def _judged(request: Request) -> tuple[Document, Any]:
@@ -91,7 +92,7 @@ async def _judged(request: Request) -> tuple[Document, Any]:
 
 
 def _pack(request: Request) -> Pack:
-    by_name = hub_of(request).packs
+    by_name = sandbox_of(request).packs
     name = request.query_params.get("pack", "v3")
     if name not in by_name:
         known = ", ".join(by_name)

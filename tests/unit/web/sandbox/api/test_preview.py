@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from tests.support.decisions import RULES
 from tests.support.messages import encoded, message
-from web.sandbox.preview import preview_of
+from web.sandbox.api.preview import preview_of
 from web.shared.requests import answer
 
 

@@ -28,7 +28,7 @@ from router.observe.events import Action, MessageEvent
 from watch.api import OVERDUE
 from watch.database import transaction
 from watch.state import State, Status, is_answer, statuses
-from web.sandbox import recent
+from web.sandbox.messages import recent
 from web.shared.database import IHM_STEPS, open_database
 
 KEPT_SECONDS: Final = 7 * 86_400

@@ -14,8 +14,8 @@ from router.core.directory.clients import Format
 from router.core.message.formats import JSON_TYPE, XML_TYPE
 from router.settings.config import Config
 from router.settings.sections import host_and_port
-from web.sandbox.history import Software
-from web.sandbox.software import software_connections
+from web.sandbox.connection.software import software_connections
+from web.sandbox.messages.history import Software
 from web.shared.parties import Party
 
 

@@ -13,7 +13,7 @@ from router.core.directory.clients import Client
 from router.core.routing.decisions import Forward, Refuse, Relay, Rules
 from validators import Pack
 from validators.documents import judge
-from web.sandbox.contents import as_published
+from web.sandbox.messages.contents import as_published
 from web.shared.requests import ApiError, answer, hub_of, off_loop, playable_of
 
 

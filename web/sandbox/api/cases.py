@@ -16,9 +16,10 @@ from validators.documents import judge
 from validators.model import Text, find_node
 from watch.state import State
 from web.sandbox.case import Case, fold_case
-from web.sandbox.history import CASE_ROWS, Copy, History, MessageRow
+from web.sandbox.messages.history import CASE_ROWS, Copy, History, MessageRow
+from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
-from web.shared.requests import answer, guest_of, hub_of, off_loop, party_of
+from web.shared.requests import answer, guest_of, off_loop, party_of
 
 MOST_FOLDED_BYTES: Final = 4_000_000
 _NOT_BELIEVED: Final = (State.REFUSED, State.FAILED, State.EXPIRED, State.DISCARDED, State.PARKED)
@@ -41,14 +42,14 @@ async def case(request: Request) -> Response:
     contents. `is_cut` says that older messages are left out.
     """
     party = await party_of(request)
-    hub = hub_of(request)
+    sandbox = sandbox_of(request)
     async with turn(guest_of(request)):
-        messages = hub.history.case_messages(
+        messages = sandbox.history.case_messages(
             party.vhost, party.client.id, request.path_params["id"]
         )
         believed = [message for message in messages if message.state not in _NOT_BELIEVED]
-        copies = _copies_of(hub.history, party.client.id, believed) if party.playable else []
-    packs = dict(hub.parties.packs)
+        copies = _copies_of(sandbox.history, party.client.id, believed) if party.playable else []
+    packs = dict(sandbox.parties.packs)
     state = await off_loop(request, lambda: _fold(chain.from_iterable(copies), packs))
     return answer(
         {

@@ -18,7 +18,7 @@ from validators import Pack
 from validators.documents import Format, convert_document, judge
 from validators.xml.writing import Unwritable
 from web.sandbox.case import fold_case
-from web.sandbox.history import MessageRow, id_of_digest, new_message
+from web.sandbox.messages.history import MessageRow, id_of_digest, new_message
 
 TITLE_CHARACTERS: Final = 120
 

@@ -1,0 +1,1 @@
+"""The HTTP handlers behind a client's pages. `client` lists their routes."""
