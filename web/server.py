@@ -1,5 +1,8 @@
-"""`hubex ihm`: the web server of the operators' pages, of the test interface, and of the annuaire
-and /health."""
+"""The web server that `hubex ihm` runs.
+
+This module puts together the pages of three audiences: the hub's operators (`operators/`), software
+editors who test their clients (`sandbox/`), and the public (`public/`).
+"""
 
 import asyncio
 import sqlite3
@@ -97,8 +100,10 @@ class SecurityMiddleware:
 
 
 def _is_foreign(request: Request, own_origin: str) -> bool:
-    """Return whether the request's Origin is another site. Browsers omit that header only for
-    reads."""
+    """Return whether a page of another site made the request, going by its Origin header.
+
+    A request without that header is allowed, because browsers omit the header only for reads.
+    """
     # It comes from the identity provider's site; its state protects it.
     if request.scope["path"] == CALLBACK:
         return False
@@ -112,6 +117,7 @@ def _is_foreign(request: Request, own_origin: str) -> bool:
 
 
 async def _wrong(request: Request, error: Exception) -> Response:
+    """Answer an HTTP error with JSON that has a French and an English text."""
     assert isinstance(error, HTTPException)
     known = isinstance(error, ApiError)
     text = error.detail if known else '{"fr": "Rien ici.", "en": "Nothing here."}'
@@ -119,6 +125,7 @@ async def _wrong(request: Request, error: Exception) -> Response:
 
 
 async def _broker_away(request: Request, error: Exception) -> Response:
+    """Answer 503 when a handler could not use the broker."""
     french = "Le broker ne répond pas, ou refuse ces pages. Réessayez dans un instant."
     return await _wrong(request, ApiError(503, french, f"The broker cannot be used: {error}"))
 
@@ -134,8 +141,10 @@ async def _page(request: Request) -> Response:
 
 
 def application(config: Config) -> Starlette:
-    """Build the web application. Raises SettingsError if the configuration, its packs or its file
-    are unusable."""
+    """Build the web application with all its routes and background tasks.
+
+    Raises SettingsError if the configuration, its packs or its database file are unusable.
+    """
     access = Access(config.ihm.file, signing_key(config))
     history = History(config.ihm.file)
     parties = Parties(config)
@@ -210,8 +219,12 @@ def application(config: Config) -> Starlette:
 def _forget_former_holders(
     config: Config, access: Access, history: History, store: Store, version: Version
 ) -> None:
-    """Drop the guests and contents of each id's former holder, and the contents of clients outside
-    the sandbox."""
+    """Delete the stored data that a new version of the directory makes private.
+
+    A removed client's id may be given to another organisation, so the invitations, acceptance runs
+    and message bodies of the id's former holder are deleted. So are the bodies of every client that
+    is not a test client of the sandbox.
+    """
     access.withdraw(removed_at := version.removed_at)
     ended = {
         change.name: change.at.timestamp()
@@ -228,6 +241,7 @@ def _forget_former_holders(
 
 
 async def _trim_often(history: History) -> None:
+    """Delete old messages from the history every minute, until cancelled."""
     while True:
         try:
             history.trim(time.time())

@@ -1,5 +1,4 @@
-"""The API of the pages about the whole hub: overview and search. Neither shows a message's
-content."""
+"""The API of the operators' overview and search pages. Neither shows a message's content."""
 
 import asyncio
 import time
@@ -34,12 +33,11 @@ async def overview(request: Request) -> Response:
 
 
 async def operations(request: Request) -> Response:
-    """Search the messages of all clients as `hubex trace` does, for operators only. `notes` say
-    what is missing.
+    """Search the messages of all clients as `hubex trace` does, for operators only.
 
-    `id` is a message's id, or else a client on either side. `from`, `to`, `model` and `state`
-    filter the `since` seconds before `until` (epoch seconds), of which the newest `most` events are
-    read.
+    The parameter `id` is a message's id, or else a sender or recipient. `from`, `to`, `model` and
+    `state` filter the `since` seconds before `until` (epoch seconds). Only the newest `most` events
+    of that period are read. In the answer, `notes` say what the search could not cover.
     """
     _require_operator(request)
     asked = request.query_params

@@ -1,8 +1,7 @@
-"""The figures of the operators' first page, from a router's health, the watch, and the broker's
-queues.
+"""Collects the figures of the operators' overview page.
 
-They are cached for 2 s, however many pages are open. A broker that answers slowly is asked less
-often.
+The figures come from a router's health report, the watch, and the broker's queues. They are cached
+for 2 s, however many pages are open. A broker that answers slowly is queried less often.
 """
 
 import threading
@@ -37,20 +36,27 @@ from web.shared.causes import (
 KEPT_SECONDS: Final = 2.0
 WATCH_TIMEOUT_SECONDS: Final = 3.0
 REST_FACTOR: Final = 10
-"""The broker is asked again after so many times as long as its last answer took: an open page must
-not load it."""
+"""The pause between two queries to the broker, as a multiple of the last query's duration.
+
+The pause keeps an open page from loading the broker.
+"""
 PROOF_SECONDS: Final = 60.0
-"""While this machine's router is down, a forwarded message proves for so long that another router
-works."""
+"""How long a forwarded message counts as proof that a router on another machine works."""
 UNOBSERVED_SECONDS: Final = 10.0
-"""After a longer pause between two collections, this machine's router may have worked and gone down
-again."""
+"""The longest gap between two collections in which this machine's router is assumed to stay down.
+
+During a longer gap, the router may have worked and gone down again.
+"""
 MOST_QUEUES: Final = 12
-"""The longest ones: what a page can show."""
+"""How many queues the page lists. The longest queues are chosen."""
 
 
 class ClientRow(Struct, frozen=True):
-    """A client of the directory. Without verdicts, or with None: not known."""
+    """One client on the overview page.
+
+    `verdicts` are the client's statuses from the watch, and `day` its counts of the last day. They
+    are empty and None when they are not known.
+    """
 
     id: str
     phone: str
@@ -68,8 +74,10 @@ class WaitingQueue(Struct, frozen=True):
 
 
 class Figures(Struct, frozen=True):
-    """The answer of /api/overview. Times are epoch seconds. What is None is not known, and `causes`
-    say why."""
+    """The answer of /api/overview. Times are epoch seconds.
+
+    A field is None if its value is not known, and `causes` then give the reason.
+    """
 
     at: float
     passing: Passing
@@ -100,7 +108,7 @@ class Overview:
         self._router_down_at: float | None = None
 
     def figures(self, content: Content) -> Figures:
-        """Return figures that are at most two seconds old. Blocks while it asks."""
+        """Return figures that are at most two seconds old. Blocks while it collects new figures."""
         with self._lock:
             if self._kept is None or time.monotonic() - self._asked_at >= KEPT_SECONDS:
                 self._kept = self._collect(content)
@@ -172,8 +180,11 @@ class Overview:
         )
 
     def _others_forward(self, report: HealthReport, last_forwarded_at: float | None) -> bool:
-        """Note since when this machine's router is down. Return whether a message was forwarded
-        since, and lately."""
+        """Return whether another machine's router forwards while this machine's router is down.
+
+        The proof is a recent message, forwarded after the local router was first seen down. This
+        method also keeps track of that time.
+        """
         if not is_router_down(report):
             self._router_down_at = None
             return False
@@ -194,7 +205,7 @@ class Overview:
 
 
 def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:
-    """Return the longest queues in which anything waits, longest first."""
+    """Return the queues that have the most waiting messages, longest first."""
     found = [
         WaitingQueue(queue.name, queue.vhost, queue.messages, queue.consumers)
         for queue in queues

@@ -1,2 +1,4 @@
-"""The public annuaire and /health, in the national form
-(docs/reference/national.md#annuaire-and-health)."""
+"""The endpoints that need no login: /health, and the list of recipients (the "annuaire").
+
+Both answer in the national hub's format (docs/reference/national.md#annuaire-and-health).
+"""

@@ -1,7 +1,7 @@
-"""The entries of the annuaire, with the national hub's fields, and its OpenAPI document. Pure.
+"""Builds the public list of recipients (the "annuaire") and its OpenAPI document. No I/O.
 
-An entry has an id, a name, a type and seven flags, and nothing else of the directory. No test
-client has one.
+An entry has the national hub's fields: an id, a name, a type and a flag for each of seven
+perimeters. Nothing else of the directory is published, and test clients are not listed.
 """
 
 from collections.abc import Iterable
@@ -21,11 +21,11 @@ _LISTED_AS: Final[dict[str, ListedPerimeter]] = {
     FIRE: "15-nexsis",
     **{name: name for name in PERIMETERS},
 }
-"""By the name of a vhost's perimeter, in small letters."""
+"""The annuaire's name for each perimeter, by the lower-case name that a vhost uses."""
 
 
 class Entry(Struct, frozen=True):
-    """One party. Its name and type are "" if the directory gives none."""
+    """One recipient in the annuaire. Its name and type are "" if the directory gives none."""
 
     client_id: str
     client_name: str
@@ -34,8 +34,10 @@ class Entry(Struct, frozen=True):
 
 
 def entries_of(content: Content, hub_id: str) -> list[Entry]:
-    """Return the directory's listings, or else its clients. Leave out test clients, and the parties
-    behind one."""
+    """Return the annuaire's entries: the directory's listings, or its clients if it has none.
+
+    Test clients are left out, and so are the parties reached through a test partner hub.
+    """
     routes = content.routes(hub_id)
     return [
         Entry(each.id, each.name, each.type, {name: name in each.perimeters for name in PERIMETERS})
@@ -45,11 +47,13 @@ def entries_of(content: Content, hub_id: str) -> list[Entry]:
 
 
 def _listings_of_clients(content: Content) -> Iterable[Listing]:
-    """Yield each client with the perimeters in which it receives. A crossing does not count: it
-    would offer every SDIS to software that asks for the SAMUs.
+    """Yield a listing for each client, with the perimeters of the vhosts on which it receives.
 
-    A partner hub is no addressee. A blocked client is one still, and the public is not told of the
-    block.
+    A route from another vhost does not count, or software that asks for the ambulance services
+    (SAMU) would be offered every fire service (SDIS).
+
+    A partner hub is not listed, because no message is addressed to it. A blocked client stays
+    listed, so that the public does not learn of the block.
     """
     for client in content.clients:
         if not client.speaks_for:

@@ -1,6 +1,7 @@
-"""The hub's health in the national form, from a router's report and the broker's figures. Pure.
+"""Computes the answer of /health in the national hub's format. No I/O.
 
-Every leaf is one word, so no reason, address or figure is published. What is not known is never UP.
+The inputs are a router's health report and the broker's figures. Every value in the answer is one
+status word, so no reason, address or figure is published. An unknown status is never shown as UP.
 The keys are the national hub's: a "dispatcher" is a vhost, the routers are the "converter", and the
 broker is the "persistence".
 """
@@ -32,7 +33,10 @@ OF_THE_BROKER: Final = frozenset(
     }
 )
 OF_THE_ROUTERS: Final = frozenset({PartKind.HUB, PartKind.REPLICA, PartKind.DIRECTORY})
-"""Causes of other kinds, such as a late log, concern the operators alone."""
+"""The kinds of causes that degrade the routers' public status.
+
+Causes that are in neither set, such as a late log, concern only the operators.
+"""
 
 
 class Status(StrEnum):
@@ -43,8 +47,10 @@ class Status(StrEnum):
 
 
 class HealthSnapshot(Struct, frozen=True):
-    """What was seen at one time. `broker.queues` need only their consumers. `shovels` has vhost and
-    name of those that move messages.
+    """Everything that /health is computed from, collected at one time.
+
+    Of `broker.queues`, only the consumer counts are used. `shovels` holds the vhost and the name of
+    each shovel that moves messages.
     """
 
     content: Content
@@ -54,7 +60,7 @@ class HealthSnapshot(Struct, frozen=True):
 
 
 def fire_partners(content: Content) -> list[Client]:
-    """Return the real hubs of the fire service."""
+    """Return the partner hubs that serve the fire service and are not test clients."""
     return [
         client
         for client in content.clients
@@ -64,8 +70,9 @@ def fire_partners(content: Content) -> list[Client]:
 
 
 def queues_to_be_read(content: Content, vhost: str, read: Collection[str]) -> list[str]:
-    """Return the dispatch queues that must have a consumer for a vhost to be UP. `read` are the
-    queues that have one.
+    """Return the dispatch queues that must have a consumer for a vhost to be UP.
+
+    `read` names the queues that have a consumer now.
 
     Until the first `hubex topology apply` after an upgrade from 2.0, a vhost has only shared
     queues. In a vhost without real clients, the queue for unknown keys shows whether a worker is
@@ -126,7 +133,7 @@ def _overall(broker: Status, routers: Status, perimeters: tuple[Status, ...]) ->
 
 
 def _joined(statuses: Iterable[Status]) -> Status:
-    """Return the status that all have, DEGRADED if they differ, and UNKNOWN if there are none."""
+    """Combine statuses: their common value, DEGRADED if they differ, UNKNOWN if there are none."""
     found = set(statuses) or {Status.UNKNOWN}
     return found.pop() if len(found) == 1 else Status.DEGRADED
 
@@ -144,7 +151,7 @@ def _broker_status(passing: Passing, causes: Iterable[Cause], broker: BrokerView
 
 
 class _Judge:
-    """Judges the parts of one reading, by the causes that the operators' page shows."""
+    """Computes each component's status from a snapshot, using the overview page's causes."""
 
     def __init__(self, reading: HealthSnapshot) -> None:
         self._reading = reading
@@ -183,8 +190,10 @@ class _Judge:
         return Status.DEGRADED if found is Status.UP and has_fault else found
 
     def fire_connections(self) -> tuple[dict[str, Status], dict[str, Status]]:
-        """Return the two ways to the fire service, and their components. Both are empty if it has
-        no hub here."""
+        """Return the status of both directions to the fire service, and of their components.
+
+        Both results are empty if the directory has no partner hub of the fire service.
+        """
         partners = fire_partners(self._reading.content)
         if not partners:
             return {}, {}
@@ -196,7 +205,7 @@ class _Judge:
         }, components
 
     def _to(self, partners: list[Client], components: dict[str, Status]) -> Status:
-        """Return whether the partners' inboxes are read, and add each to `components`."""
+        """Return whether the partners consume their inboxes; add each inbox to `components`."""
         found: list[Status] = []
         for vhost in (each.name for each in self._reading.content.vhosts):
             inboxes = [
@@ -215,10 +224,10 @@ class _Judge:
         return _joined(found)
 
     def _from(self, partner: Client, components: dict[str, Status]) -> Status:
-        """Return whether the shovels that fetch from a partner run, and add them to `components`.
+        """Return whether messages can come from a partner hub; add its shovels to `components`.
 
-        A partner from which no link fetches publishes by itself, which it can do while it is
-        connected.
+        If a link fetches from the partner, the link's shovels must be running. Otherwise the
+        partner publishes by itself, and must be connected.
         """
         content = self._reading.content
         found = []
@@ -247,7 +256,10 @@ class _Judge:
         return self._seen(not places.isdisjoint(self._reading.broker.connected))
 
     def _seen(self, is_there: bool) -> Status:
-        """Return the status of something that the management API lists or lacks."""
+        """Return UP or DOWN for a consumer, shovel or connection that the broker should list.
+
+        While the management API fails, return UNKNOWN, or DOWN if the broker is known to be down.
+        """
         if self._reading.broker.error:
             return Status.DOWN if self.broker is Status.DOWN else Status.UNKNOWN
         return Status.UP if is_there else Status.DOWN

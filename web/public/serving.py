@@ -1,8 +1,8 @@
-"""The routes of the annuaire and of /health. They need no login, and any site's scripts may read
-them.
+"""The routes of /health and of the public list of recipients (the "annuaire").
 
-All callers share one reading, in threads of its own, so strangers can neither load the broker nor
-hold up the pages.
+These routes need no login, and any site's scripts may read them. All callers share one cached
+result, which is computed in dedicated threads. Strangers can therefore neither load the broker nor
+delay the other pages.
 """
 
 import asyncio
@@ -48,19 +48,24 @@ SPECS_PATH: Final = "/annuaire/api/specs"
 SERVICE: Final = "SAMU Hub Annuaire"
 KEPT_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 4.0
-"""For the router and for each question to the broker: a monitor must hear DOWN before it gives up
-itself."""
+"""The timeout of each query to the router or the broker.
+
+It is short, so that a monitoring system gets the answer DOWN before its own timeout.
+"""
 
 _T = TypeVar("_T")
 
 
 def is_public(path: str) -> bool:
+    """Return whether a URL path belongs to /health or to the annuaire."""
     return path == "/health" or path.startswith("/annuaire/")
 
 
 class CachedResult(Generic[_T]):
-    """Gives all callers one reading, until it is `KEPT_SECONDS` old. A caller's cancel does not end
-    it."""
+    """Shares one result among all callers until the result is `KEPT_SECONDS` old.
+
+    Cancelling a caller does not cancel the computation.
+    """
 
     def __init__(
         self,
@@ -87,7 +92,7 @@ class CachedResult(Generic[_T]):
 
 
 class Public:
-    """The public pages. Belongs to the event loop's thread."""
+    """Serves /health and the annuaire. Use it only on the event loop's thread."""
 
     def __init__(self, parties: Parties) -> None:
         """Raise ConfigError if the monitoring user's secret cannot be read."""
@@ -151,8 +156,10 @@ class Public:
 def ask_broker(
     monitor: Monitor | None, content: Content
 ) -> tuple[BrokerView, frozenset[tuple[str, str]]]:
-    """Return the broker's part of a `HealthSnapshot`. Blocks. It asks for consumers, which costs
-    far less than all queues."""
+    """Query the broker for its part of a `HealthSnapshot`. Blocks.
+
+    The function lists consumers, which costs the broker far less than listing all queues.
+    """
     if monitor is None:
         return BrokerView(error="monitor.password_file is not set"), frozenset()
     partners = {client.id for client in fire_partners(content)}
@@ -191,8 +198,7 @@ async def _to_specs_page(_: Request) -> Response:
 
 
 async def _specs_page(_: Request) -> Response:
-    """Show the OpenAPI document where the national hub has Swagger, whose scripts this hub does not
-    ship."""
+    """Show the OpenAPI document as a plain page, at the URL of the national hub's Swagger UI."""
     paths = (
         f"<h2>GET {path}</h2><p>{escape(each['get']['summary'])}</p>"
         for path, each in OPENAPI["paths"].items()

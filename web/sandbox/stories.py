@@ -1,8 +1,10 @@
-"""Makes messages of `examples/messages/stories/`. `index.json` lists their cards; each group tells
-one case.
+"""Builds fresh messages from the templates ("stories") in `examples/messages/stories/`.
 
-A story's file is the valid body of its use case. When it becomes a message, its times are shifted
-from 15:00 on 12 January 2026 to now, and the ids in `_MARKS` are replaced.
+A story's file is the valid body of one use case. `index.json` has a descriptive "card" for each
+story, in groups; the stories of one group belong to the same emergency case.
+
+When a story becomes a message, its times are shifted from 15:00 on 12 January 2026 to now, and the
+ids in `_PLACEHOLDERS` are replaced.
 """
 
 import re
@@ -36,8 +38,10 @@ _MADE_NEW: Final = re.compile(
 
 @cache
 def groups() -> list[dict[str, Any]]:
-    """Return the story cards in groups, with titles in both languages. `health_only` ones may not
-    leave the force."""
+    """Return the groups of story cards from `index.json`, with titles in both languages.
+
+    Each card also gets its `model`, and `health_only` if only health clients may exchange it.
+    """
     found: list[dict[str, Any]] = orjson.loads((_FOLDER / "index.json").read_bytes())
     for card in (card for group in found for card in group["stories"]):
         card["model"] = USE_CASES[next(iter(orjson.loads(_text(card["name"]))))]
@@ -57,8 +61,10 @@ def kind_of(name: str) -> str:
 
 
 def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "") -> bytes | None:
-    """Build a new message from a story, in a new case or in `case_id`; return None for an unknown
-    name."""
+    """Build a new message from a story, or return None if no story has this name.
+
+    The message continues the case `case_id`, or belongs to a new case if `case_id` is "".
+    """
     return (
         wrap(content(name, sender, case_id), pack, sender, recipient, kind_of(name))
         if name in cards()
@@ -67,8 +73,10 @@ def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "
 
 
 def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
-    """Return a story's use case under its root, with new ids and times, in a new case or in
-    `case_id`."""
+    """Return a story's content as `{root element: body}`, with new ids and times.
+
+    The content continues the case `case_id`, or belongs to a new case if `case_id` is "".
+    """
     unique = str(uuid4())
     case_id = case_id or f"{sender}.EX{unique[:8]}"
     owner, _, number = case_id.rpartition(".")

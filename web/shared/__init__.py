@@ -1,1 +1,1 @@
-"""What all pages need: who may enter, the hub's clients, and the limits of a request."""
+"""What all pages need: access control, the hub's clients, and the limits on requests."""

@@ -1,15 +1,17 @@
-"""Who may enter: invitations, the browsers that accepted one, and those that logged in
-(`web.shared.login`).
+"""Decides who may use the pages, from invitations and browser sessions.
 
-An invitation is a link with a token behind `#`, which no server log and no proxy sees. The page
-asks for one click before it enters, so that a mail scanner that opens links uses nothing up. Tokens
-and cookies are kept as digests only.
+A session begins when a browser accepts an invitation, or when an operator logs in through the
+identity provider (`web.shared.login`).
 
-A browser's session names its invitation by the token, which no later invitation can have. SQLite
-reuses row numbers.
+An invitation is a link with a token after `#`, so no server log and no proxy sees the token. The
+page asks for one click before it sends the token, so a mail scanner that opens links starts no
+session. Only digests of tokens and cookies are stored.
 
-An operator's invitation is signed, so the other machines of a hub accept it too. It is its own
-cookie, so the browser stays in when its machine is lost.
+A session refers to its invitation by the token and not by the row number, because SQLite may reuse
+a row number for a later invitation.
+
+An operator's invitation is signed, so the hub's other machines accept it too. Its token also serves
+as the cookie, so the browser stays logged in when one machine is lost.
 """
 
 import secrets
@@ -35,9 +37,10 @@ _LOGIN: Final = "SELECT name, ends_at FROM login WHERE ends_at > ?"
 
 
 class Guest(Struct, frozen=True):
-    """A person who may act as or look at `clients`. `ends_at` is epoch seconds.
+    """A person who may view `clients`, and act as those that are test clients.
 
-    An operator sees the state of every message, but no body.
+    The access ends at `ends_at`, in epoch seconds. An operator sees the state of every message, but
+    no body.
     """
 
     name: str
@@ -48,17 +51,21 @@ class Guest(Struct, frozen=True):
 
     @property
     def person(self) -> Person:
-        """Who this is, for the audit log."""
+        """The guest's name and the origin of that name, for the audit log."""
         return Person(self.name, self.source)
 
 
 class Access:
-    """The invitations of one `hubex ihm`. For one thread; a command in another process may use the
-    same file."""
+    """Stores the invitations and sessions of one `hubex ihm` in its SQLite file.
+
+    Use an instance from one thread only. A command in another process may open the same file.
+    """
 
     def __init__(self, file: Path, key: bytes = b"") -> None:
-        """Open the file. Without a `key`, no invitation is signed. Raises SettingsError if the file
-        cannot be used."""
+        """Open the database file. Raises SettingsError if the file cannot be used.
+
+        `key` signs operators' invitations. Without a key, no invitation is signed.
+        """
         self._key = key
         self._database = open_database(file, IHM_STEPS)
 
@@ -91,11 +98,11 @@ class Access:
         )
 
     def _accept_signed(self, token: str) -> bool:
-        """Store an invitation that another machine has signed, unless it may have been revoked.
-        Return if it did.
+        """Store an invitation that another machine has signed, and return whether it was stored.
 
-        A new file, as on a replaced machine, does not know earlier revocations. So it accepts no
-        earlier invitation.
+        An invitation that may have been revoked is refused. A new database file, as on a replaced
+        machine, does not know earlier revocations, so it refuses every invitation older than
+        itself.
         """
         signed = verify(token, self._key)
         if signed is None or signed.ends_at <= time.time():
@@ -111,8 +118,10 @@ class Access:
         return True
 
     def revoke(self, name: str) -> int:
-        """End the invitations of this name with their sessions, and its logins. Return how many
-        this file had."""
+        """End all invitations, sessions and logins of the person with this name.
+
+        Return the number of invitations and logins that were deleted from this machine's file.
+        """
         self._database.execute(
             "INSERT OR REPLACE INTO revocation VALUES (?, ?)", (name, time.time())
         )
@@ -138,8 +147,11 @@ class Access:
             database.execute("DELETE FROM invitation WHERE clients = '[]' AND NOT is_operator")
 
     def guests(self) -> list[Guest]:
-        """Return who is logged in, then the current guests, newest first, after deleting expired
-        invitations."""
+        """Delete expired invitations, and return everybody who has access now.
+
+        Logged-in operators come first, then invited guests. In each group, the access that ends
+        last comes first.
+        """
         self._database.execute("DELETE FROM invitation WHERE ends_at < ?", (time.time(),))
         logins = self._database.execute(
             f"{_LOGIN} ORDER BY ends_at DESC", (time.time(),)
@@ -150,8 +162,7 @@ class Access:
         ]
 
     def log_in(self, name: str, seconds: float) -> str:
-        """Begin the session of an operator whom the identity provider knows, and return its
-        cookie."""
+        """Start a session for an operator whom the identity provider knows; return its cookie."""
         cookie = secrets.token_urlsafe(TOKEN_BYTES)
         now = time.time()
         self._database.execute("DELETE FROM login WHERE ends_at <= ?", (now,))
@@ -161,8 +172,10 @@ class Access:
         return cookie
 
     def enter(self, token: str) -> str | None:
-        """Exchange an invitation's token for a session cookie; return None if it is unknown,
-        revoked or expired."""
+        """Exchange an invitation's token for a session cookie.
+
+        Return None if the token is unknown, revoked or expired.
+        """
         if verify(token, self._key) is not None:
             return token if self.bearer(token) else None
         cookie = secrets.token_urlsafe(TOKEN_BYTES)
@@ -173,8 +186,7 @@ class Access:
         return cookie if added.rowcount else None
 
     def guest(self, cookie: str) -> Guest | None:
-        """Return the guest that a cookie belongs to, or None if the invitation or the login has
-        ended."""
+        """Return the guest that a cookie belongs to, or None if the guest's access has ended."""
         if verify(cookie, self._key) is not None:
             return self.bearer(cookie)
         if login := self._database.execute(
@@ -188,7 +200,7 @@ class Access:
         return None if row is None else _guest(row)
 
     def bearer(self, token: str) -> Guest | None:
-        """Return the guest whose invitation has this token, for scripts; None if it has ended."""
+        """Return the guest for a token that a script sends, or None if the invitation has ended."""
         row = self._database.execute(
             f"{_GUEST} WHERE token = ? AND ends_at > ?", (_digest(token), time.time())
         ).fetchone()
@@ -203,8 +215,10 @@ class Access:
 
 
 def in_force(guest: Guest | None, has_provider: bool) -> Guest | None:
-    """Return a guest with the rights that count now: operators come from the provider if there is
-    one, else from invitations. Return None if no right is left.
+    """Return the guest with only the rights that the present configuration allows.
+
+    If an identity provider is configured, only its logins make an operator. Otherwise only
+    invitations do. Return None if the guest has no right left.
     """
     if (
         guest is None

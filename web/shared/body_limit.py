@@ -1,5 +1,7 @@
-"""The size limit of every request body. No handler runs before its whole body has arrived within
-the limit."""
+"""Limits the size of every request body.
+
+No handler runs before the whole body has arrived and is known to be within the limit.
+"""
 
 import re
 from typing import Final
@@ -10,17 +12,19 @@ from starlette.types import ASGIApp, Message, Receive, Scope, Send
 from web.shared.requests import answer
 
 MESSAGE_PATHS: Final = re.compile(r"/check|/convert|/api/c/[^/]+/(messages|preview|recette/books)")
-"""Their body is a message or a book, and has the hub's own limit."""
+"""Paths whose body is a message or an acceptance book. The hub's message size limit applies."""
 RUN_PATHS: Final = re.compile(r"/api/c/[^/]+/recette/runs(/\w+)?")
 RUN_MAX_BYTES: Final = 8192
-"""For a tester's comment."""
+"""The body limit for requests about an acceptance run, which may carry a tester's comment."""
 OTHER_MAX_BYTES: Final = 512
-"""The largest other body is an invitation's token."""
+"""The body limit for all other requests. The largest of them carries an invitation's token."""
 
 
 class BodyLimit:
-    """Answers 413 to a body above its limit. Starlette's own limit has no French text, and lets the
-    handler run."""
+    """Middleware that answers 413 to a request whose body is too large.
+
+    Starlette's own limit is not used, because it has no French text and lets the handler run.
+    """
 
     def __init__(self, app: ASGIApp, max_message_bytes: int) -> None:
         self._app = app

@@ -1,7 +1,8 @@
-"""Says whether messages pass, what is wrong with the hub, and which senders to call. Pure.
+"""Turns a health report into a short diagnosis for operators. No I/O.
 
-One cause is one row. A part of the health report that is bad only because another one is gets no
-row of its own.
+The diagnosis says whether messages pass, what is wrong with the hub, and which senders the
+operators should telephone. Each root cause becomes one row of the overview page. A part of the
+health report that fails only because another part fails gets no row of its own.
 """
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -31,7 +32,7 @@ ASK_THE_BROKER: Final = frozenset(
     }
     | {PartKind.CLOCK}
 )
-"""These parts are "not known" while the management API fails."""
+"""The kinds of health checks whose result is "not known" while the management API fails."""
 NEED_THE_BROKER: Final = ASK_THE_BROKER | {
     PartKind.HUB,
     PartKind.DIRECTORY,
@@ -41,21 +42,25 @@ NEED_THE_BROKER: Final = ASK_THE_BROKER | {
 HOLD_UP: Final = frozenset(
     {PartKind.QUEUES, PartKind.BALANCER, PartKind.REVOCATION_LIST, PartKind.LINK}
 )
-"""Some messages do not pass while one of these parts is bad."""
+"""The kinds of health checks whose failure means that some messages are not delivered."""
 BROKER = "broker"
 ALARM = "alarm"
 MANAGEMENT = "management"
-"""The kinds of causes that are no kind of part: the broker is down, takes no message, or cannot be
-asked."""
+"""`BROKER`, `ALARM` and `MANAGEMENT` are causes that match no single health check.
+
+They mean that the broker is down, that it blocks publishers, or that its management API fails.
+"""
 OVER_QUOTA = "over_quota"
 NOT_LISTENING = "not_listening"
-"""With `UNREAD_ANSWERS`, the reasons for a call about what a client sends."""
+"""`OVER_QUOTA`, `NOT_LISTENING` and `UNREAD_ANSWERS` are the reasons to telephone a sender."""
 OVER_QUOTA_SECONDS: Final = 60.0
 NOT_LISTENING_SECONDS: Final = 900.0
-"""Each of them lasts so long after its last event, as its alert does."""
+"""How long each of these two problems stays listed after its last event, as its alert does."""
 
 
 class Passing(StrEnum):
+    """Whether the hub delivers all messages, some, or none."""
+
     ALL = "all"
     SOME = "some"
     NONE = "none"
@@ -64,8 +69,10 @@ class Passing(StrEnum):
 
 
 class BrokerView(Struct, frozen=True):
-    """What the management API says. `connected` has (vhost, user). If it cannot be asked, `error`
-    says why."""
+    """What the broker's management API reports about connections and queues.
+
+    `connected` holds (vhost, user) pairs. If the API cannot be queried, `error` gives the reason.
+    """
 
     connected: frozenset[tuple[str, str]] = frozenset()
     queues: tuple[QueueDepth, ...] = ()
@@ -74,8 +81,11 @@ class BrokerView(Struct, frozen=True):
 
 
 class Cause(Struct, frozen=True):
-    """One row. `kind` is that of its parts, `names` are theirs, and `details` their reasons in
-    English."""
+    """One root cause of trouble, shown as one row of the overview page.
+
+    `kind` is the kind of the failing health checks, `names` are their names, and `details` are
+    their reasons in English.
+    """
 
     kind: str
     health: Health
@@ -84,12 +94,13 @@ class Cause(Struct, frozen=True):
 
 
 class SenderCall(Struct, frozen=True):
-    """A client whose messages are refused for quota, or that does not read its answers or its error
-    reports.
+    """A sender that the operators should telephone.
 
-    `count` is of the last day: the refused messages or answers, or the reports that it did not get.
-    The last one was at `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient` is the client
-    that did not read the last one.
+    Either its messages are refused for quota, or it does not read its answers or error reports.
+
+    `count` covers the last day: the refused messages or answers, or the reports that the client did
+    not get. The last such event was at `last_at`, in epoch seconds. For `OVER_QUOTA`, `recipient`
+    is the client whose unread messages caused the last refusal.
     """
 
     client: str
@@ -110,10 +121,11 @@ def find_causes(
     *,
     others_forward: bool = False,
 ) -> tuple[Passing, list[Cause]]:
-    """Return whether messages pass, and the causes, the worst first. `watch_error` is "" if the
-    watch is up to date. `called_links` names the links whose partners are among the calls.
-    `others_forward` says that a message was forwarded lately, although this machine's router was
-    already down.
+    """Return whether messages pass, and the root causes of trouble, the worst first.
+
+    `watch_error` is "" if the watch is up to date. `called_links` names the links whose partner
+    hubs are already listed as clients to telephone; these links get no row. `others_forward` says
+    that a message was forwarded recently, although this machine's router was already down.
     """
     bad = [part for part in report.parts if part.health is not Health.UP]
     unknown = [
@@ -184,8 +196,11 @@ def is_router_down(report: HealthReport) -> bool:
 
 
 def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:
-    """Return whether all nodes are down, or two witnesses say so: the broker's port, the workers,
-    its API."""
+    """Return whether the broker as a whole is down.
+
+    That is so if all nodes are down, or if two of three signs agree: the broker's port fails, no
+    worker is ready, the management API is unreachable.
+    """
     nodes = _of(report.parts, PartKind.NODE)
     workers = _of(report.parts, PartKind.REPLICA)
     if nodes and all(node.health is Health.DOWN for node in nodes):
@@ -195,8 +210,7 @@ def _is_broker_down(report: HealthReport, broker: BrokerView) -> bool:
 
 
 def _is_dispatched(broker: BrokerView) -> bool:
-    """Return whether every dispatch queue has a consumer, as it has while a router runs on any
-    machine."""
+    """Return whether every dispatch queue has a consumer, which shows that some router runs."""
     consumers = [
         queue.consumers for queue in broker.queues if queue.name.startswith(DISPATCH_PREFIX)
     ]
@@ -228,8 +242,10 @@ def _cause(kind: str, health: Health, parts: Sequence[Part]) -> Cause:
 def find_sender_calls(
     content: Content, broker: BrokerView, days: Mapping[str, ClientDay], now: float
 ) -> list[SenderCall]:
-    """Return the clients that are over a quota now, or do not read what comes back; the highest
-    count first."""
+    """Return the senders that operators should telephone, the highest count first.
+
+    These senders are over a quota now, or do not read their answers or their error reports.
+    """
     # Reports lie where the client's route leads, so any vhost counts.
     emptied = {queue.name for queue in broker.queues} - {
         queue.name for queue in broker.queues if queue.messages

@@ -1,8 +1,9 @@
-"""The tables of the pages' two SQLite files, and their upgrade.
+"""The tables of the web server's two SQLite files, and their migrations.
 
-These files are no caches. A file's version (`PRAGMA user_version`) is the number of steps that it
-has had. To change a table, add a step; never edit one. The first step says IF NOT EXISTS, because
-1.0.0 made its tables without a version.
+These files are not caches, so an upgrade must keep their data. A file's version (`PRAGMA
+user_version`) is the number of migration steps applied to it. To change a table, add a step; never
+edit a step. The first step says IF NOT EXISTS, because release 1.0.0 created its tables without a
+version.
 """
 
 import sqlite3
@@ -77,12 +78,16 @@ CREATE TABLE sent_copy (
 CREATE INDEX sent_copy_at ON sent_copy (at);
 """,
 )
-"""Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this
-client's inbox. It has the row as this recipient sees it, because the sender may use the id for
-other bodies that never arrive. `recent.id` is the message that the event is about: the event's own
-id, or the one that it answers. `robot_copy`: as a robot, in its own vhost, read it from this client
-or wrote it to this client. `sent_copy`: as the router got it from this client. `revocations_known`
-has one row: when this file began to note revoked names.
+"""The migration steps of the main database, which the setting `ihm.file` names.
+
+- `body` has a message's body as one client's page wrote or read it.
+- `arrival` has a row for each message that reached a client's inbox, as that recipient sees it.
+  `message` cannot serve, because the sender may reuse the id for bodies that never arrive.
+- `recent` has the hub's events. `recent.id` is the message that an event is about: the event's own
+  id, or the id that it answers.
+- `robot_copy` has a body as a robot, in its own vhost, read it from a client or wrote it to one.
+- `sent_copy` has a body as the router received it from a client.
+- `revocations_known` has one row: the time since which this file stores revoked names.
 """
 
 RECETTE_STEPS: Final = (
@@ -104,14 +109,14 @@ CREATE INDEX recette_report_client ON recette_report (client, at);
 UPDATE recette_run SET verdict = 'sans contrôle visuel' WHERE verdict = 'conforme' AND NOT is_attended;
 """,
 )
-"""Of the file of acceptance runs, beside `ihm.file`."""
+"""The migration steps of the database of acceptance runs, which lies beside `ihm.file`."""
 
 
 def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
-    """Open a file for one thread, and give it the steps that it lacks: all of them, or none.
+    """Open a database for use by one thread, and apply its missing steps in one transaction.
 
-    Raises SettingsError if it is no database, cannot be written, or is of a newer release; then it
-    stays as it is.
+    Raises SettingsError, and leaves the file unchanged, if the file is not a database, cannot be
+    written, or comes from a newer release.
     """
     try:
         if file.exists():  # look first: `connect` may write to it
@@ -132,8 +137,10 @@ def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
 
 
 def _connect_patiently(file: Path) -> sqlite3.Connection:
-    """Connect. SQLite does not wait by itself when two processes turn on a new file's write-ahead
-    log at once."""
+    """Connect to the database, and retry while it is locked.
+
+    SQLite does not wait by itself when two processes turn on a new file's write-ahead log at once.
+    """
     ends_at = time.monotonic() + BUSY_SECONDS
     while True:
         try:
@@ -154,7 +161,7 @@ def _upgrade(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> 
 
 
 def _missing_steps(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> Sequence[str]:
-    """Return the steps that a file has not had. Raises SettingsError if it has had others."""
+    """Return the migration steps still to apply. Raises SettingsError for a newer file."""
     (version,) = database.execute("PRAGMA user_version").fetchone()
     if not 0 <= version <= len(steps):
         problem = (
@@ -168,7 +175,7 @@ def _missing_steps(database: sqlite3.Connection, file: Path, steps: Sequence[str
 
 
 def _statements(script: str) -> Iterator[str]:
-    """Split a script, because `executescript` would end the transaction."""
+    """Split an SQL script into statements, because `executescript` would end the transaction."""
     statement = ""
     for piece in script.split(";"):
         statement += f"{piece};"

@@ -1,9 +1,10 @@
-"""Shares the one interpreter of `hubex ihm` among its guests
-(docs/reference/acceptance-book.md#limits).
+"""Shares the CPU time of the web server fairly among its guests.
 
-Law: a guest has one costly thing done at a time, and then rests for as long as it took. A thread
-alone would not do: it holds the interpreter's lock, so twenty threads of one guest leave the loop a
-twentieth of the time.
+Invariant: only one costly task of a guest runs at a time, and the guest's next task then waits for
+as long as the last one took (docs/reference/acceptance-book.md#limits).
+
+Threads alone would not be fair. A thread holds the interpreter's lock, so twenty threads of one
+guest would leave the event loop a twentieth of the time.
 """
 
 import asyncio
@@ -14,10 +15,13 @@ from typing import Final
 from weakref import WeakValueDictionary
 
 SWITCH_SECONDS: Final = 0.0002
-"""How long the loop waits for a busy thread after each call to a socket or to SQLite. Python's own
-5 ms add up."""
+"""The interpreter's thread switch interval.
+
+The event loop waits this long for a busy thread after each call to a socket or to SQLite. With
+Python's default of 5 ms, these waits add up.
+"""
 FREE_SECONDS: Final = 0.01
-"""Work needs no rest for this much of its time."""
+"""The first part of a task's duration, which does not count towards the pause after the task."""
 MOST_REST_SECONDS: Final = 1.0
 
 _turns: WeakValueDictionary[Hashable, asyncio.Lock] = WeakValueDictionary()
@@ -29,7 +33,10 @@ def _rest_seconds(worked_seconds: float) -> float:
 
 @asynccontextmanager
 async def turn(guest: Hashable) -> AsyncIterator[None]:
-    """Wait until the guest's earlier work is done, and its rest is over. Turns do not nest."""
+    """Run the block once the guest's earlier tasks, and the pauses after them, are over.
+
+    `guest` is any key that names a waiting line. Nesting two turns with one key would deadlock.
+    """
     lock = _turns.setdefault(guest, asyncio.Lock())
     await lock.acquire()
     began_at = time.monotonic()
@@ -43,7 +50,7 @@ async def turn(guest: Hashable) -> AsyncIterator[None]:
 
 @asynccontextmanager
 async def resting() -> AsyncIterator[None]:
-    """Leave the loop to the pages after a block, for as long as the loop has worked during it."""
+    """Pause after the block for about as long as it used the event loop, so that pages get served."""
     began_at = time.thread_time()
     yield
     await asyncio.sleep(_rest_seconds(time.thread_time() - began_at))

@@ -1,9 +1,10 @@
-"""The ways in and out: an invitation, or for operators the team's identity provider
-(docs/login.md).
+"""The HTTP handlers for logging in and out (docs/login.md).
 
-The server keeps nothing for a login that has only begun, so strangers cannot fill it up. The
-browser holds a random seed in a cookie, and state, nonce and PKCE verifier follow from that seed
-and a key of this process.
+A person enters by an invitation or, as an operator, through the team's identity provider.
+
+The server stores nothing for a login that has only begun, so strangers cannot fill its memory. The
+browser keeps a random seed in a cookie. The state, the nonce and the PKCE verifier are derived from
+that seed and from a key of this process.
 """
 
 import asyncio
@@ -137,14 +138,14 @@ _FOR_ADMINISTRATOR: Final = (
     Refusal.NOT_RECORDED,
 )
 _ASK_AGAIN: Final = Refusal.LEVEL, Refusal.NO_GROUPS_CLAIM, Refusal.GROUP
-"""Another account, or another way to log in, may help."""
+"""Refusals after which the provider should prompt again, because another account may work."""
 _STATUS: Final = {
     Refusal.UNREACHABLE: 502,
     Refusal.SETTINGS: 502,
     Refusal.CLIENT: 502,
     Refusal.NOT_RECORDED: 503,
 }
-"""Faults of the installation. All other refusals are 403."""
+"""The HTTP status of refusals that the installation causes. All other refusals are 403."""
 
 
 async def enter(request: Request) -> Response:
@@ -167,7 +168,7 @@ async def enter(request: Request) -> Response:
 
 
 async def leave(request: Request) -> Response:
-    """End the browser's session, even if that cannot be audited."""
+    """End the browser's session, even if the audit log cannot be written."""
     hub = hub_of(request)
     cookie = request.cookies.get(COOKIE, "")
     if (guest := hub.access.guest(cookie)) is not None:
@@ -180,11 +181,13 @@ async def leave(request: Request) -> Response:
 
 
 class Login:
-    """The pages of the login. Belongs to the event loop's thread."""
+    """Serves the login and logout routes. Use it only on the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
-        """Raise SettingsError if the client's secret cannot be read. The provider need not be there
-        yet."""
+        """Prepare the login without contacting the identity provider.
+
+        Raises SettingsError if the OpenID Connect client secret cannot be read.
+        """
         config.login.secret()
         self._config = config
         self._key = secrets.token_bytes(32)
@@ -205,12 +208,13 @@ class Login:
         return [Route("/api/login", self._state), *posts, *pages]
 
     async def _state(self, request: Request) -> Response:
-        """Tell the pages whether to offer a login, and who is logged in."""
+        """Return whether the pages should offer a login, and who is logged in."""
         guest = find_guest(request)
         name = guest.name if guest is not None and guest.source is NameOrigin.PROVIDER else None
         return answer({"is_offered": has_provider(request), "name": name})
 
     async def _begin(self, request: Request) -> Response:
+        """Redirect the browser to the identity provider."""
         seed = f"{int(time.time())}.{secrets.token_urlsafe(24)}"
         attempt = self._attempt(seed)
         ask_again = "again" in request.query_params
@@ -224,6 +228,7 @@ class Login:
         return response
 
     async def _finish(self, request: Request) -> Response:
+        """Handle the browser's return from the provider, and start the operator's session."""
         try:
             attempt = self._attempt_of(request)
             cookie = self._admit(request, await self._identify(request, attempt))
@@ -240,6 +245,7 @@ class Login:
         return response
 
     def _attempt(self, seed: str) -> Attempt:
+        """Derive the state, nonce and PKCE verifier of a login from the browser's seed."""
         digests = (
             hmac.digest(self._key, f"{use} {seed}".encode(), "sha256")
             for use in Attempt.__struct_fields__
@@ -247,8 +253,10 @@ class Login:
         return Attempt(*(digest.hex() for digest in digests))
 
     def _attempt_of(self, request: Request) -> Attempt:
-        """Return the attempt that this browser began. Raises LoginError if the answer is to another
-        one."""
+        """Return the login attempt that this browser began.
+
+        Raises LoginError if the provider's answer belongs to another attempt, or comes too late.
+        """
         seed = request.cookies.get(SEED_COOKIE, "")
         attempt = self._attempt(seed)
         is_ours = hmac.compare_digest(
@@ -304,6 +312,7 @@ class Login:
             )
 
     async def _ask(self, question: Callable[[], _T]) -> _T:
+        """Call the provider in a thread. Raises LoginError, also after `PROVIDER_SECONDS`."""
         asked = asyncio.get_running_loop().run_in_executor(self._threads, question)
         try:
             return await asyncio.wait_for(asked, PROVIDER_SECONDS)
@@ -311,8 +320,10 @@ class Login:
             raise LoginError(Refusal.UNREACHABLE, "the provider is too slow") from None
 
     def _refuse(self, error: LoginError) -> Response:
-        """Return the page that says why, in French and in English. The details go to the server's
-        log."""
+        """Return the page that explains a refused login, in French and in English.
+
+        The technical details go to the server's log only.
+        """
         refusal = error.refusal
         if error.detail:
             complain_on_stderr(f"login refused ({refusal.name.lower()}): {error.detail}")

@@ -25,12 +25,14 @@ from validators import Pack
 
 KEPT_SECONDS: Final = 5.0
 PATIENCE_SECONDS: Final = 3.0
-"""A page waits so long for a newer directory than the one that it has."""
+"""How long a request waits for the broker's directory before it uses the cached directory."""
 
 
 class Party(Struct, frozen=True):
-    """A client in one vhost. Where it is `playable`, its inboxes are read and messages are sent as
-    it; of all others only states are shown.
+    """One client in one vhost, as the pages show it.
+
+    A party is `playable` if it is a test client of the sandbox: the pages may then read its inboxes
+    and send messages in its name. For any other party, the pages show only the states of messages.
     """
 
     client: Client
@@ -45,20 +47,24 @@ class Party(Struct, frozen=True):
 
 
 class Parties:
-    """The clients of the hub's directory. Belongs to the event loop's thread."""
+    """Caches the hub's directory, and finds clients in it. Use it on the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
-        """Start with this machine's file. Raises DirectoryFileError."""
+        """Start from this machine's directory file. Raises DirectoryFileError."""
         self.config = config
         self.content = completed(listed_content(config), None)
-        """The directory as it was last read; before that, this machine's file. Nobody is played by
-        the file."""
+        """The directory as last read from the broker, or this machine's file before that.
+
+        The pages never act as a client on the strength of the file alone.
+        """
         self.packs: dict[str, Pack] = {}
-        """By vhost, of all that were read."""
+        """The pack of message models of each vhost seen so far, by the vhost's name."""
         self.removed_at: dict[str, float] = {}
         self.before_use: Callable[[Version], None] = lambda _: None
-        """Gets each new version first. After an sqlite3.Error, the version is not used and is read
-        again."""
+        """A callback that gets each new version of the directory before the version is used.
+
+        If the callback raises sqlite3.Error, the version is not used, and is read again later.
+        """
         self._files = Packs(config.packs.folder)
         self._version: Version | None = None
         self._directories: dict[str, Directory] = {}
@@ -72,10 +78,10 @@ class Parties:
         return self.content.vhosts
 
     async def directories(self) -> dict[str, Directory]:
-        """Return the directory of each vhost: at most five seconds old, or the last one while the
-        broker is away.
+        """Return the directory of each vhost, by the vhost's name.
 
-        Raises ClientError or SettingsError if none was ever read.
+        The result is at most five seconds old; while the broker is unreachable, it is the last one
+        read. Raises ClientError or SettingsError if no directory was ever read.
         """
         is_due = self._version is None or time.monotonic() - self._read_at > KEPT_SECONDS
         if self._reading is None or (self._reading.done() and is_due):
@@ -112,38 +118,41 @@ class Parties:
         self._read_at = time.monotonic()
 
     async def newest_content(self) -> Content:
-        """Return `content`, read again if the broker answers."""
+        """Return the directory's content, after refreshing it if the broker answers."""
         with suppress(ClientError, SettingsError):
             await self.directories()
         return self.content
 
     async def content_in_force(self) -> Content | None:
-        """Return what the broker last had in force, never this machine's file; None if it was never
-        read."""
+        """Return the directory as last read from the broker, or None if it was never read.
+
+        Unlike `newest_content`, this method never falls back to this machine's file.
+        """
         content = await self.newest_content()
         return None if self._version is None else content
 
     def names(self, ids: Iterable[str]) -> dict[str, str]:
-        """Return the name that the pages show for each id: the directory's, or else the one that
-        the id gives."""
+        """Return the display name of each id: from the directory, or else derived from the id."""
         listed = {listing.id: listing.name for listing in self.content.listings}
         return {party_id: listed.get(party_id) or short_name(party_id) for party_id in ids}
 
     async def directory(self, vhost: str) -> Directory:
-        """Return the directory of a vhost; an empty one if the hub has none of this name. Raises as
-        `directories`."""
+        """Return the directory of a vhost, which is empty if the hub has no such vhost.
+
+        Raises the same errors as `directories`.
+        """
         return (await self.directories()).get(vhost) or Directory((), vhost)
 
     async def rules(self, vhost: str) -> Rules | None:
-        """Return the rules that the router follows in a vhost. Raises as `directories`."""
+        """Return the router's rules for a vhost. Raises the same errors as `directories`."""
         await self.directories()
         return self._rules.get(vhost)
 
     async def of(self, client_id: str) -> list[Party]:
-        """Return a party for each of a client's vhosts: playable ones first, and among them those
-        where it receives.
+        """Return a party for each vhost of a client.
 
-        They are those of `content`, so a page can name them while the broker is away.
+        Playable parties come first, and among them those on whose vhost the client receives. The
+        result comes from the cached `content`, so it is available while the broker is down.
         """
         content = await self.newest_content()
         # A robot is not playable, because its inboxes hold the messages of all guests.
@@ -164,10 +173,9 @@ class Parties:
         )
 
     async def named(self, name: str) -> Party | None:
-        """Find a party by its name in a URL: `CLIENT@VHOST`, or `CLIENT` for the first that `of`
-        returns.
+        """Find a party by its name in a URL. Raises the same errors as `directories`.
 
-        Raises as `directories`.
+        The name is `CLIENT@VHOST`, or just `CLIENT` for the first party that `of` returns.
         """
         await self.directories()
         client_id, _, vhost = name.partition("@")

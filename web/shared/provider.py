@@ -1,9 +1,9 @@
-"""The team's identity provider: OpenID Connect's authorization code flow with PKCE.
+"""The client of the team's identity provider: OpenID Connect's code flow with PKCE.
 
-Authlib builds the requests and judges the claims, joserfc the signatures; the hub's own HTTP client
-carries them. Nothing of the provider is kept between logins, so it may change its keys and
-addresses at any time. The log gets the names of claims, and never a token, a code or a claim's
-value.
+Authlib builds the requests and validates the claims, joserfc verifies the signatures, and the hub's
+own HTTP client sends the requests. Nothing about the provider is cached between logins, so the
+provider may change its keys and addresses at any time. The log gets the names of claims, but never
+a token, a code or a claim's value.
 """
 
 import ssl
@@ -38,19 +38,22 @@ NAME_MAX: Final = 200
 ALGORITHMS: Final = (
     "RS256 RS384 RS512 PS256 PS384 PS512 ES256 ES384 ES512 EdDSA Ed25519 Ed448".split()
 )
-"""Only by the provider's private key: never `none`, nor a secret that the hub knows too."""
+"""The accepted signature algorithms, which all need the provider's private key.
+
+`none` is excluded, and so are algorithms with a secret that the hub also knows.
+"""
 
 HEADERS: Final = {
     "Accept": "application/json, application/jwt, application/jwk-set+json",
     "User-Agent": "hubex",
 }
-"""Web application firewalls refuse Python's own name."""
+"""The headers of each request. Web application firewalls refuse Python's default User-Agent."""
 
 _T = TypeVar("_T")
 
 
 class Refusal(Enum):
-    """Why a login fails."""
+    """The reason for which a login is refused."""
 
     UNREACHABLE = auto()
     SETTINGS = auto()
@@ -90,7 +93,7 @@ BY_ERROR: Final = {
     "temporarily_unavailable": Refusal.UNREACHABLE,
     "unmet_authentication_requirements": Refusal.LEVEL,
 }
-"""By the `error` of a provider's answer (RFC 6749, 4.1.2.1 and 5.2)."""
+"""The refusal for each `error` value of a provider's answer (RFC 6749, 4.1.2.1 and 5.2)."""
 
 
 class LoginError(Exception):
@@ -111,13 +114,12 @@ class Attempt(Struct, frozen=True):
 
 
 class Identity(Struct, frozen=True):
-    """A person for whom the provider has signed. `subject` is its id for them, which never
-    changes."""
+    """A person whom the provider has authenticated. `subject` is their permanent id there."""
 
     name: str
     subject: str
     groups: list[Any] | None
-    """None if the provider has not told them."""
+    """The person's groups, or None if the provider sent no groups claim."""
 
 
 class _Metadata(Struct, frozen=True):
@@ -144,15 +146,17 @@ class _Signatures(JWSRegistry):
 
 
 class Provider:
-    """Every method blocks, is thread-safe, and raises LoginError."""
+    """Talks to the identity provider. Methods block, are thread-safe, and raise LoginError."""
 
     def __init__(self, settings: LoginConfig, redirect_uri: str) -> None:
         self._settings = settings
         self._redirect_uri = redirect_uri
 
     def login_url(self, attempt: Attempt, *, ask_again: bool = False) -> str:
-        """Return where the browser logs in. With `ask_again` the provider asks even somebody whom
-        it knows already."""
+        """Return the provider's URL to which the browser is redirected to log in.
+
+        With `ask_again`, the provider prompts even a person who already has a session there.
+        """
         return prepare_grant_uri(
             self._metadata().authorization_endpoint,
             self._settings.client_id,
@@ -168,7 +172,7 @@ class Provider:
         )
 
     def identify(self, code: str, attempt: Attempt) -> Identity:
-        """Exchange a code for the person who logged in."""
+        """Exchange an authorization code for the identity of the person who logged in."""
         settings = self._settings
         metadata = self._metadata()
         tokens = self._redeem(metadata, code, attempt)
@@ -204,6 +208,7 @@ class Provider:
         return metadata
 
     def _redeem(self, metadata: _Metadata, code: str, attempt: Attempt) -> _Tokens:
+        """Exchange an authorization code for tokens at the provider's token endpoint."""
         try:
             secret = self._settings.secret()
         except ConfigError as error:
@@ -234,8 +239,11 @@ class Provider:
         return redeem_by("client_secret_post" if secret else "none")
 
     def _id_token(self, tokens: _Tokens, keys_url: str, attempt: Attempt) -> JWTClaims:
-        """Return the claims of an ID token that this provider made for this hub and this attempt,
-        and is valid now."""
+        """Validate the ID token, and return its claims.
+
+        The token must come from this provider, be meant for this hub and this login attempt, and be
+        valid now.
+        """
         settings = self._settings
         token = self._signed("ID token", tokens.id_token, keys_url)
         wanted: dict[str, ClaimsOption] = {
@@ -253,8 +261,10 @@ class Provider:
         return _valid("ID token", CodeIDToken(token.claims, token.header, wanted, asked))
 
     def _user_info(self, url: str, tokens: _Tokens, keys_url: str, subject: str) -> JWTClaims:
-        """Ask for the claims that some providers leave out of the ID token. They come as JSON, or
-        signed."""
+        """Fetch the claims that some providers leave out of the ID token.
+
+        The answer may be plain JSON or a signed token.
+        """
         answer = self._fetch(url, {"Authorization": f"Bearer {tokens.access_token}"}).strip()
         wanted: dict[str, ClaimsOption] = {"sub": {"essential": True, "value": subject}}
         if answer.startswith(b"{"):
@@ -323,7 +333,7 @@ def _parse(url: str, answer: bytes, shape: type[_T]) -> _T:
 
 
 def _valid(what: str, claims: JWTClaims) -> JWTClaims:
-    """Log the names of the claims, and return the claims if they are as wanted."""
+    """Validate the claims and return them, after logging their names. Raises LoginError."""
     complain_on_stderr(f"login: the {what} has the claims {sorted(claims)!r:.2000}")
     try:
         claims.validate(leeway=CLOCK_SKEW_SECONDS)
@@ -350,8 +360,11 @@ def _refused(url: str, answer: HTTPError) -> LoginError:
 
 
 def _claim(claims: Mapping[str, Any], name: str) -> Any:
-    """Return a claim, or None. A dotted name that is no claim's leads into one
-    (`realm_access.roles`)."""
+    """Return the value of a claim, or None if the claim is absent.
+
+    A dotted name such as `realm_access.roles` selects a nested claim, unless a claim has exactly
+    that name.
+    """
     if name in claims:
         return claims[name]
     outer, _, inner = name.partition(".")

@@ -1,7 +1,7 @@
-"""Finds the guest and the client of a request. Errors are JSON, with a sentence in French and in
-English.
+"""Helpers for request handlers: who asks, about which client, and how to answer.
 
-Whoever is not invited for a client gets the same 404 as for one that does not exist.
+Errors are JSON, with a sentence in French and in English. A guest who is not invited for a client
+gets the same 404 as for a client that does not exist.
 """
 
 from collections.abc import Callable
@@ -32,6 +32,7 @@ class ApiError(HTTPException):
 
 
 def answer(value: Any, status: int = 200) -> Response:
+    """Return a JSON response."""
     return Response(msgspec.json.encode(value), status, media_type="application/json")
 
 
@@ -48,13 +49,16 @@ def plain_page(title: str, content: str) -> str:
 
 
 def hub_of(request: Request) -> Hub:
+    """Return the shared state of the application that serves this request."""
     hub: Hub = request.app.state.hub
     return hub
 
 
 def find_guest(request: Request) -> Guest | None:
-    """Return who asks, or None without a valid invitation. Each call reads the file, so it sees a
-    revocation."""
+    """Return the guest who makes the request, or None without a valid invitation or login.
+
+    Each call reads the database, so a revocation takes effect at once.
+    """
     access = hub_of(request).access
     (scheme, _, token) = request.headers.get("authorization", "").partition(" ")
     found = (
@@ -66,6 +70,7 @@ def find_guest(request: Request) -> Guest | None:
 
 
 def has_provider(request: Request) -> bool:
+    """Return whether operators log in through an identity provider."""
     return bool(hub_of(request).parties.config.login.issuer)
 
 
@@ -77,7 +82,7 @@ def set_cookie(
     seconds: int,
     samesite: Literal["strict", "lax"] = "strict",
 ) -> None:
-    """Set a cookie that no script reads, and that needs TLS if the pages have it."""
+    """Set an HttpOnly cookie, which is also Secure if the pages are served over TLS."""
     is_secure = request.url.scheme == "https" or hub_of(request).parties.config.ihm.url.startswith(
         "https:"
     )
@@ -87,8 +92,10 @@ def set_cookie(
 
 
 def guest_of(request: Request, party: Party | None = None) -> Guest:
-    """Return the guest who makes the request, who must still be invited for `party`. Raises
-    ApiError (401)."""
+    """Return the guest who makes the request.
+
+    Raises ApiError (401) if there is no guest, or if the guest is no longer invited for `party`.
+    """
     guest = find_guest(request)
     if guest is None or (party and party.client.id not in guest.clients):
         raise ApiError(
@@ -100,8 +107,10 @@ def guest_of(request: Request, party: Party | None = None) -> Guest:
 
 
 async def off_loop(request: Request, work: Callable[[], _T]) -> _T:
-    """Do costly work in a thread, in the guest's turn. All who have no invitation count as one
-    guest."""
+    """Run costly work in a thread, after the same guest's earlier work (`web.shared.fairness`).
+
+    All visitors without an invitation count as one guest.
+    """
     async with turn(find_guest(request)):
         return await run_in_threadpool(work)
 
@@ -125,8 +134,10 @@ def number_of(request: Request, name: str, default: float) -> float:
 
 
 async def party_of(request: Request) -> Party:
-    """Return the client named in the URL, if the guest is invited for it. Raises ApiError (401,
-    404)."""
+    """Return the client that the URL names, if the guest is invited for that client.
+
+    Raises ApiError (401, 404).
+    """
     # A guest's requests begin one by one, with others' between them.
     async with turn((party_of, guest_of(request))):
         party = await hub_of(request).parties.named(request.path_params["client"])
@@ -141,8 +152,10 @@ async def party_of(request: Request) -> Party:
 
 
 async def playable_of(request: Request) -> Party:
-    """Return the client named in the URL, if the guest may act as it. Raises ApiError (401, 403,
-    404)."""
+    """Return the client that the URL names, if the guest may act as that client.
+
+    Raises ApiError (401, 403, 404).
+    """
     party = await party_of(request)
     if not party.playable:
         raise ApiError(

@@ -1,5 +1,6 @@
-"""Operators' invitations that every machine of a hub can check, so that they outlive the machine
-that made them.
+"""Signs and verifies operators' invitations, so that every machine of a hub accepts them.
+
+Such an invitation stays valid when the machine that created it is lost.
 
 The token holds the invitation, and a signature with a secret that all machines share
 (docs/how-to/open-the-pages.md).
@@ -19,7 +20,7 @@ SIGNATURE_BYTES: Final = 24
 
 
 class SignedInvitation(Struct, frozen=True, array_like=True):
-    """Who is invited as an operator. The times are epoch seconds."""
+    """The content of an operator's invitation token. The times are epoch seconds."""
 
     name: str
     made_at: float
@@ -27,9 +28,10 @@ class SignedInvitation(Struct, frozen=True, array_like=True):
 
 
 def signing_key(config: Config) -> bytes:
-    """Return the key of this hub's invitations, or b"" if it has no secret to derive one from.
+    """Return the key that signs invitations, or b"" if the hub has no secret to derive it from.
 
-    The secret is the watch's token. Whoever has that can already read all that an operator sees.
+    The secret is the watch's token. Whoever has that token can already read everything that an
+    operator sees.
     """
     try:
         return hmac.digest(config.watch.pages_secret().encode(), PURPOSE, "sha256")
@@ -44,8 +46,10 @@ def sign(invitation: SignedInvitation, key: bytes) -> str:
 
 
 def verify(token: str, key: bytes) -> SignedInvitation | None:
-    """Return the invitation in a token, or None unless this key signed it. The caller checks its
-    times."""
+    """Return the invitation in a token, or None unless this key signed the token.
+
+    The caller must check that the invitation has not expired.
+    """
     try:
         decoded = urlsafe_b64decode(token + "==")
     except ValueError:

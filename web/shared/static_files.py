@@ -1,5 +1,7 @@
-"""Serves the pages' files. Anybody may ask for them, so each is compressed once, and not for each
-request."""
+"""Serves static files with gzip compression.
+
+Anybody may request these files, so each file is compressed once and cached.
+"""
 
 import gzip
 from functools import lru_cache
@@ -17,6 +19,8 @@ def _compressed(file: Path, _etag: str) -> bytes:
 
 
 class CompressedFiles(StaticFiles):
+    """Serves a folder's files, gzipped if the browser accepts that."""
+
     async def get_response(self, path: str, scope: Scope) -> Response:
         found = await super().get_response(path, scope)
         if not isinstance(found, FileResponse) or "gzip" not in Headers(scope=scope).get(

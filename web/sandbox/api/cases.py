@@ -1,5 +1,4 @@
-"""The API of one case: its messages as a client sees them, and what `fold_case` makes of their
-contents."""
+"""The API of one emergency case: its messages, and the state that their contents add up to."""
 
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -23,7 +22,7 @@ from web.shared.requests import answer, guest_of, off_loop, party_of
 
 MOST_FOLDED_BYTES: Final = 4_000_000
 _NOT_BELIEVED: Final = (State.REFUSED, State.FAILED, State.EXPIRED, State.DISCARDED, State.PARKED)
-"""The recipient has not taken in a message in one of these states."""
+"""The states of messages that the recipient did not accept, which a case's state ignores."""
 _CODED_FIELDS: Final = (
     ("priority", "createCaseHealth", "qualification.details.priority"),
     ("sex", "createCaseHealth", "patient.identity.strictFeatures.sex"),
@@ -32,14 +31,14 @@ _CODED_FIELDS: Final = (
     ("status", "resourcesInfo", "resource.state.status"),
     ("status", "resourcesInfo", "mobilizedResource.state.status"),
 )
-"""The fields of a `Case` that the page shows by their label, each with its place in the models."""
+"""The coded fields of a `Case` that the page shows by label: (name, root element, path)."""
 
 
 async def case(request: Request) -> Response:
     """Return a case's `messages`, oldest first, its `state`, and the `labels` of the state's codes.
 
-    `unread` counts the messages that the state lacks, because the page does not have their
-    contents. `is_cut` says that older messages are left out.
+    `unread` counts the messages that the state ignores because their bodies are not available.
+    `is_cut` says that older messages are left out.
     """
     party = await party_of(request)
     sandbox = sandbox_of(request)
@@ -63,8 +62,7 @@ async def case(request: Request) -> Response:
 
 
 def _copies_of(history: History, client: str, messages: Sequence[MessageRow]) -> list[list[Copy]]:
-    """Return the known bodies of the newest messages that fit into `MOST_FOLDED_BYTES`, oldest
-    first.
+    """Return the stored bodies of the newest messages, up to `MOST_FOLDED_BYTES`, oldest first.
 
     A message has several bodies if a conversion has split it. A message without a known body is
     left out.
@@ -84,7 +82,7 @@ def _copies_of(history: History, client: str, messages: Sequence[MessageRow]) ->
 
 
 def _fold(copies: Iterable[Copy], packs: Mapping[str, Pack]) -> Case:
-    """`packs` is by vhost."""
+    """Compute a case's state from its bodies. `packs` has the pack of each vhost, by name."""
     envelopes = []
     for copy in copies:
         # The body is unreadable, or its vhost is gone.

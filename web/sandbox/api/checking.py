@@ -1,4 +1,4 @@
-"""Checking and converting a body, for everybody: no login, and nothing is stored or logged."""
+"""The API that validates and converts a message. It needs no login, and stores or logs nothing."""
 
 import time
 from contextlib import suppress
@@ -37,8 +37,10 @@ async def check(request: Request) -> Response:
 
 
 async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
-    """Return a warning if the hub would refuse the message from the guest's client: its sender, or
-    else the first."""
+    """Return a warning if the hub would refuse this message from one of the guest's clients.
+
+    The client tried is the message's sender if the guest has it, and otherwise the guest's first.
+    """
     guest = find_guest(request)
     parties = sandbox_of(request).parties
     body = await request.body()
@@ -62,7 +64,7 @@ async def _refusals(request: Request, lang: str) -> list[dict[str, str]]:
 
 
 async def convert(request: Request) -> Response:
-    """Convert a valid body to the other format."""
+    """Convert a valid body from JSON to XML, or from XML to JSON."""
     judged, lang = await _judged(request)
     if judged.faults:
         return answer(verdict(judged, lang), 422)

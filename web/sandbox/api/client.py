@@ -1,4 +1,4 @@
-"""The API behind a client's pages: its messages, their details, sending, and its sheet."""
+"""The main API of a client's pages: listing, showing and sending its messages."""
 
 import asyncio
 import sqlite3
@@ -53,8 +53,10 @@ from web.shared.requests import (
 
 PING_SECONDS: Final = 15.0
 TOGETHER_SECONDS: Final = 0.25
-"""Changes within this time are sent together, so that a page is redrawn only once for them, even in
-a flood."""
+"""The pause after an update of the event stream.
+
+Changes during the pause are sent together, so that even in a flood a page is redrawn only once.
+"""
 SEND_SECONDS: Final = 30.0
 MOST_NAMES: Final = 2000
 
@@ -92,14 +94,14 @@ async def me(request: Request) -> Response:
 
 
 async def names(request: Request) -> Response:
-    """Return the name of each party whose id is a line of the body."""
+    """Return the display name of each client id. The request's body has one id on each line."""
     guest_of(request)
     ids = (await request.body()).decode(errors="replace").splitlines()
     return answer(sandbox_of(request).parties.names(ids[:MOST_NAMES]))
 
 
 async def choose_player(request: Request) -> Response:
-    """Set who plays the client: the body is `page` or `software`."""
+    """Set who reads the client's inboxes. The request's body is `page` or `software`."""
     party = await playable_of(request)
     sandbox = sandbox_of(request)
     try:
@@ -116,8 +118,7 @@ async def choose_player(request: Request) -> Response:
 
 
 async def messages(request: Request) -> Response:
-    """List a client's messages. `last` is the change number from which the stream should
-    continue."""
+    """List a client's messages, with the change number `last` at which `stream` should resume."""
     party = await party_of(request)
     history = sandbox_of(request).history
     words = request.query_params.get("words", "")
@@ -152,10 +153,11 @@ async def message(request: Request) -> Response:
 
 
 def _cause(sandbox: Sandbox, party: Party, status: Status, answers: list[MessageRow]) -> str:
-    """Return why a message was refused: from its error report if the page has read that, else from
-    the hub's event.
+    """Return the reason for which a message was refused.
 
-    The event masks all that the sender wrote, and has nothing of a recipient's own report.
+    The reason comes from the error report if the page has read one, and otherwise from the hub's
+    event. The report is preferred because the event masks everything that the sender wrote, and
+    lacks the text of a report that the recipient sent.
     """
     author = sandbox.parties.config.hub.id if status.answer is None else status.answer.client
     is_refused = status.state not in (State.SENT, State.DELIVERED, State.ACKNOWLEDGED)
@@ -172,8 +174,10 @@ def _cause(sandbox: Sandbox, party: Party, status: Status, answers: list[Message
 def _notice(
     sandbox: Sandbox, party: Party, status: Status | None, answers: list[MessageRow]
 ) -> str:
-    """Return the words of the overdue notice that the page has read, while its message is
-    unacknowledged."""
+    """Return the text of the hub's notice that a message is overdue, or "".
+
+    The text is returned only if the page has read the notice and the message is still unanswered.
+    """
     if status is None or status.state is not State.DELIVERED or status.delivered_at is None:
         return ""
     for report in answers:
@@ -196,8 +200,7 @@ def _found(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
 
 
 async def _content_for(request: Request, party: Party, found: MessageRow) -> dict[str, Any] | None:
-    """Return a message's content as the client sent or read it, else as a robot did; None if it is
-    unknown."""
+    """Return a message's content from the client's copy or a robot's; None if there is no copy."""
     copy = sandbox_of(request).history.copy(found, party.client.id)
     return next(iter(await _contents(request, [copy] if copy else [])), None)
 
@@ -205,11 +208,10 @@ async def _content_for(request: Request, party: Party, found: MessageRow) -> dic
 async def _conversion(
     request: Request, party: Party, found: MessageRow, status: Status | None
 ) -> dict[str, Any] | None:
-    """Return the contents that were `sent` and that `arrived`, with the fields that were `lost` and
-    `filled`.
+    """Return a message before and after its conversion to other models, or None if it had none.
 
-    Return None unless the hub converted the message to other models. A list is empty if the page
-    lacks that side.
+    The result has the contents that were `sent` and that `arrived`, and the fields that were `lost`
+    and `filled`. A list of contents is empty if no copy of that side is available to the guest.
     """
     events = reversed(status.events) if status else ()
     event = next((each for each in events if each.action == Action.FORWARDED), None)
@@ -236,8 +238,10 @@ async def _conversion(
 
 
 async def _contents(request: Request, copies: list[Copy]) -> list[dict[str, Any]]:
-    """Return the content of each copy whose vhost is still there. `robot_pack` marks a robot's
-    copy."""
+    """Return the content of each copy whose vhost still exists.
+
+    The content of a robot's copy has the extra key `robot_pack`.
+    """
     parties = sandbox_of(request).parties
     contents = []
     for copy in copies:
@@ -286,6 +290,7 @@ async def stream(request: Request) -> Response:
 
 
 async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes, None]:
+    """Yield the server-sent events for a party's changes after change `number`, for ever."""
     told: object = None
     with sandbox.mailboxes.looked_at(party):
         while True:
@@ -343,6 +348,7 @@ async def acknowledge(request: Request) -> Response:
 
 
 async def _sent(request: Request, party: Party, written: bytes, kind: str) -> Response:
+    """Audit, store and publish a body as the client, and answer with the message's id."""
     sandbox = sandbox_of(request)
     guest = guest_of(request)
     pack = sandbox.parties.packs[party.vhost]
@@ -382,10 +388,11 @@ async def _sent(request: Request, party: Party, written: bytes, kind: str) -> Re
 
 
 async def peers(request: Request) -> Response:
-    """Return to whom a client can write: the robots, the clients of its vhost, then others that it
-    has a route to.
+    """Return the ids of the clients that this client can write to.
 
-    The first is the pages' default. Those on the other side of the sandbox are left out.
+    Robots come first, then the clients of the same vhost, then the others that have a route. The
+    first id is the page's default recipient. Clients that the rules between test clients and real
+    clients exclude are left out.
     """
     party = await party_of(request)
     directory = await sandbox_of(request).parties.directory(party.vhost)
@@ -407,10 +414,10 @@ async def peers(request: Request) -> Response:
 
 
 async def draft(request: Request) -> Response:
-    """Return a JSON draft with new ids and dates.
+    """Return a JSON message for the page's editor, with new ids and dates.
 
-    It is a `story` (optionally continuing a `case`), an empty use case (`root`), or a copy of a
-    message (`again`).
+    The query selects a template (`story`, which may continue a `case`), an empty use case (`root`),
+    or a copy of an earlier message (`again`).
     """
     party = await playable_of(request)
     sandbox = sandbox_of(request)
@@ -438,12 +445,12 @@ async def draft(request: Request) -> Response:
 
 
 async def all_stories(request: Request) -> Response:
+    """Return the message templates that the compose page offers, in groups."""
     return answer(stories.groups())
 
 
 async def sheet(request: Request) -> Response:
-    """Return what an editor needs to connect this client, and which of the first steps already
-    work."""
+    """Return the settings needed to connect this client, and which first steps already work."""
     party = await party_of(request)
     sandbox = sandbox_of(request)
     receiving_vhosts = [

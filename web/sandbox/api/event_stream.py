@@ -1,5 +1,4 @@
-"""Server-sent events for a guest. No event is sent after the invitation has ended or lost a
-client."""
+"""Sends server-sent events to a guest until the guest's invitation ends or loses a client."""
 
 import asyncio
 from collections.abc import AsyncGenerator
@@ -16,8 +15,7 @@ CHECK_SECONDS: Final = 1.0
 
 
 class EventStream(StreamingResponse):
-    """Sends endless `events` while the request's cookie is valid, then closes them and ends the
-    response."""
+    """A response that streams `events` for as long as the guest's access stays unchanged."""
 
     media_type = "text/event-stream"
 

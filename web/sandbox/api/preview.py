@@ -1,5 +1,7 @@
-"""Tells "Écrire" what the recipient of a message would get, by the router's own decision. Nothing
-is sent or kept."""
+"""Shows on the compose page ("Écrire") what the recipient of a message would get.
+
+The preview runs the router's own decision code. Nothing is sent or stored.
+"""
 
 from datetime import datetime
 
@@ -18,9 +20,11 @@ from web.shared.requests import ApiError, answer, hub_of, off_loop, playable_of
 
 
 class Preview(Struct, frozen=True):
-    """`refused` says why it would not be delivered, or is "". `messages` are in JSON, in the models
-    `pack`. `left_out` is the cause of the report about each vehicle or status that would not
-    arrive.
+    """What the hub would do with a message.
+
+    `refused` is the reason for which the message would not be delivered, or "". `messages` are what
+    the recipient would get, as JSON in the models of `pack`. `left_out` is the cause in the error
+    report about vehicles or statuses that a conversion would drop.
     """
 
     refused: str = ""
@@ -33,6 +37,7 @@ class Preview(Struct, frozen=True):
 
 
 async def preview(request: Request) -> Response:
+    """Return what the hub would do if the client published the request's body."""
     party = await playable_of(request)
     rules = await hub_of(request).parties.rules(party.vhost)
     if rules is None:
@@ -42,7 +47,7 @@ async def preview(request: Request) -> Response:
 
 
 def preview_of(rules: Rules, client: Client, body: bytes) -> Preview:
-    """Return what becomes of a message sent now, as if the hub knew no vehicle of its case yet."""
+    """Return what the hub would do with a message now, assuming no vehicle state for its case."""
     if client.blocked:
         return Preview(
             "Ce client est bloqué : il ne peut pas publier. / This client is blocked: "

@@ -1,7 +1,6 @@
-"""One model of a case: what a partner believes after reading its messages, and where those messages
-contradict.
+"""Computes the state of an emergency case from its messages, and finds their contradictions.
 
-The package is pure, and it only warns: routing never depends on it. The rules are in
+The package does no I/O, and only produces warnings: routing never depends on it. The rules are in
 docs/reference/validation.md#contradictions.
 """
 

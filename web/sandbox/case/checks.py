@@ -1,4 +1,4 @@
-"""The contradictions that a message has by itself, whatever the other messages of its case say."""
+"""Finds the contradictions within one message, without looking at the rest of its case."""
 
 import re
 import unicodedata
@@ -58,8 +58,7 @@ def check_envelope(message_id: str, envelope: Field, now_seconds: float) -> Iter
 
 
 def check_header(message_id: str, envelope: Field, header: Field) -> Iterator[Contradiction]:
-    """Yield a contradiction for each field of the message's header (RC-DE) that disagrees with the
-    envelope."""
+    """Yield a contradiction for each field of the header (RC-DE) that differs from the envelope."""
 
     def differs(in_header: str, in_envelope: str) -> bool:
         return bool(in_header and in_envelope) and in_header != in_envelope
@@ -97,8 +96,10 @@ def check_header(message_id: str, envelope: Field, header: Field) -> Iterator[Co
 def check_use_case(
     message_id: str, root: str, body: Field, now_seconds: float, packs: Sequence[Pack]
 ) -> Iterator[Contradiction]:
-    """Yield the future times, impossible positions and labels of other codes in the body of the use
-    case `root`."""
+    """Yield the contradictions in the body of the use case whose root element is `root`.
+
+    They are times in the future, impossible positions, and labels that belong to another code.
+    """
     for dotted, found in body.objects():
         for name in _PAST_TIMES:
             if name in found.value and _is_future(found.get(name), now_seconds):
@@ -118,8 +119,7 @@ def check_use_case(
 
 
 def position_of(coordinates: Field) -> Position | None:
-    """Return the position in an object with a latitude and a longitude, or None for any other
-    value."""
+    """Return the position in an object with a latitude and a longitude; None for other values."""
     lat = coordinates.get("lat", "LAT").value
     lon = coordinates.get("lon", "LONG").value
     return (
@@ -139,7 +139,7 @@ def _is_future(time: Field, now_seconds: float) -> bool:
 
 
 def _is_future_day(date: Field, now_seconds: float) -> bool:
-    """Return whether a day has begun nowhere on earth. A date does not name its time zone."""
+    """Return whether a date is still in the future in every time zone, since it names none."""
     return _is_future(Field(date.text().partition("T")[0] + _EARLIEST_MIDNIGHT), now_seconds)
 
 
@@ -154,10 +154,10 @@ def _is_possible(position: Position) -> bool:
 
 
 def _nomenclature_against(coded: Field, root: str, dotted: str, packs: Sequence[Pack]) -> str:
-    """Return the name of a nomenclature that gives this label to another code; "" if a pack gives
-    it to this code.
+    """Return the name of a code list in which this label belongs to a different code, or "".
 
-    A label that no nomenclature has is the sender's own wording, and contradicts nothing.
+    The result is "" if any pack gives the label to this code. A label that is in no code list is
+    the sender's own wording, and contradicts nothing.
     """
     code = coded.text("code")
     label = _plain(coded.text("label"))
@@ -176,8 +176,10 @@ def _nomenclature_against(coded: Field, root: str, dotted: str, packs: Sequence[
 
 
 def _is_within(code: str, family: str) -> bool:
-    """Return whether a code refines another, as C02.07.01 refines C02.07.00: the family's label is
-    then true of it."""
+    """Return whether a code is a sub-code of `family`, as C02.07.01 is of C02.07.00.
+
+    The family's label is then also correct for the code.
+    """
     return code.startswith(re.sub(r"(\.00)+$", "", family) + ".")
 
 
@@ -191,7 +193,7 @@ def _codes_by_label(pack: Pack, nomenclature: str) -> dict[str, list[str]]:
 
 
 def _plain(label: str) -> str:
-    """Return a label without case, accents, spaces and punctuation, in which senders differ."""
+    """Normalise a label for comparison: remove case, accents, spaces and punctuation."""
     return "".join(
         letter for letter in unicodedata.normalize("NFKD", label.casefold()) if letter.isalnum()
     )

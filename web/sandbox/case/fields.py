@@ -1,5 +1,4 @@
-"""Reads parsed JSON without trusting its shape: a field that is absent, or of another type, reads
-as empty."""
+"""Reads parsed JSON of any shape: a field that is absent or of the wrong type reads as empty."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -17,8 +16,10 @@ class Field:
     path: str = "$"
 
     def get(self, *spellings: str) -> "Field":
-        """Return the field at a dotted path. The packs spell some fields differently: the first one
-        present wins."""
+        """Return the field at the first of these dotted paths that is present.
+
+        Callers give several paths when the packs spell a field differently.
+        """
         found = self
         for spelling in spellings:
             found = self
@@ -30,7 +31,7 @@ class Field:
         return found
 
     def text(self, *spellings: str) -> str:
-        """Return the text of a field below this one, or of this one without an argument."""
+        """Return the text at a dotted path, or this field's own text if no path is given."""
         value = self.get(*spellings).value
         return value if isinstance(value, str) else ""
 
@@ -42,16 +43,18 @@ class Field:
             return None
 
     def each(self, *spellings: str) -> list["Field"]:
-        """Return the elements of a list. A single object counts as a list of one, since the packs
-        differ in that."""
+        """Return the elements of the list at a dotted path.
+
+        A single object counts as a list of one, because a list in one pack may be an object in
+        another.
+        """
         found = self.get(*spellings)
         if isinstance(found.value, list):
             return [Field(item, f"{found.path}[{index}]") for index, item in enumerate(found.value)]
         return [found] if isinstance(found.value, dict) else []
 
     def objects(self) -> Iterator[tuple[str, "Field"]]:
-        """Yield this object and each one below it, with its dotted path from here, which has no
-        indices."""
+        """Yield this object and every nested object, each with its dotted path without indices."""
         waiting = [("", self)]
         while waiting:
             dotted, field = waiting.pop()

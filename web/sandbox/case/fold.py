@@ -1,7 +1,8 @@
-"""Folds the messages of a case into what the partner believes.
+"""Merges ("folds") the messages of a case into the state that their recipient would have.
 
-A later message replaces what it names and leaves the rest. A message is never blamed for what an
-absent message would have said: an update alone may speak of any patient.
+A later message replaces the fields that it contains, and leaves the others. No contradiction is
+reported if a missing message could explain it: for example, an update whose opening message is not
+among the inputs may mention any patient.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -51,14 +52,13 @@ _History = list[tuple[float, Field]]
 
 
 def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]) -> Case:
-    """Return what a partner believes after reading these messages, with their contradictions. Never
-    raises.
+    """Return the state of a case after these messages, with their contradictions. Never raises.
 
     `messages` are the parsed JSON envelopes of one case, oldest first, in any pack. A use case
-    under its root, without an envelope, is read too. A second copy of a message is ignored.
-    `now_seconds` is the epoch time after which a time is in the future. `packs` are those that the
-    messages may be written in: they name the use cases, and their nomenclatures say which label
-    belongs to which code.
+    under its root element, without an envelope, is accepted too. A duplicate is ignored.
+
+    `now_seconds` is the current epoch time. `packs` are the packs that the messages may be written
+    in: they name the use cases, and their code lists say which label belongs to which code.
     """
     fold = _Fold(now_seconds, tuple(packs))
     envelopes = [Field(message) for message in messages]
@@ -73,6 +73,8 @@ def fold_case(messages: Iterable[Any], now_seconds: float, packs: Iterable[Pack]
 
 
 class _Fold:
+    """Accumulates a case's state: call `read` for each message, and then `finish`."""
+
     def __init__(self, now_seconds: float, packs: Sequence[Pack]) -> None:
         self._now_seconds = now_seconds
         self._packs = packs
@@ -89,11 +91,10 @@ class _Fold:
         self._position_seconds: dict[str, float] = {}
         """The time of each vehicle's position, by the vehicle's id."""
         self._is_granted: dict[tuple[str, str], bool] = {}
-        """The last yes or no, by the ids of the request and of the client that answered."""
+        """Whether the last answer granted a request, by request id and answering client."""
         self._has_patient_list = False
         self._patients_of_updates: list[tuple[str, Contradiction]] = []
-        """The patients that updates speak of, each with the contradiction to report if the case
-        never has them."""
+        """The patient ids that updates mention, each with the warning for an unknown patient."""
         self._envelope = Field(None)
 
     def read(self, envelope: Field) -> None:
@@ -239,8 +240,7 @@ class _Fold:
         victim.diagnosis = _coded(patient.get("hypothesis.mainDiagnosis")) or victim.diagnosis
 
     def _patient_meant(self, root: str, item: Field) -> str:
-        """Return the id of the patient that a note, a decision or a vehicle names, and warn if the
-        case lacks it."""
+        """Return the patient id in a note, decision or vehicle; warn if the case lacks it."""
         reference = item.get("patientId", "idPat")
         patient_id = reference.text()
         if patient_id and patient_id not in self._victims:
@@ -278,8 +278,7 @@ class _Fold:
         )
 
     def _stale_after_known_status(self, vehicle: Vehicle, dated: _History) -> Iterator[Field]:
-        """Yield the new statuses that follow the vehicle's known status, and are dated before
-        it."""
+        """Yield new statuses that should follow the known status, but are dated before it."""
         known_seconds = Field(vehicle.status_at).seconds()
         if known_seconds is None or not dated:
             return
@@ -298,7 +297,7 @@ class _Fold:
                 yield state
 
     def _is_repeated(self, vehicle: Vehicle, seconds: float, state: Field) -> bool:
-        """Return whether a status was sent before, as those in a list of vehicles often were."""
+        """Return whether a status was already sent. Lists of vehicles often repeat statuses."""
         return (vehicle.id, state.text("status"), seconds) in self._seen_statuses
 
     def _keep_newest_status(self, vehicle: Vehicle, seconds: float, state: Field) -> None:
@@ -351,8 +350,10 @@ class _Fold:
 
 
 def _messages_in(envelope: Field) -> list[Field]:
-    """Return the objects that hold a header and a use case. A use case without an envelope is its
-    own."""
+    """Return the objects of an envelope that each contain a header and a use case.
+
+    For a use case without an envelope, return the argument itself.
+    """
     contents = [
         each.get("jsonContent.embeddedJsonContent.message") for each in envelope.each("content")
     ]
@@ -368,7 +369,7 @@ def _newest(dated: _History) -> tuple[float, Field]:
 
 
 def _stale_in_history(dated: _History) -> list[Field]:
-    """Return the statuses that follow their predecessor in the list, and are dated before it."""
+    """Return the statuses that are a later stage than the entry before, but are dated earlier."""
     times = [seconds for seconds, _ in dated]
     goes_backwards = any(
         _stage(state) < _stage(previous) for (_, previous), (_, state) in pairwise(dated)

@@ -1,5 +1,4 @@
-"""What each contradiction says, in French and in English. The keys are the stable names of the
-rules."""
+"""The French and English text of each contradiction, by the stable name of its rule."""
 
 from typing import Final
 

@@ -1,5 +1,7 @@
-"""The result of `fold_case`. A text that no message gave is "". Times are RFC 3339 texts, as the
-sender wrote them."""
+"""The types in which `fold_case` returns the state of a case.
+
+A text that no message provided is "". Times are RFC 3339 strings, as the sender wrote them.
+"""
 
 import msgspec
 
@@ -38,8 +40,7 @@ class Note(msgspec.Struct, frozen=True):
 
 
 class Victim(msgspec.Struct):
-    """A patient of the case. `age` is an ISO 8601 duration such as "P67Y"; `orientation` is a
-    code."""
+    """A patient of the case. `age` is an ISO 8601 duration like "P67Y"; `orientation` is a code."""
 
     id: str
     name: str = ""
@@ -53,8 +54,7 @@ class Victim(msgspec.Struct):
 
 
 class Vehicle(msgspec.Struct):
-    """A vehicle with its newest status, by the time of the status and not by the order of the
-    messages."""
+    """A vehicle with its newest status. The status's own time decides, not the message order."""
 
     id: str
     name: str = ""
@@ -66,8 +66,10 @@ class Vehicle(msgspec.Struct):
 
 
 class Answer(msgspec.Struct, frozen=True):
-    """An answer to a request: ACCEPTEE, PARTIELLE, REFUSEE or DIFFEREE. `sender` is a client's
-    id."""
+    """An answer to a request for resources, from the client whose id is `sender`.
+
+    `answer` is ACCEPTEE, PARTIELLE, REFUSEE or DIFFEREE (accepted, partly, refused, deferred).
+    """
 
     answer: str
     at: str = ""
@@ -77,7 +79,7 @@ class Answer(msgspec.Struct, frozen=True):
 
 
 class Request(msgspec.Struct):
-    """A request for resources. Its answers are in the order of the messages: the last one holds."""
+    """A request for resources. Its answers are in message order, and the last answer counts."""
 
     id: str
     purpose: str = ""
@@ -101,12 +103,12 @@ class Contradiction(msgspec.Struct, frozen=True):
 
 
 class Case(msgspec.Struct):
-    """What the partner believes now.
+    """The state of an emergency case, as a recipient of all its messages would see it.
 
-    `reason` is the health motive, or else the nature of the event. `status` is the code of the
-    case's state, such as ACTIF. `victim_count` is the fire model's estimate, such as PLUSIEURS.
-    `notes` has those that belong to no victim. `is_opened` says whether the message that creates
-    the case is among the messages.
+    `reason` is the medical reason for the call, or else the nature of the event. `status` is the
+    code of the case's state, such as ACTIF. `victim_count` is the fire model's estimate, such as
+    PLUSIEURS. `notes` has the notes that belong to no victim. `is_opened` says whether the message
+    that creates the case is among the messages.
     """
 
     id: str = ""

@@ -1,4 +1,4 @@
-"""The contradictions of one file, as the warnings that Vérifier and `hubex validate` show."""
+"""Formats one file's contradictions as warnings, for the check page and `hubex validate`."""
 
 from typing import Final
 
@@ -15,11 +15,10 @@ MAX_WARNINGS: Final = 100
 def contradictions_in(
     document: Document, pack: Pack, now_seconds: float, lang: Lang, *, is_rootless: bool = False
 ) -> list[dict[str, str]]:
-    """Return the `path`, `rule` and `message` of each contradiction in a valid document; none for
-    an invalid one.
+    """Return the `path`, `rule` and `message` of each contradiction in a valid document.
 
-    The paths are those of the file: XPath for XML, and without the use case's root if the JSON file
-    `is_rootless`.
+    An invalid document gets no warnings. The paths match the file: they are XPath for XML, and lack
+    the use case's root element if the JSON file `is_rootless`.
     """
     if document.faults or document.json is None:
         return []

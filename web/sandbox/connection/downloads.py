@@ -1,5 +1,7 @@
-"""Which guest downloaded which certificate with its key. The audit log is the record: it outlives
-invitations."""
+"""Audits which guest downloaded which certificate with its private key.
+
+Downloads are kept in the audit log, because that log outlives invitations.
+"""
 
 from typing import Final
 
@@ -12,8 +14,10 @@ _ACTION: Final = "ihm kit"
 
 
 class Download(Struct, frozen=True):
-    """A kit that a guest downloaded. `serial` is its certificate's, in hexadecimal, or "" if it has
-    none."""
+    """A starter kit that a guest downloaded.
+
+    `serial` is the serial number of the kit's certificate in hexadecimal, or "" if it has none.
+    """
 
     guest: str
     client: str
@@ -21,14 +25,18 @@ class Download(Struct, frozen=True):
 
 
 def note_download(audit: Audit, guest: str, client: str, identity: bytes) -> None:
-    """Record a kit before it is sent. `identity` is its certificate and key in PEM, or b"". Raises
-    AuditError."""
+    """Write a kit's download to the audit log, before the kit is sent. Raises AuditError.
+
+    `identity` is the kit's certificate and key in PEM, or b"" if the kit has none.
+    """
     serial = f"{x509.load_pem_x509_certificate(identity).serial_number:x}" if identity else ""
     audit.note(_ACTION, guest=guest, client=client, serial=serial)
 
 
 def downloaded_keys(audit: Audit, guest: str) -> list[Download]:
-    """Return each certificate whose key this guest may hold, once, the oldest first. Raises
-    AuditError."""
+    """Return this guest's distinct downloads that contained a private key, oldest first.
+
+    Raises AuditError.
+    """
     downloads = dict.fromkeys(audit.read(_ACTION, Download))
     return [download for download in downloads if download.guest == guest and download.serial != ""]

@@ -1,8 +1,8 @@
-"""Reads the inboxes of the clients that the page plays.
+"""Consumes the inboxes of the test clients that are operated from a web page.
 
-Law: the inboxes of a client that software plays are never read. Those of the others are read while
-one of the client's pages is open, and a minute longer. A message is stored first and then
-acknowledged to the broker.
+Invariant: this module never reads the inboxes of a client whose player is the editor's software
+(see `players`). It reads another test client's inboxes while one of that client's pages is open,
+and for a minute longer. A message is stored before it is acknowledged to the broker.
 """
 
 import asyncio
@@ -28,12 +28,14 @@ from web.shared.parties import Parties, Party
 LINGER_SECONDS: Final = 60.0
 AGAIN_SECONDS: Final = 3.0
 CHECK_SECONDS: Final = 0.5
-"""How soon a player that another process has set is obeyed."""
+"""How often the player is read from the database, where another process may change it."""
 
 
 class ReaderState(Struct, frozen=True):
-    """Whether the page reads a client's inboxes now. If it should and cannot, they have another
-    consumer (`is_in_use`), or `why` says what stands in the way.
+    """Whether the page is consuming a client's inboxes now.
+
+    If the page should consume and cannot, either the inboxes have another consumer (`is_in_use`),
+    or `why` has the error.
     """
 
     is_on: bool = False
@@ -42,8 +44,10 @@ class ReaderState(Struct, frozen=True):
 
 
 class Mailboxes:
-    """The readers of the viewed clients' inboxes. Use it on the event loop's thread, and `close` it
-    at the end."""
+    """Runs a consumer for each test client whose page is open.
+
+    Use it only on the event loop's thread, and call `close` at the end.
+    """
 
     def __init__(self, parties: Parties, history: History, players: Players) -> None:
         self._parties = parties
@@ -57,13 +61,14 @@ class Mailboxes:
         self._stopping = asyncio.Lock()
 
     def player(self, party: Party) -> Player:
+        """Return who reads a party's inboxes. For a real client, that is always its software."""
         return self._players.get(party.client.id) if party.playable else Player.SOFTWARE
 
     async def set_player(self, party: Party, player: Player) -> None:
-        """Store who plays a client, on all its vhosts. Raises sqlite3.Error.
+        """Store whether the page or the software reads a client's inboxes, on all its vhosts.
 
-        For software, return once the page has left the inboxes: what it held unread is back in
-        them.
+        When the software takes over, return only after the page's consumers have stopped, so that
+        their unacknowledged messages are back in the inboxes. Raises sqlite3.Error.
         """
         self._players.set(party.client.id, player)
         self._history.wake()
@@ -74,6 +79,7 @@ class Mailboxes:
                 await self._stop_reading(name)
 
     def reading(self, party: Party) -> ReaderState:
+        """Return the state of the page's consumer for a party."""
         return self._readings.get(party.name, ReaderState())
 
     @contextmanager
@@ -92,7 +98,7 @@ class Mailboxes:
         await cancel_all(*self._attendants.values(), *self._readers.values())
 
     async def _attend(self, party: Party) -> None:
-        """Start and stop a party's reader, as its player and its open pages change."""
+        """Start and stop a party's consumer as its player changes and its pages open or close."""
         name = party.name
         seen_at = time.monotonic()
         while True:
@@ -116,6 +122,7 @@ class Mailboxes:
                 self._tell(name, ReaderState())
 
     async def _read(self, party: Party) -> None:
+        """Consume a party's inboxes into the history until cancelled; reconnect after errors."""
         while True:
             try:
                 login = client_login(

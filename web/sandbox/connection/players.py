@@ -1,5 +1,8 @@
-"""Who plays each test client: the page, or its editor's software. The choice is stored, and nothing
-guesses it."""
+"""Stores the "player" of each test client: its web page, or its editor's software.
+
+The player is the one that consumes the client's inboxes. The choice is always explicit, and is
+never guessed from the broker's connections.
+"""
 
 from enum import StrEnum
 from pathlib import Path
@@ -15,8 +18,10 @@ class Player(StrEnum):
 
 
 class Players:
-    """The players of one `hubex ihm`. For one thread; a command in another process may use the same
-    file."""
+    """Reads and writes the player of each client in the SQLite file of `hubex ihm`.
+
+    Use an instance from one thread only. A command in another process may open the same file.
+    """
 
     def __init__(self, file: Path) -> None:
         """Open the file. Raises SettingsError if it cannot be used."""
@@ -26,7 +31,7 @@ class Players:
         self._database.close()
 
     def get(self, client_id: str) -> Player:
-        """Return who plays a test client: the page, until somebody chooses."""
+        """Return a test client's player, which is the page until somebody chooses otherwise."""
         row = self._database.execute(
             "SELECT player FROM player WHERE client = ?", (client_id,)
         ).fetchone()

@@ -1,5 +1,4 @@
-"""A client's connection sheet: the values that its editor must configure, and which first steps
-already work."""
+"""Builds a client's connection sheet: the values to configure, and a checklist of first steps."""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -22,7 +21,7 @@ from web.shared.parties import Party
 def facts(
     config: Config, party: Party, robot: str, receiving_vhosts: Sequence[str]
 ) -> list[tuple[str, str]]:
-    """Return the values that an editor copies into the software, each with the key of its label."""
+    """Return the settings that an editor copies into the software, as (label key, value) pairs."""
     client = party.client
     broker = config.broker
     return [
@@ -41,7 +40,7 @@ def facts(
 
 
 class Step(Struct, frozen=True):
-    """One step of the checklist. `name` is the key of its label, and `what` the evidence."""
+    """One step of the checklist. `name` is the key of its label, and `what` is the evidence shown."""
 
     name: str
     done: bool
@@ -51,10 +50,11 @@ class Step(Struct, frozen=True):
 def connected_and_reading(
     config: Config, party: Party, receiving_vhosts: Sequence[str]
 ) -> tuple[str, dict[str, int]]:
-    """Return the name of the client's own software if it is connected to the party's vhost, and how
-    many inboxes it reads on each of `receiving_vhosts`. Blocks.
+    """Ask the broker whether the client's own software is connected and consuming. Blocks.
 
-    Without the management API, nothing is proven: the name is "", and each count is 0.
+    Return the software's name ("" unless it is connected to the party's vhost), and the number of
+    inboxes that it consumes on each of `receiving_vhosts`. Without the management API, the name is
+    "" and each count is 0.
     """
     connections = software_connections(config, party.client) or ()
     own = [each for each in connections if each.vhost == party.vhost]
@@ -72,8 +72,10 @@ def connected_and_reading(
 
 
 def checklist(by: str, readers: Mapping[str, int], software: Software) -> list[Step]:
-    """Return the first steps, each done only by the client's own software. `by` and `readers` are
-    its connections'."""
+    """Return the checklist of first steps. Only the client's own software can complete a step.
+
+    `by` and `readers` are the two results of `connected_and_reading`.
+    """
     inboxes = len(names.KINDS)
     evidence = ", ".join(f"{count}/{inboxes} ({vhost})" for vhost, count in readers.items())
     return [

@@ -1,5 +1,7 @@
-"""Asks the broker whether a client's own software is connected: whatever has one of its logins, and
-is not the page."""
+"""Asks the broker whether a client's own software is connected.
+
+A connection belongs to the software if it uses one of the client's logins and is not the page's.
+"""
 
 from typing import Final
 
@@ -14,7 +16,10 @@ PAGE_CONNECTION_NAME: Final = "hubex ihm page"
 
 
 class Connection(Struct, frozen=True):
-    """`name` is the broker's name for it, and `software` how the software names itself."""
+    """One AMQP connection of a client's software.
+
+    `name` is the broker's name for the connection, and `software` is how the software names itself.
+    """
 
     name: str
     vhost: str
@@ -23,8 +28,10 @@ class Connection(Struct, frozen=True):
 
 
 def software_connections(config: Config, client: Client) -> list[Connection] | None:
-    """Return the connections of a client's software, or None if the broker cannot be asked.
-    Blocks."""
+    """Return the connections of a client's software, or None if the management API fails.
+
+    The call blocks.
+    """
     if (api := monitor_api(config)) is None:
         return None
     try:

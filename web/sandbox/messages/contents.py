@@ -1,4 +1,4 @@
-"""Reads bodies for the pages. Pure; no content makes it fail."""
+"""Extracts what the pages show from message bodies. No I/O, and no body makes it raise."""
 
 import math
 from contextlib import suppress
@@ -43,8 +43,10 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRo
 
 
 def published_message(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRow:
-    """Build the list entry for a body that a client publishes, under the id that the hub's events
-    will give it."""
+    """Build the list entry for a body that a client publishes.
+
+    The entry has the id that the hub's events will use, even if the body has no readable id.
+    """
     message = message_of(body, pack, vhost, publisher)
     identifier = message.id or reference_id(body)
     if identifier == NO_REFERENCE:
@@ -65,7 +67,7 @@ def written_in(wanted: Format, pack: Pack, body: bytes) -> bytes:
 
 
 def as_published(client: Client, pack: Pack, body: bytes) -> bytes:
-    """Return what the page publishes for a text: XML for a client that writes XML."""
+    """Return the body that the page publishes: converted to XML if the client uses XML."""
     return written_in("xml", pack, body) if client.wire_format is ClientFormat.XML else body
 
 
@@ -80,11 +82,10 @@ def cause_in(body: bytes, pack: Pack) -> str:
 
 
 def title(text: bytes, pack: Pack) -> str:
-    """Return the reason and the town that a JSON message gives its case, like "Malaise, Nantes"; ""
-    without either.
+    """Return a title for a JSON message from its case's reason and town, like "Malaise, Nantes".
 
-    Only a message that opens a case is titled by its town alone: an update must not take the reason
-    out of a list.
+    Return "" if the message has neither. The town alone is a title only for a message that opens a
+    case, so that an update without a reason does not replace a better title in the list.
     """
     try:
         case = fold_case([orjson.loads(text)], math.inf, [pack])

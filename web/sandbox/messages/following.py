@@ -1,7 +1,7 @@
-"""Copies the hub's events into the history.
+"""Copies the hub's events from `hubex watch` into the history.
 
-`hubex watch` numbers the events of all replicas; the history keeps the last number that it took. So
-what happened while this program was away is read first, nothing is missed and nothing taken twice.
+The watch numbers the events of all routers, and the history stores the last number copied. After a
+restart, copying continues from that number, so no event is missed or copied twice.
 """
 
 import asyncio
@@ -20,8 +20,10 @@ SOURCE: Final = "watch"
 
 
 class Following:
-    """Follows the watch, on the event loop's thread. `why` is the last error, or "" while events
-    arrive."""
+    """Polls the watch for new events. Use it only on the event loop's thread.
+
+    `why` is the text of the last error, or "" while events arrive.
+    """
 
     def __init__(self, parties: Parties, history: History, access: Access) -> None:
         self._parties = parties
@@ -55,8 +57,7 @@ class Following:
         self._history.take(kept, SOURCE, found.last)
 
     async def _wanted(self) -> set[str]:
-        """Return the clients whose messages can be shown: test clients, and those that guests are
-        invited for."""
+        """Return the ids of the clients whose events are stored: test clients and guests' clients."""
         clients = {client for guest in self._access.guests() for client in guest.clients}
         for vhost in self._parties.config.ihm.vhosts:
             directory = await self._parties.directory(vhost)

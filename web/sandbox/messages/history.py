@@ -1,13 +1,13 @@
-"""What the test interface remembers: messages with their states, and the bodies that its clients
-wrote or read.
+"""Stores the messages that the sandbox shows: their states, and test clients' bodies.
 
-One SQLite file, for one thread. Every change of a message gets the next number: a page that knows
-the last number it saw asks for what changed since, so a live page, a reload and a restarted server
-are the same question.
+The store is one SQLite file, used from one thread. Every change of a message gets the next change
+number, and a page asks for what changed after the last number that it saw. The same query thus
+serves a live page, a reloaded page and a restarted server.
 
-Law: a message is known by its id and by who published it, whom the broker vouches for. An id alone
-is what anybody may write into a body: it leads to nobody else's message. A recipient sees only what
-has reached its inbox, and no word of the sender's body, unless a robot wrote that for it.
+Invariant: a message is identified by its id together with its publisher, whom the broker has
+authenticated. Anybody can write any id into a body, so an id alone never gives access to another
+client's message. A recipient sees only messages that have reached its inbox, and never the sender's
+copy of a body, unless a robot wrote that body for the recipient.
 """
 
 import asyncio
@@ -42,7 +42,7 @@ _OWN: Final = (
     "vhost = message.vhost AND id = message.id AND publisher = message.publisher AND "
     "client = :client"
 )
-"""Finds the client's own row of `body`, `sent_copy`, `robot_copy` or `arrival`."""
+"""SQL condition for the client's own row in `body`, `sent_copy`, `robot_copy` or `arrival`."""
 _SEEN: Final = {
     name: f"iif(publisher = :client, {name}, (SELECT {name} FROM arrival WHERE {_OWN}))"
     for name in (
@@ -58,7 +58,7 @@ _SEEN: Final = {
         "reason",
     )
 }
-"""The columns as the client may see them."""
+"""SQL for each column: a publisher reads it from `message`, and a recipient from `arrival`."""
 _SEEN["title"] = (
     f"coalesce(nullif({_SEEN['title']}, ''), (SELECT title FROM sent_copy WHERE {_OWN}),"
     f" (SELECT title FROM robot_copy WHERE {_OWN}), '')"
@@ -78,33 +78,42 @@ _HEARD: Final = (
         for name in ("recipient", "kind", "use_case", "case_id", "about")
     )
 )
-"""Updates a row from events. Keeps a field taken from the body when they lack it, as for a refused
-message."""
+"""SQL assignments that update a row from events.
+
+A field that came from the body is kept if the events lack it, as they may for a refused message.
+"""
 _OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELECT 1 FROM arrival WHERE {_OWN})
     AND NOT EXISTS (SELECT 1 FROM message AS first JOIN arrival USING (vhost, id, publisher)
     WHERE first.vhost = message.vhost AND first.id = message.id AND first.rowid < message.rowid))"""
-"""A client's messages. One that reuses the id of a delivered one is shown only to its publisher, so
-it cannot replace another.
+"""SQL condition for the messages that a client has published or received.
+
+A message that reuses the id of a delivered message is shown only to its publisher, so it cannot
+replace the first message in the recipient's list.
 """
 _IS_LISTED: Final = (
     f"NOT (publisher != :client AND message.state = 'unknown' AND id GLOB '*{MARK}[0-9]*')"
 )
-"""Leaves out the further messages that a conversion made of one. They have no events, and are shown
-with that one."""
+"""SQL condition that hides the extra messages into which a conversion has split a message.
+
+These parts have no events of their own, and are shown together with the original message.
+"""
 _ONE: Final = "vhost = ? AND id = ? AND publisher = ?"
 _NOTICES: Final = (Action.NOTICED, Action.UNREPORTED)
-"""The watch has found a delivered message overdue."""
+"""The actions of the events by which the watch reports a delivered message as overdue."""
 _DATED_TABLES: Final = ("message", "body", "sent_copy", "robot_copy", "recent")
 
 Key = tuple[str, str, str]
-"""Vhost, id, publisher."""
+"""The primary key of a message: its vhost, its id and its publisher."""
 
 
 class MessageRow(Struct, frozen=True):
-    """One message as a list shows it. `at` is epoch seconds of the first event about it;
-    `publisher` is its sender, or the partner hub that speaks for it; `about` is the id that an
-    acknowledgement or an error report is about; `title` is its case's reason and town, "" if the
-    body is unknown or gives neither. `reason` is "overdue" while a delivered message is overdue.
+    """One message as the pages list it.
+
+    - `at` is the time of the first event about the message, in epoch seconds.
+    - `publisher` is the sender, or the partner hub that publishes for the sender.
+    - `about` is the id that an acknowledgement or an error report refers to.
+    - `title` is the case's reason and town, or "" if the body is unknown or has neither.
+    - `reason` is "overdue" while a delivered message is overdue.
     """
 
     vhost: str
@@ -129,8 +138,10 @@ class MessageRow(Struct, frozen=True):
 
 
 class Copy(Struct, frozen=True):
-    """A stored body, in the models of `vhost`. `is_robots`: a robot wrote or read it, and not the
-    client's page."""
+    """A stored body, written in the message models of `vhost`.
+
+    `is_robots` says that a robot wrote or read this copy, and not the client's page.
+    """
 
     vhost: str
     body: bytes
@@ -138,8 +149,7 @@ class Copy(Struct, frozen=True):
 
 
 class Software(Struct, frozen=True):
-    """What a client did without the page: send a message, acknowledge one, have one of its own
-    acknowledged."""
+    """Which first steps a client's own software has completed, without help from the page."""
 
     has_sent: bool
     has_acknowledged: bool
@@ -147,7 +157,10 @@ class Software(Struct, frozen=True):
 
 
 class History:
-    """The history of one `hubex ihm`. `more` is set, and replaced, at each change."""
+    """The message history of one `hubex ihm`.
+
+    To wait for the next change, await the event `more`: each change sets it and then replaces it.
+    """
 
     def __init__(self, file: Path) -> None:
         """Open the file. Raises SettingsError if it cannot be used."""
@@ -165,10 +178,9 @@ class History:
     # ---- what is heard and read ------------------------------------------------------------------
 
     def take(self, events: Iterable[MessageEvent], source: str = "", number: int = 0) -> None:
-        """Store events and update their messages, all or nothing. Note that `source` was read up to
-        `number`.
+        """Store events and update their messages, in one transaction. Raises sqlite3.Error.
 
-        Raises sqlite3.Error.
+        The same transaction notes that `source` has been read up to the event `number`.
         """
         events = list(events)
         own = [
@@ -193,7 +205,7 @@ class History:
                 )
 
     def heard(self, source: str) -> int:
-        """Return the number up to which `source` was read; 0 at first."""
+        """Return the number of the last event stored from `source`, or 0 if there is none."""
         row = self._database.execute(
             "SELECT number FROM heard WHERE source = ?", (source,)
         ).fetchone()
@@ -205,8 +217,10 @@ class History:
         self.more = asyncio.Event()
 
     def keep_body(self, message: MessageRow, client: str, content: bytes) -> None:
-        """Store a body that `client` wrote or read, replacing an earlier one. Raises
-        sqlite3.Error."""
+        """Store a body that the page of `client` wrote or read. Raises sqlite3.Error.
+
+        The body replaces an earlier body of the same message and client.
+        """
         with self._transaction():
             key = message.key
             self._database.execute(
@@ -238,18 +252,16 @@ class History:
             )
 
     def keep_robot_copy(self, message: MessageRow, client: str, content: bytes) -> None:
-        """Store what a robot read from `client` or wrote to it. Only the hub's events list the
-        message.
+        """Store a body that a robot read from `client` or wrote to it. Raises sqlite3.Error.
 
-        Raises sqlite3.Error.
+        The message appears in the list only once the hub's events mention it.
         """
         self._keep_copy("robot_copy", message, client, content)
 
     def keep_sent_copy(self, message: MessageRow, content: bytes) -> None:
-        """Store what the router got from the message's publisher. Only the hub's events list the
-        message.
+        """Store a body as the router received it from its publisher. Raises sqlite3.Error.
 
-        Raises sqlite3.Error.
+        The message appears in the list only once the hub's events mention it.
         """
         self._keep_copy("sent_copy", message, message.publisher, content)
 
@@ -278,8 +290,10 @@ class History:
         )
 
     def _deliveries(self, identifier: str) -> list[Status]:
-        """Return the statuses of this id as its recipients see them: without the attempts that
-        reached no inbox."""
+        """Return the statuses of the messages with this id, as their recipients may see them.
+
+        Attempts that reached no inbox are left out.
+        """
         events = recent.read_events(self._database, identifier)
         reached = {
             (event.client, event.at)  # an outcome has the time of its `received`
@@ -311,9 +325,11 @@ class History:
     def messages(
         self, vhost: str, client: str, words: str = "", before: float = float("inf")
     ) -> list[MessageRow]:
-        """Return a client's newest messages before a time, without the answers to known messages.
+        """Return one page of a client's messages from before a time, newest first.
 
-        `words` must be part of an id, a case's id, a party, a use case or the title."""
+        Acknowledgements and error reports about known messages are left out. `words` must occur in
+        the message's id, case id, sender, recipient, use case or title.
+        """
         asked = {"vhost": vhost, "client": client, "before": before, "words": words.lower()}
 
         def rows(since: float, most: int) -> list[MessageRow]:
@@ -334,8 +350,7 @@ class History:
         return found if len(found) < PAGE_ROWS else rows(found[-1].at, -1)
 
     def changed_since(self, number: int, vhost: str, client: str) -> list[MessageRow]:
-        """Return the messages of a client that changed after change `number`, in the order of the
-        changes."""
+        """Return a client's messages that changed after change `number`, oldest change first."""
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE changed > :number AND {_OF_CLIENT} "
             f"AND {_IS_LISTED}"
@@ -354,8 +369,10 @@ class History:
         return None if row is None else MessageRow(*row)
 
     def case_messages(self, vhost: str, client: str, case_id: str) -> list[MessageRow]:
-        """Return the client's last `CASE_ROWS` messages of a case, oldest first, without their
-        answers."""
+        """Return the client's last `CASE_ROWS` messages of a case, oldest first.
+
+        Acknowledgements and error reports are left out.
+        """
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND {_IS_LISTED} AND "
             f"{_SEEN['case_id']} = :case"
@@ -365,7 +382,10 @@ class History:
         return [MessageRow(*row) for row in reversed(rows)]
 
     def answers(self, message: MessageRow, client: str) -> list[MessageRow]:
-        """Return the answers to a message that this client wrote or received, oldest first."""
+        """Return a message's acknowledgements and error reports that the client may see.
+
+        The oldest comes first.
+        """
         rows = self._database.execute(
             f"SELECT {_COLUMNS} FROM message WHERE {_OF_CLIENT} AND about = :about AND about != "
             "'' ORDER BY at",
@@ -374,8 +394,10 @@ class History:
         return [MessageRow(*row) for row in rows]
 
     def by_software(self, vhost: str, client: str) -> Software:
-        """Return what the hub's events prove of a client's messages that the page neither wrote nor
-        read."""
+        """Return which first steps the client's own software has completed.
+
+        The evidence is the hub's events about messages that the page neither wrote nor read.
+        """
         rows = self._database.execute(
             "SELECT DISTINCT publisher = :client, state, kind FROM message"
             f" WHERE {_OF_CLIENT} AND state IN ('delivered', 'acknowledged', 'failed')"
@@ -391,8 +413,10 @@ class History:
         )
 
     def is_sent_by_page(self, client: str, identifier: str) -> bool:
-        """Return whether the page has published, in any vhost, this message or the one that the hub
-        made it from."""
+        """Return whether the client's page published this message, in any vhost.
+
+        For a part that a conversion split off, the answer is about the original message.
+        """
         query = (
             "SELECT 1 FROM message WHERE id IN (:id, :whole) AND publisher = :client"
             f" AND EXISTS (SELECT 1 FROM body WHERE {_OWN})"
@@ -401,8 +425,7 @@ class History:
         return self._database.execute(query, asked).fetchone() is not None
 
     def status(self, message: MessageRow, client: str) -> Status | None:
-        """Return what the hub's events tell this client of its message, or None before the first
-        one."""
+        """Return a message's status as this client may see it, or None before the first event."""
         if client == message.publisher:
             found = recent.read_statuses(self._database, redact(message.id))
         else:
@@ -421,16 +444,15 @@ class History:
         return None if row is None else bytes(row[0])
 
     def copy(self, message: MessageRow, client: str) -> Copy | None:
-        """Return a message's body as this client sent or read it, else as a robot did for this
-        client."""
+        """Return the client's own copy of a body, or else a robot's copy for this client."""
         own = self._sent_copy(message, client) or self._copy_in("body", message, client)
         return own or self._copy_in("robot_copy", message, client)
 
     def _sent_copy(self, message: MessageRow, client: str) -> Copy | None:
-        """Return the router's copy, unless the hub's events show that the row is about another
-        body.
+        """Return the router's copy of a sent body, unless the row is about a different body.
 
-        A client may use an id again, and only its last body that was copied is stored.
+        A client may reuse an id, and only the last copied body is stored. The digest in the hub's
+        events shows whether the copy matches.
         """
         copy = self._copy_in("sent_copy", message, client)
         if copy is None or (status := self.status(message, client)) is None:
@@ -451,11 +473,10 @@ class History:
         return None if row is None else Copy(row[0], bytes(row[1]), is_robots=table == "robot_copy")
 
     def copies_at(self, message: MessageRow, holder: str, *, by_robot: bool = False) -> list[Copy]:
-        """Return the bodies that `holder` has of a message and of the other messages that a
-        conversion made with it.
+        """Return the bodies that the client `holder` has of a message.
 
-        With `by_robot`, return those that a robot exchanged with `holder`. The caller checks who
-        may see them.
+        There are several bodies if a conversion has split the message. With `by_robot`, return the
+        copies that a robot exchanged with `holder`. The caller checks who may see the bodies.
         """
         if not by_robot and (sent := self._sent_copy(message, holder)):
             return [sent]
@@ -475,8 +496,10 @@ class History:
     # ---- bounds ----------------------------------------------------------------------------------
 
     def forget_contents(self, before: Mapping[str, float]) -> None:
-        """Drop the bodies and titles of these clients, each before its epoch seconds. Raises
-        sqlite3.Error."""
+        """Delete each client's bodies and titles from before `before[client]`, in epoch seconds.
+
+        Raises sqlite3.Error.
+        """
         self._database.create_function("limit_of", 1, before.get)
         with self._transaction():
             self._database.execute("DELETE FROM body WHERE at < limit_of(client)")
@@ -541,7 +564,7 @@ def _with_id(event: MessageEvent) -> MessageEvent:
 
 
 def _heard(status: Status) -> tuple[object, ...]:
-    """Return the columns that events fill."""
+    """Return the values of the columns from `sender` to `reason` that a status provides."""
     subject = status.subject
     last = status.last
     sender = subject.sender or subject.client  # the hub may not have read the envelope
@@ -559,8 +582,7 @@ def _heard(status: Status) -> tuple[object, ...]:
 
 
 def _is_overdue(status: Status) -> bool:
-    """Return whether the watch has found a message overdue since its delivery, and no answer has
-    come."""
+    """Return whether the watch has reported a delivered, unanswered message as overdue."""
     if status.state is not State.DELIVERED or status.delivered_at is None:
         return False
     notices = (event for event in status.events if event.action in _NOTICES)
@@ -574,10 +596,10 @@ def _keys(status: Status) -> list[Key]:
 
 
 def _by_key(found: list[Status]) -> dict[Key, Status]:
-    """Return the status that each row shows.
+    """Return the status that each row shows, by the row's key.
 
-    If a client has used one id for several recipients, the row shows the first that was delivered,
-    else the last.
+    If a client has used one id for several recipients, the row shows the first message that was
+    delivered, or the last message if none was.
     """
     rows: dict[Key, Status] = {}
     for status in found:

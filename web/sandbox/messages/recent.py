@@ -1,5 +1,4 @@
-"""A table of the recent events of each message, from which its status is computed again when an
-event arrives."""
+"""Stores the recent events of each message, to recompute its status when another arrives."""
 
 import sqlite3
 from collections.abc import Iterable
@@ -12,8 +11,10 @@ from router.observe.events import MessageEvent, decode_event
 from watch.state import Status, statuses
 
 EVENTS_MAX: Final = 64
-"""The limit for each id and publisher, so that a client that repeats an id pushes out only its own
-events."""
+"""The most events kept for one id and one publisher.
+
+Because the limit is per publisher, a client that repeats an id evicts only its own events.
+"""
 
 _DROP_SURPLUS: Final = """
 DELETE FROM recent WHERE rowid IN
@@ -48,7 +49,7 @@ def read_statuses(database: sqlite3.Connection, identifier: str) -> list[Status]
 
 
 def read_events(database: sqlite3.Connection, identifier: str) -> list[MessageEvent]:
-    """Return the events of the messages with this id, and those of their answers."""
+    """Return the events of the messages with this id, and the events of the answers to them."""
     return [
         decode_event(line)
         for (line,) in database.execute("SELECT line FROM recent WHERE id = ?", (identifier,))

@@ -1,8 +1,7 @@
-"""Stores the copies that the router makes of test clients' messages
-(docs/delivery.md#copies-for-the-pages).
+"""Stores the copies that the router makes of test clients' messages.
 
-Without them the pages could not show a message that a client's own software sent and that the hub
-refused or converted.
+Without these copies, the pages could not show a message that a client's own software sent and that
+the hub refused or converted (docs/delivery.md#copies-for-the-pages).
 """
 
 import asyncio
@@ -27,15 +26,17 @@ PREFETCH: Final = 16
 
 
 class SentCopies:
-    """Consumes `hub.sandbox`, on the event loop's thread."""
+    """Consumes the queue `hub.sandbox` into the history. Use it on the event loop's thread."""
 
     def __init__(self, parties: Parties, history: History) -> None:
         self._parties = parties
         self._history = history
 
     async def run(self) -> None:
-        """Store copies until cancelled, and connect again after an error. Pages without a sandbox
-        read nothing."""
+        """Store copies until cancelled, and reconnect after an error.
+
+        Return at once if the setting `ihm.vhosts` names no sandbox vhost.
+        """
         while self._parties.config.ihm.vhosts:
             # The pages already say when the broker is away, and that a body is missing.
             with suppress(ClientError, SettingsError, sqlite3.Error):
@@ -60,8 +61,7 @@ class SentCopies:
                 await channel.basic_ack(delivery.delivery_tag)
 
     async def _store(self, copy: SandboxCopy) -> None:
-        """Store a copy if its client is in the sandbox, and still has the holder who published
-        it."""
+        """Store a copy, unless its client is outside the sandbox or was removed since."""
         party = await self._parties.named(f"{copy.client_id}@{copy.vhost}")
         is_of_former_holder = copy.at <= self._parties.removed_at.get(copy.client_id, 0.0)
         if party is None or not party.playable or is_of_former_holder:

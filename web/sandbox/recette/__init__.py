@@ -1,8 +1,12 @@
-"""The acceptance book ("recette"): an editor proves that its software works
-(docs/reference/acceptance-book.md).
+"""Acceptance testing ("recette"), by which an editor proves that its software works.
 
-`values`, `texts`, `comparison`, `times`, `story`, `run` and `confirmation` are pure. `runner` plays
-runs through the robot, and `api` serves them.
-`remote` is that API's client, for `hubex recette run` and for the played editor in `play`. `own/`
-is hubex's book.
+An acceptance book is a list of test cases. A case is a sequence of steps, in each of which the
+editor's software sends or receives one message. A run is one execution of a case against a robot,
+and ends with a verdict (docs/reference/acceptance-book.md).
+
+- `book` reads books. The book that hubex ships is in `examples/messages/book/`.
+- `values`, `texts`, `comparison`, `times`, `story`, `run` and `confirmation` do no I/O.
+- `runner` executes runs through the robot, `store` saves them, and `api` serves them.
+- `view` and `report` present the results.
+- `remote` is the API's client, for `hubex recette run` and for the simulated editor in `play`.
 """

@@ -1,9 +1,11 @@
-"""The API of the acceptance book, for its page and for `hubex recette`
+"""The HTTP API of acceptance tests, for their page and for `hubex recette`.
+
+Every path begins with a client, and gives access only to that client's runs. The exception is the
+confirmation of a report, which is open to anybody who has the report's id
 (docs/reference/acceptance-book.md#the-api).
 
-Every path begins with a client, and reaches only that client's runs. The exception is the
-confirmation of a report, for whoever has its id. Books and runs may be large, so they are read only
-in the guest's turn, and put into words in a thread (`web.shared.fairness`).
+Books and runs may be large. They are therefore read only in the guest's turn, and rendered in a
+thread (`web.shared.fairness`).
 """
 
 import asyncio
@@ -54,11 +56,10 @@ from web.shared.requests import (
 WAIT_SECONDS: Final = 10.0
 MOST_RUNS: Final = 500
 MOST_REPORT_BYTES: Final = 5_000_000
-"""Of the runs of one report, as they are stored. In words they take some ten times as much
-memory."""
+"""The most stored bytes of runs in one report. Rendering needs about ten times as much memory."""
 
 _ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
-"""What a person may accept, with a reason."""
+"""The kinds of failed values that a tester may accept by giving a reason."""
 _Line = Annotated[str, Meta(max_length=200)]
 _Handler = Callable[[Request, Sandbox, Party], Awaitable[Response]]
 
@@ -66,7 +67,7 @@ _Handler = Callable[[Request, Sandbox, Party], Awaitable[Response]]
 class _Upload(Struct):
     name: _Line
     book: bytes
-    """In base64, as the next ones, so that the SHA-256 is that of the editor's file."""
+    """The book's file. It travels in base64, like `files`, so that its SHA-256 is preserved."""
     files: dict[str, bytes]
 
 
@@ -75,17 +76,17 @@ class _Start(Struct, forbid_unknown_fields=True):
     number: Annotated[int, Meta(ge=0)]
     is_attended: bool = True
     is_skipped: bool = False
-    """Record the case as not done."""
+    """Whether to store the case as not done, instead of running it."""
     timeout_seconds: Annotated[float, Meta(gt=0, le=3600)] = 60.0
     software: _Line | None = None
-    """By default that of the client's last run with a person."""
+    """The name of the tested software; by default the name in the last run, if it was attended."""
 
 
 class _Action(Struct, forbid_unknown_fields=True):
     action: Literal["go", "redo", "resend", "mark", "rest", "software", "close"]
     step: Annotated[int, Meta(ge=0)] = 0
     attempt: int = 0
-    """The `number` of the step that the person sees. Marks for an older one are refused."""
+    """The attempt `number` that the tester sees. Marking values of another attempt is refused."""
     path: str = ""
     mark: Mark = Mark.NONE
     text: Annotated[str, Meta(max_length=1000)] = ""
@@ -101,7 +102,10 @@ def _runner(request: Request) -> Runner:
 
 
 def _books(request: Request, party: Party) -> dict[str, Shelved]:
-    """Return the client's books by key. A guest's copy of one of the hub's is that book."""
+    """Return the books offered to a client, by key.
+
+    If a guest has uploaded a copy of one of the hub's books, only the hub's book is listed.
+    """
     own = own_book(sandbox_of(request).packs["v3"])
     books = {own.edition.key: shelved(msgspec.json.encode(own), "hubex")} if own else {}
     for book in _runner(request).store.books(party.client.id):
@@ -126,8 +130,7 @@ def _run(request: Request, party: Party, identifier: str) -> Run:
 
 
 async def _software(sandbox: Sandbox, party: Party) -> dict[str, str] | None:
-    """Return how the client's software names itself, by vhost; None if the broker cannot be
-    asked."""
+    """Return the name of the client's connected software by vhost; None if that is unknown."""
     # Not the guest's, whose pages must not wait for a slow broker.
     async with turn(party.client.id):
         found = await asyncio.to_thread(software_connections, sandbox.parties.config, party.client)
@@ -135,7 +138,7 @@ async def _software(sandbox: Sandbox, party: Party) -> dict[str, str] | None:
 
 
 async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
-    """List the books, with where each case is played and how it ended last."""
+    """List the books, with where each test case can run and the result of its last run."""
     stages = await stages_of(party, sandbox.parties, sandbox.robots)
     lang = _lang(request)
     async with turn(guest_of(request)):
@@ -165,11 +168,12 @@ def _listed(
 
 
 async def software(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    """Return which software of the client is connected to each vhost."""
     return answer({"connected": await _software(sandbox, party)})
 
 
 async def upload(request: Request, sandbox: Sandbox, party: Party) -> Response:
-    """Check a book, and offer it to this client alone."""
+    """Validate an uploaded book, and offer it to this client alone."""
     async with turn(guest := guest_of(request)):
         sent = await body_of(request, _Upload)
         book, findings = await run_in_threadpool(
@@ -187,7 +191,7 @@ async def upload(request: Request, sandbox: Sandbox, party: Party) -> Response:
 
 
 async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
-    """Begin a run of a case. From now on software plays the client."""
+    """Start a run of a test case, and leave the client's inboxes to its software from now on."""
     asked = await body_of(request, _Start)
     guest = guest_of(request)
     stages = await stages_of(party, sandbox.parties, sandbox.robots)
@@ -236,9 +240,11 @@ async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
 
 
 async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
-    """Return a run, or as `current` the open one that changed last (null: none).
+    """Return a run, optionally waiting for its next change (long polling).
 
-    With `after`, wait up to 10 s for a `changed_at` that is later."""
+    The id `current` means the open run that changed last; the answer is null if no run is open.
+    With the parameter `after`, wait up to 10 s for the run's `changed_at` to exceed that value.
+    """
     identifier = request.path_params["run"]
     after = number_of(request, "after", -1.0)
     runner = _runner(request)
@@ -270,7 +276,7 @@ async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
 
 
 async def act(request: Request, sandbox: Sandbox, party: Party) -> Response:
-    """Change a run as a person asks."""
+    """Apply a tester's action to a run, and return the run."""
     asked = await body_of(request, _Action)
     guest = guest_of(request)
     identifier = request.path_params["run"]
@@ -286,6 +292,7 @@ async def act(request: Request, sandbox: Sandbox, party: Party) -> Response:
 
 
 def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
+    """Apply a tester's action to a run in memory. Raises ApiError (404, 409)."""
     if asked.action != "close" and (run.is_closed or not run.is_attended):
         raise ApiError(
             409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed."
@@ -309,6 +316,7 @@ def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
 
 
 def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
+    """Store a tester's mark on one value, or with "rest" pass all unmarked shown values."""
     if asked.action == "rest":
         chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
     else:
@@ -327,7 +335,7 @@ def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
 
 
 async def write_report(request: Request, sandbox: Sandbox, party: Party) -> Response:
-    """Return the report of the runs that `run` names, as `html`, `json` or JUnit `xml`."""
+    """Return the report of the runs in the parameter `run`, as `html`, `json` or JUnit `xml`."""
     names = dict.fromkeys(
         name for each in request.query_params.getlist("run") for name in each.split(",")
     )
@@ -381,8 +389,10 @@ def _report(request: Request, sandbox: Sandbox, runs: list[Run], issued: Confirm
 
 
 async def confirm_report(request: Request) -> Response:
-    """Say whether this hub has issued the report with an id, and what that report said. No
-    invitation is needed."""
+    """Show whether this hub issued the report with a given id, and what that report said.
+
+    No invitation is needed.
+    """
     store = _runner(request).store
     try:
         issued = store.confirmation(request.path_params["id"].strip().upper())
@@ -398,6 +408,8 @@ async def confirm_report(request: Request) -> Response:
 
 
 def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
+    """Build a route under a client's path, for guests who may act as that client."""
+
     async def handle(request: Request) -> Response:
         try:
             return await handler(request, sandbox_of(request), await playable_of(request))

@@ -1,5 +1,7 @@
-"""Reads an acceptance book in the public format, and names all its faults
-(docs/reference/acceptance-book.md#books)."""
+"""Reads an acceptance book in the public format, and reports all its errors.
+
+The format is described in docs/reference/acceptance-book.md#books.
+"""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cache
@@ -29,17 +31,20 @@ from web.sandbox.stories import KIND_OF_ROOT
 
 OWN_BOOK: Final = MESSAGES / "book" / "book.json"
 MOST_BYTES: Final = 4_000_000
-"""Of the files of all steps together. A file counts each time that a step names it."""
+"""The most bytes in all steps' files together. A file counts each time that a step names it."""
 MOST_CASE_BYTES: Final = 250_000
 MOST_CASE_VALUES: Final = 5000
 MOST_SIZE: Final = 2 * MOST_CASE_VALUES
-"""Of a case's files, or of a message that is compared, with objects and lists (`size_of`)."""
+"""The largest `size_of` for all files of a case, or for one message that is compared."""
 MOST_PATH_CHARACTERS: Final = 300
-"""Guests bring books of their own, and a run is played on the one thread that serves all."""
+"""The longest JSON path in a step's file.
+
+All these limits exist because guests upload books, and runs execute on the shared event loop.
+"""
 _Paths = Annotated[tuple[str | None, ...], Meta(max_length=100)]
 _UPDATES: Final = ("RS-EDA-MAJ", "RS-SR")
 _CANCELLED: Final = ("ANNULE", "ANNULEE", "CANCEL", "cancelled")
-"""The codes by which a use case says that something is called off."""
+"""The codes by which a message says that something is cancelled."""
 
 
 class Step(
@@ -47,8 +52,10 @@ class Step(
     frozen=True,
     rename={"ignored": "ignoredProperties", "overridden": "idOverrideProperties"},
 ):
-    """One message of a case, named from the editor's side. The published book has null for an empty
-    cell."""
+    """One message of a test case. `type` says whether the editor sends or receives it.
+
+    Several fields allow None, because the published book has null for an empty cell.
+    """
 
     id: str | int
     type: Literal["send", "receive"]
@@ -64,13 +71,12 @@ class Step(
     copies: Annotated[int, Meta(ge=1, le=3)] = 1
     checks: Annotated[tuple[str, ...], Meta(max_length=100)] = ()
     content: dict[str, Any] = {}
-    """What its file holds: a use case under its root."""
+    """The parsed content of the step's file, as `{root element: body}`."""
     validity: dict[str, bool] = {}
-    """What each pack said of it when the book was read."""
+    """Whether the content was valid in each pack when the book was read, by pack and version."""
 
     def is_valid_in(self, pack: Pack) -> bool:
-        """Return what was found when the book was read. Check only for a pack that was not
-        there."""
+        """Return whether the step's content is valid in a pack, using `validity` if possible."""
         known = self.validity.get(_name_of(pack))
         return not judge(pack, orjson.dumps(self.content)).faults if known is None else known
 
@@ -88,8 +94,10 @@ class Step(
 
     @property
     def right_kinds(self) -> tuple[str, ...]:
-        """The distributionKinds that the editor may use
-        (docs/reference/acceptance-book.md#what-is-compared)."""
+        """The values of `distributionKind` that the editor may use for this step.
+
+        See docs/reference/acceptance-book.md#what-is-compared.
+        """
         if self.distribution_kind not in ("Report", "Update"):
             return (self.distribution_kind,)
         cancels = any(value in _CANCELLED for _, value in leaves(self.content))
@@ -97,12 +105,16 @@ class Step(
 
     @property
     def is_answer(self) -> bool:
-        """Whether it is about the message of the step before it, and gets no acknowledgement
-        itself."""
+        """Whether the step is an acknowledgement or an error report about the previous step.
+
+        Such a message is not acknowledged itself.
+        """
         return self.model in ("RC-REF", "RS-ERROR")
 
 
 class Case(Struct, frozen=True):
+    """One test case of a book: a sequence of messages between the editor and a robot."""
+
     category: str
     label: str
     description: str
@@ -110,21 +122,26 @@ class Case(Struct, frozen=True):
 
     @property
     def is_strict(self) -> bool:
-        """Whether texts must be the same character by character."""
+        """Whether texts must match character by character in this test case."""
         return self.category == "Robustesse"
 
 
 class Edition(Struct, frozen=True):
-    """Which book it is. `sha256` is that of the book's own file, `files_sha256` that of its steps'
-    contents."""
+    """Identifies one version of an acceptance book.
+
+    `sha256` is the digest of the book's own file, and `files_sha256` that of its steps' contents.
+    """
 
     name: str
     sha256: str
     files_sha256: str
     supplier: Literal["", "hubex", "operator", "guest"] = ""
-    """Told by where the book is kept, never by the book. A run of 1.0.0 has none."""
+    """Who supplied the book, derived from where it is stored and never from its content.
+
+    The value is "" in runs that release 1.0.0 stored.
+    """
     guest: str = ""
-    """Who uploaded it."""
+    """The name of the guest who uploaded the book."""
 
     @property
     def key(self) -> str:
@@ -132,13 +149,14 @@ class Edition(Struct, frozen=True):
 
 
 class Book(Struct, frozen=True):
+    """An acceptance book with all its test cases."""
+
     edition: Edition
     cases: tuple[Case, ...]
 
 
 class Shelved(Struct, frozen=True):
-    """A book as it is offered. Its cases stay JSON until one is needed, because there may be
-    thousands."""
+    """A stored book whose cases are decoded only on demand, because there may be thousands."""
 
     edition: Edition
     cases: tuple[msgspec.Raw, ...]
@@ -148,12 +166,13 @@ class Shelved(Struct, frozen=True):
 
 
 def shelved(book_json: bytes, supplier: str) -> Shelved:
+    """Decode a stored book except for its cases, and set its supplier."""
     book = msgspec.json.decode(book_json, type=Shelved)
     return replace(book, edition=replace(book.edition, supplier=supplier))
 
 
 class Finding(Struct, frozen=True):
-    """Something that is wrong with a book. `place` names the case and the step."""
+    """An error or a warning about a book. `place` names the case and the step."""
 
     place: str
     text: str
@@ -177,8 +196,10 @@ _Raw = Annotated[list[_RawCategory], Meta(max_length=20)]
 def read_book(
     name: str, text: bytes, files: Mapping[str, bytes], packs: Sequence[Pack]
 ) -> tuple[Book | None, list[Finding]]:
-    """Return the book, or None if it has errors, and all findings. Each file must be valid in one
-    of `packs`."""
+    """Parse and validate a book; return it (None if it has errors) and all findings.
+
+    `files` has the steps' files by name. Each file must be valid in at least one of `packs`.
+    """
     try:
         categories = msgspec.json.decode(strip_bom(text), type=_Raw)
     except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:
@@ -234,7 +255,7 @@ def _name_of(pack: Pack) -> str:
 def _read_step(
     fields: dict[str, Any], judge_file: Callable[[str], dict[str, Document]]
 ) -> tuple[Step | None, list[str]]:
-    """Return a step with its warnings, or None with its errors."""
+    """Validate one step, and return it with its warnings, or None with its errors."""
     try:
         step = msgspec.convert(fields, Step)
     except msgspec.ValidationError as error:
@@ -292,10 +313,10 @@ def _unused_paths(step: Step) -> Iterator[str]:
 
 
 def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
-    """Read the files that a book names: by their path in `folder`, else by their name anywhere
-    below it.
+    """Read the files that a book's steps name. Raises OSError.
 
-    Leave out what is missing, or lies outside of the folder. Raises OSError.
+    A file is looked up by its path in `folder`, and then by its name anywhere below `folder`. Files
+    that are missing or lie outside the folder are left out.
     """
     try:
         categories = msgspec.json.decode(strip_bom(text), type=_Raw)
@@ -323,7 +344,6 @@ def find_files(text: bytes, folder: Path) -> dict[str, bytes]:
 
 @cache
 def own_book(pack: Pack) -> Book | None:
-    """Return the book that hubex ships; None if a site has replaced v3 by models that refuse its
-    files."""
+    """Return the book that hubex ships, or None if a customised pack v3 refuses its files."""
     text = OWN_BOOK.read_bytes()
     return read_book("hubex", text, find_files(text, OWN_BOOK.parent), [pack])[0]

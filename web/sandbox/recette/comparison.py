@@ -1,9 +1,10 @@
-"""Compares what an editor sent with a book's file
-(docs/reference/acceptance-book.md#what-is-compared). Pure.
+"""Compares a message that an editor sent with the file of a book's step. No I/O.
 
-Law: an id of a patient, request, resource or note is free at its first mention and binding
-afterwards, one to one, whether or not the book ignores it. The work is bounded, because it is done
-on the loop that serves all guests.
+Invariant: the editor may choose the id of a patient, request, resource or note at its first
+mention, and must then keep it. The editor's ids map one to one to the book's ids, even where the
+book ignores the field (docs/reference/acceptance-book.md#what-is-compared).
+
+The work is bounded, because it runs on the event loop that serves all guests.
 """
 
 from collections import Counter
@@ -30,22 +31,28 @@ from web.sandbox.recette.values import (
 
 BINDING: Final = ("patient", "note", "resource", "requestId")
 _MOST_ID_CHARACTERS: Final = 300
-"""The robot repeats the editor's ids, in a book of the editor's choice."""
+"""The longest id accepted, because the robot repeats an editor's id as often as a book asks."""
 _GAP: Final = 0.6
-"""The cost of a list element more or less. Two elements that differ cost 1 at most, and so less
-than two gaps."""
+"""The cost of a missing or an extra list element, when two lists are aligned.
+
+Pairing two different elements costs at most 1, and so is cheaper than two gaps.
+"""
 _MOST_WORK: Final = 50_000
-"""How many values and pairs one comparison may look at to pair lists. Beyond that, they are paired
-by position."""
+"""How many values and pairs one comparison may examine to align lists.
+
+Beyond this budget, list elements are paired by position.
+"""
 
 _Pairs = list[tuple[int | None, int | None]]
-"""Indexes in the due list and in the received one. None stands for a missing element."""
+"""Pairs of indexes into the expected list and the received list; None is a missing element."""
 _Traits = frozenset[tuple[FieldPath, Any]]
 
 
 class _Wanted(NamedTuple):
-    """What tells a list's element from the others: its compared values, and as a hint those that
-    are free."""
+    """The values by which an expected list element is recognised among the received elements.
+
+    `compared` are the values that must match. `free` may differ, and only break ties.
+    """
 
     compared: _Traits
     free: _Traits
@@ -55,7 +62,7 @@ class _Wanted(NamedTuple):
 
 
 def is_binding(place: FieldPath, fixed: dict[FieldPath, str]) -> bool:
-    """Return whether a place holds an id that is compared even if the book ignores it."""
+    """Return whether a field holds an id that is compared even if the book ignores it."""
     is_known = place in fixed and place[-1:] in (
         ("owner",),
         ("distributionID",),
@@ -65,10 +72,10 @@ def is_binding(place: FieldPath, fixed: dict[FieldPath, str]) -> bool:
 
 
 class Comparison:
-    """One comparison, which adds the ids that it learns to `ids`.
+    """Compares one received message with the expected one, and adds new ids to `ids`.
 
-    `fixed` has the values that replace those of the file, and `ignored` the paths that are not
-    compared.
+    `fixed` has expected values that override those of the book's file. `ignored` has the JSON paths
+    that are not compared.
     """
 
     def __init__(
@@ -83,17 +90,20 @@ class Comparison:
         self._paths = tuple(ignored)
         self._is_strict = is_strict
         self._keys = {(key.partition(" ")[0], value): key for key, value in ids.items()}
-        """The other way round, by family and the run's id."""
+        """The inverse of `ids`: the book's key for each (id family, id used in the run)."""
         self._work_left = _MOST_WORK
         self._seen: dict[str, str] = {}
         self.extras: list[FieldPath] = []
-        """The places, in the received message, of the fields that the file does not have."""
+        """The paths, in the received message, of the fields that the book's file lacks."""
         self.times: dict[Time, str] = {}
-        """The times that both messages have, each with its text as it was received."""
+        """The date-times that both messages have, each with its text as received."""
 
     def compare(self, due: dict[str, Any], received: dict[str, Any]) -> list[Value]:
-        """Return each compared value, in the order of the file. A path counts list elements as the
-        file does."""
+        """Compare `received` with the expected `due`, and return a result for each value.
+
+        The results are in the order of the book's file, and their paths use that file's list
+        indexes.
+        """
         self._ignored, self._ignored_received = (
             select(self._paths, due),
             select(self._paths, received),
@@ -102,8 +112,11 @@ class Comparison:
         return list(self._walk(due, received, (), ()))
 
     def _walk(self, due: Any, received: Any, place: FieldPath, there: FieldPath) -> Iterator[Value]:
-        """`there` is the place in the received message, whose lists may have other elements or
-        another order."""
+        """Compare two values recursively, and yield the results.
+
+        `place` is the path in the book's file. `there` is the path in the received message, whose
+        lists may have other elements or another order.
+        """
         if isinstance(due, dict) and isinstance(received, dict):
             # Patients get their ids before the notes about them, unless only those notes tell them
             # apart.
@@ -142,8 +155,11 @@ class Comparison:
             yield value
 
     def _counts(self, value: Any, place: FieldPath, ignored: set[FieldPath]) -> bool:
-        """Return whether it matters that this is missing or too much. To ignore a patient's id is
-        not to ignore it."""
+        """Return whether it is an error for this value to be missing or extra.
+
+        It is no error if everything in it is ignored. Ignoring only a patient's id does not make
+        the patient ignored.
+        """
         places = (
             inner[:-1] if is_binding(inner, self._fixed) else inner
             for inner, _ in leaves(value, place)
@@ -151,6 +167,7 @@ class Comparison:
         return not all(is_within(inner, ignored) for inner in places)
 
     def _is_judged(self, due: Any, received: Any, place: FieldPath) -> bool:
+        """Return whether a field is compared: it is not ignored, or it is a binding id."""
         if not is_within(place, self._ignored):
             return True
         is_known = place in self._fixed or id_key(place, due, "send") in self._ids
@@ -158,6 +175,7 @@ class Comparison:
         return is_binding(place, self._fixed) and (received is not None or is_owed)
 
     def _leaf(self, due: Any, received: Any, place: FieldPath) -> Value | None:
+        """Compare one scalar value, learning its id if it is new; None for an accepted date-time."""
         path = path_of(place)
         if place in self._fixed:
             due = self._fixed[place]
@@ -193,7 +211,7 @@ class Comparison:
         return Value(path, Kind.EQUAL if is_equal else Kind.DIFFERENT, due, received)
 
     def _plain(self, value: Any) -> Any:
-        """Return a value as a person sees it: a blank text is as good as none."""
+        """Normalise a value to what a person sees. A blank text becomes None."""
         if not isinstance(value, str):
             return value
         if value not in self._seen:
@@ -203,6 +221,7 @@ class Comparison:
     # ---- lists -----------------------------------------------------------------------------------
 
     def _affords(self, work: int) -> bool:
+        """Take `work` from the budget for aligning lists, and return whether enough was left."""
         if work > self._work_left:
             return False
         self._work_left -= work
@@ -227,8 +246,7 @@ class Comparison:
             yield _Wanted(frozenset(compared), frozenset(free))
 
     def _has_twins(self, due: Any, place: FieldPath) -> bool:
-        """Return whether this is one of the use case's own lists, and has elements that no compared
-        value parts."""
+        """Return whether a top-level list has elements whose compared values are all equal."""
         if len(place) != 2 or not isinstance(due, list):
             return False
         return len({each.compared for each in self._wanted(due, place)}) < len(due)
@@ -247,8 +265,11 @@ class Comparison:
 
 
 def _in_any_order(wanted: list[_Wanted], got: list[_Traits]) -> _Pairs:
-    """Pair the most alike first. Of two that fit, the fuller chooses first, since a field too many
-    is no fault."""
+    """Pair the elements of two lists regardless of order, the most similar first.
+
+    If two expected elements match equally well, the one with more compared values is paired first,
+    because an extra field is not an error.
+    """
 
     def rank(pair: tuple[int, int]) -> tuple[float, ...]:
         one = wanted[pair[0]]
@@ -268,7 +289,7 @@ def _in_any_order(wanted: list[_Wanted], got: list[_Traits]) -> _Pairs:
 
 
 def _in_order(wanted: list[_Wanted], got: list[_Traits]) -> _Pairs:
-    """Pair the elements in their order, at the least cost."""
+    """Pair the elements of two lists in order, at the least total cost (as in an edit distance)."""
     rows = len(wanted)
     columns = len(got)
     # best[at, other] is the cost of what is left from there on, and the step that leads to it.

@@ -1,7 +1,7 @@
-"""What the hub keeps of each report, so that it can confirm a printed one. Pure.
+"""The facts that the hub keeps about each report, to confirm that a printout is genuine. No I/O.
 
-The id is a digest of the runs, whose own ids are random: nobody can guess it, and any change of a
-run gives another (docs/reference/acceptance-book.md#confirming-a-report).
+A report's id is a digest of its runs, whose own ids are random. Nobody can guess the id, and any
+change to a run gives a different id (docs/reference/acceptance-book.md#confirming-a-report).
 """
 
 from collections.abc import Sequence
@@ -20,15 +20,18 @@ _LABEL_CHARACTERS: Final = 120
 
 
 class ReportedCase(Struct, frozen=True):
+    """One run's line on a report's first page."""
+
     run_id: str
     label: str
     verdict: Verdict
 
 
 class Confirmation(Struct, frozen=True):
-    """The facts of a report's first page. It has no value of a message and no tester's name.
+    """The facts on a report's first page, without message contents or testers' names.
 
-    `issued_at` is when the report was first asked for, in epoch seconds."""
+    `issued_at` is when the report was first requested, in epoch seconds.
+    """
 
     id: str
     issued_at: float
@@ -47,8 +50,10 @@ class Confirmation(Struct, frozen=True):
 def confirmation_of(
     runs: Sequence[Run], cases_in_book: int | None, hub: str, now: float
 ) -> Confirmation:
-    """Return the confirmation of a report of these runs. Its id is the same in each format and
-    language."""
+    """Build the confirmation of a report about these runs.
+
+    The id does not depend on the report's format or language.
+    """
     # Looking at a run, or closing it, changes nothing that the report says.
     judged = [replace(run, changed_at=0.0, at=0, is_closed=False) for run in runs]
     digits = sha256(msgspec.json.encode([hub, judged])).hexdigest()[:_ID_DIGITS].upper()

@@ -1,4 +1,4 @@
-"""Finds where and with which robot a client can play a case."""
+"""Chooses the vhost and the robot with which a client can run an acceptance test case."""
 
 import re
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ _ABOUT_FIRE: Final = re.compile(r"15.?18|nexsis|cisu", re.IGNORECASE)
 
 
 class Stage(Struct, frozen=True):
-    """A vhost on which the client receives, and the robots there."""
+    """A vhost on which a client could run tests, with the robots that are available there."""
 
     party: Party
     perimeter: Perimeter
@@ -26,19 +26,24 @@ class Stage(Struct, frozen=True):
 
 
 class Offer(Struct, frozen=True):
-    """Where a case is played. Without a `partner` it cannot be, and `why` says so in French and
-    English."""
+    """The vhost and the robot (`partner`) chosen for a test case.
+
+    If `partner` is "", the case cannot run, and `why` gives the reason in French and English.
+    """
 
     vhost: str = ""
     pack: str = ""
     partner: str = ""
     why: tuple[str, str] = ("", "")
     health_side: tuple[str, ...] = ()
-    """Those of the client and its partner that are of the health force."""
+    """The ids, among the client and the robot, that belong to the health force."""
 
 
 async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stage]:
-    """Return the client's stages, that of `party` first. Raises ClientError, SettingsError."""
+    """Return the vhosts on which the client can run tests, starting with the vhost of `party`.
+
+    Raises ClientError or SettingsError.
+    """
     return [
         Stage(
             each,
@@ -56,8 +61,11 @@ async def stages_of(party: Party, parties: Parties, robots: Robots) -> list[Stag
 
 
 def offer(case: Case, stages: Sequence[Stage]) -> Offer:
-    """Choose the perimeter that the case's category names; else the first that can carry the case,
-    15-18 last."""
+    """Choose the vhost and the robot for a test case.
+
+    Among the vhosts that can carry the case, prefer the perimeter that the case's category names.
+    Next, prefer the fire service's perimeter (15-18) only if the category is about that service.
+    """
     is_about_fire = bool(_ABOUT_FIRE.search(case.category))
 
     def rank(stage: Stage) -> tuple[bool, bool]:

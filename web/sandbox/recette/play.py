@@ -1,6 +1,7 @@
-"""Plays the editor's side of the book, as an editor's own script would: it acknowledges what comes
-on the broker, and sends what the API says that the current run awaits. On request it gets one thing
-wrong.
+"""Simulates an editor's software in acceptance runs, for `hubex recette play`.
+
+The simulation acknowledges the messages that arrive on the broker, and sends each message that the
+API says the current run expects. On request, it makes one deliberate mistake in each case.
 """
 
 import asyncio
@@ -45,15 +46,17 @@ from web.sandbox.specs.fields import Models
 
 
 class Mistake(Struct, frozen=True):
-    """In each case, the step with this id goes wrong. `seed` chooses how."""
+    """A deliberate mistake, made in each case's step with this id. `seed` chooses which."""
 
     step: str
     seed: int
 
 
 def mutate(step: View, pack: Pack, models: Models, seed: int) -> tuple[dict[str, Any], str] | None:
-    """Return the awaited use case with one compared value changed, and its path; None if no change
-    leaves it valid."""
+    """Change one compared value in a step's expected content; return the content and the path.
+
+    Return None if no single change leaves the content valid.
+    """
     example, chance = step["awaited"]["example"], random.Random(seed)  # noqa: S311
     compared = {value["path"] for value in step["awaited"]["values"]}
     places = [(place, value) for place, value in leaves(example) if path_of(place) in compared]
@@ -82,7 +85,10 @@ def _others(place: FieldPath, value: Any, models: Models, model: str) -> Iterato
 
 
 class Editor:
-    """The played editor. `say` gets a line for each message, `tell` one for each trouble."""
+    """The simulated editor's software.
+
+    `say` is called with a line of text for each message, and `tell` with a line for each problem.
+    """
 
     def __init__(
         self,
@@ -102,8 +108,9 @@ class Editor:
         self._channels: dict[str, tuple[AbstractChannel, Login]] = {}
 
     async def play(self, client_id: str) -> None:
-        """Play on each vhost where the client receives, until cancelled. Raises ClientError,
-        SettingsError, Refused, HubAway.
+        """Act as the client on each sandbox vhost where it receives, until cancelled.
+
+        Raises ClientError, SettingsError, Refused or HubAway.
         """
         directories = (await directory_in_force(self._config)).directories(self._config.hub.id)
         packs = Packs(self._config.packs.folder)
@@ -209,7 +216,11 @@ class Editor:
         await publish(*self._channels[vhost], client, kind_of(summary(body)), written)
 
     async def _current(self, after: float = -1.0) -> View | None:
-        """Ask in a daemon thread, because a call may wait for minutes and Ctrl-C must not."""
+        """Fetch the client's current run from the API, or None if no run is open.
+
+        The call runs in a daemon thread, because it may block for minutes and must not delay
+        Ctrl-C.
+        """
         future: Future[View | None] = Future()
         future.set_running_or_notify_cancel()
 

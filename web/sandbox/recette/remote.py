@@ -1,5 +1,4 @@
-"""The client of the acceptance book's API, and the loop of `hubex recette run`. Every call
-blocks."""
+"""The blocking HTTP client of the acceptance API, with the loop of `hubex recette run`."""
 
 import time
 from collections.abc import Callable
@@ -17,20 +16,23 @@ from web.sandbox.recette.view import View
 
 ANSWER_SECONDS: Final = 40.0
 AWAY_SECONDS: Final = 300.0
-"""For how long a hub may be away before a command gives up."""
+"""How long a command keeps retrying while the hub is unavailable."""
 AGAIN_SECONDS: Final = 1.0
 
 
 class Refused(Exception):
-    """The test interface refuses a request, or has never answered. The text is for the user."""
+    """The web server refused a request, or has never answered. The text is for the user."""
 
 
 class HubAway(Exception):
-    """The hub has answered before, and has been away for `AWAY_SECONDS`."""
+    """The hub answered earlier, but has now been unavailable for `AWAY_SECONDS`."""
 
 
 class Remote:
-    """The API for one client, by an invitation's link. `tell` gets a line when the hub is away."""
+    """Calls the acceptance API for one client, authenticated by an invitation's link.
+
+    `tell` is called with a line of text for the user whenever a call has to wait.
+    """
 
     def __init__(self, link: str, client: str, tell: Callable[[str], None]) -> None:
         parts = urlsplit(link.strip())
@@ -57,7 +59,7 @@ class Remote:
         return self._call(f"/recette{path}", None if body is None else msgspec.json.encode(body))
 
     def take_from_page(self) -> None:
-        """Have the page leave the client's inboxes to software."""
+        """Make the client's web page stop consuming, so that software can read the inboxes."""
         self._call("/player", b"software")
 
     def _call(self, path: str, data: bytes | None) -> bytes:
@@ -89,8 +91,11 @@ class Remote:
             time.sleep(AGAIN_SECONDS)
 
     def wait_for_software(self, vhost: str, seconds: float) -> bool:
-        """Return whether the client's software is connected, or may be. If not, say so and wait for
-        it."""
+        """Wait up to `seconds` for the client's software to connect to a vhost.
+
+        Return False on timeout. Return True if the software is connected, or if the hub cannot
+        tell.
+        """
         until = time.monotonic() + seconds
         is_told = False
         while (
@@ -107,10 +112,9 @@ class Remote:
         return True
 
     def follow(self, run: View, show: Callable[[View], None]) -> View:
-        """Show each step when it is judged, and again if its verdict changes. Return the run as it
-        ended.
+        """Poll a run until it ends, and return its final state. Raises Refused or HubAway.
 
-        Raises Refused, HubAway.
+        `show` is called for each step once the step is judged, and again if its verdict changes.
         """
         told: dict[int, str] = {}
         away_since = None

@@ -1,5 +1,4 @@
-"""The report of some runs as one HTML file, and as JUnit XML. Both are written from its JSON
-(`view.summarise`)."""
+"""Renders an acceptance report as one HTML file or as JUnit XML, from `view.summarise`."""
 
 from base64 import b64encode
 from datetime import datetime
@@ -24,7 +23,7 @@ POLICY: Final = (
     "base-uri 'none';"
     f" script-src 'sha256-{b64encode(sha256(_SCRIPT.encode()).digest()).decode()}'"
 )
-"""The report's Content-Security-Policy: it is one file, so its style and its script are inline."""
+"""The report's Content-Security-Policy, which allows the file's inline style and script."""
 _SANDBOX_FOLDER: Final = Path(__file__).parents[1]
 _TEMPLATES: Final = Environment(
     loader=FileSystemLoader([_SANDBOX_FOLDER, _SANDBOX_FOLDER.parent]),
@@ -36,7 +35,7 @@ _TEMPLATES: Final = Environment(
 
 
 def title_of(report: View) -> str:
-    """Return the name that a browser gives the PDF: day, client and case."""
+    """Return the report's title (day, client and case), which browsers use to name the PDF."""
     runs = report["runs"]
     what = runs[0]["label"] if len(runs) == 1 else f"recette {report['book']['name']}"
     what = f"(cahier de l'éditeur) {what}" if report["book"]["supplier"] == "guest" else what
@@ -51,7 +50,7 @@ def title_of(report: View) -> str:
 
 
 def as_html(report: View, lang: Lang) -> str:
-    """Write the summary and the differences. Only the JSON report has the values that are right."""
+    """Render the summary and the differences. Correct values appear only in the JSON report."""
     noted = [
         (run, steps) for run in report["runs"] if (steps := [*filter(_is_noteworthy, run["steps"])])
     ]
@@ -64,7 +63,7 @@ def as_html(report: View, lang: Lang) -> str:
 def as_confirmation(
     issued: Confirmation | None, verdicts_now: dict[str, Verdict], lang: Lang
 ) -> str:
-    """Write what the hub knows of a report; `issued` is None for an id that it does not know."""
+    """Render the page that confirms a report. `issued` is None if the report's id is unknown."""
     book = None if issued is None else describe_book(issued.edition, lang)
     title = "Confirmation of a report" if lang == "en" else "Confirmation d'un rapport"
     return _render(
@@ -84,13 +83,13 @@ def _render(name: str, lang: Lang, **values: Any) -> str:
 
 
 def _is_noteworthy(step: View) -> bool:
-    """Return whether a step has begun, and was not simply right at the first attempt."""
+    """Return whether a step has begun and did not simply pass at the first attempt."""
     is_plain = step["verdict"] == Verdict.RIGHT and not step["remarks"] and step["number"] == 1
     return bool(step["began_at"]) and not is_plain
 
 
 def _checks_not_made(run: View) -> list[str]:
-    """Return the statements that the book asks a person to check, and that nobody has marked."""
+    """Return the manual checks that the book asks for and that no tester has marked."""
     values = (value for step in run["steps"] for value in step["values"])
     return [
         value["label"] for value in values if value["path"].startswith("#") and not value["mark"]
@@ -98,8 +97,10 @@ def _checks_not_made(run: View) -> list[str]:
 
 
 def as_junit(report: View) -> bytes:
-    """Write a suite for each case and a test for each step. A step that was not done is an
-    error."""
+    """Render JUnit XML, with a suite for each case and a test for each step.
+
+    A step that was not done is reported as an error.
+    """
     suites = JUnitXml(f"{title_of(report)}: {report['verdict']}")
     for run in report["runs"]:
         suite = TestSuite(_plain(f"{run['category']}: {run['label']:.200}"))  # each test repeats it
@@ -149,14 +150,13 @@ def _test(case_name: str, step: View) -> TestCase:
 
 
 def origin_of(step: View) -> list[str]:
-    """Return who supplied a step's message and its answer, and whether it was compared strictly."""
+    """Describe who sent a step's message and its answer, and whether comparison was strict."""
     said = ("message ", step["sent_by"]), ("ack ", step["answered_by"]), ("", step["strict"])
     return [what + words for what, words in said if words]
 
 
 def lines_of(value: View) -> list[str]:
-    """Return a value that is not right as lines of plain text: its path, what was due, what was
-    received."""
+    """Describe a failed value in lines of text: its path, what was expected and what came."""
     sentence = (
         value["label"]
         if value["kind"] == "fault" or not value["path"].startswith("$")
@@ -181,8 +181,7 @@ def _marked(value: View, side: str) -> str:
 
 
 def _plain(text: str) -> str:
-    """Return one line in which a line end can still be told from a space, and which XML can
-    hold."""
+    """Escape a text to one line that XML can hold, keeping line breaks visible as `\\n`."""
     return printable(text.replace("\n", "\\n").replace("\ufffe", "?").replace("\uffff", "?"))
 
 

@@ -1,7 +1,9 @@
-"""One run of one case: what each event does to it, and its verdict. Pure; times are epoch seconds.
+"""The state of one run of an acceptance test case, its transitions and its verdict. No I/O.
 
-Law: the machine ends a step only on evidence (an answer, a message, the end of its time), and never
-marks a value that only a person can see.
+Invariant: this code ends a step only on evidence, which is an answer, a message or a timeout. It
+never marks a value that only a tester can see on the software's screen.
+
+All times are epoch seconds.
 """
 
 from collections.abc import Iterable
@@ -45,10 +47,9 @@ from web.sandbox.recette.values import (
 MOST_REMARKS: Final = 20
 MOST_EXTRAS: Final = 50
 MOST_SURPLUS_CHARACTERS: Final = 2000
-"""A run keeps so much more of a received value than was due."""
+"""How much longer than the expected value a received value may be before it is stored cut."""
 MOST_SURPLUS_BYTES: Final = 10_000
-"""A use case that is so much larger than twice its file is left out of the story that a run
-keeps."""
+"""A received content is kept for later steps only up to twice its file's size plus this margin."""
 REFERENCES: Final[dict[str, FieldPath]] = {
     "reference": ("reference", "distributionID"),
     "error": ("error", "referencedDistributionID"),
@@ -59,7 +60,7 @@ _STAYS_IN_THE_FORCE: Final = (
     "$.error.errorCode.statusString",
     "$.error.sourceMessage",
 )
-"""What the hub takes out of a message to another force (docs/protocol.md#formats)."""
+"""The fields that the hub removes from a message to another force (docs/protocol.md#formats)."""
 _NOT_FINAL: Final = 500
 _WITH_OWNER: Final = ("RS-EDA", "RS-EDA-MAJ")
 _OWNER: Final = ("createCaseHealth", "owner")
@@ -68,57 +69,62 @@ Supplier = Literal["", "software", "page"]
 
 
 class Verdict(StrEnum):
-    """Of a step, a case or a book. The worst of its parts decides, in this order."""
+    """The result of a step, a case or a book, listed from worst to best.
+
+    A case or a book gets the worst verdict of its parts.
+    """
 
     WRONG = "non conforme"
     INCOMPLETE = "incomplet"
     UNSEEN = "sans contrôle visuel"
-    """Of a case or a book only: the hub has found no fault, and no person has looked at the
-    software."""
+    """The hub found no error, but no tester looked at the software. Steps never get this."""
     CLOSE = "avec réserves"
     RIGHT = "conforme"
 
 
 class Remark(Struct, frozen=True):
-    """Something that happened during a step and did not end it. `text` is French, then English."""
+    """A note about an event that did not end its step. `text` is French, then English."""
 
     at: float
     text: tuple[str, str]
     distribution_id: str = ""
     case_id: str = ""
-    """Of a message that came before the run knew its own case."""
+    """The case id of an unexpected message that came before the run knew its own case id."""
 
 
 class Attempt(Struct):
-    """What became of one step. `ended_at` is when the machine had judged it."""
+    """The progress and the result of one step. `ended_at` is when the hub judged the step."""
 
     began_at: float = 0.0
     sent_at: float = 0.0
     ended_at: float = 0.0
     number: int = 1
     message_ids: list[str] = []
-    """The distributionIDs of its message; one more each time that it is sent again."""
+    """The distributionIDs of the step's message. Each resend adds a new id."""
     answer_id: str = ""
     supplier: Supplier = ""
-    """Who sent the editor's part: the message, or the answer to the robot's. A run of 1.0.0 does
-    not know."""
+    """Whether the software or the page sent the editor's message or answer in this step.
+
+    The value is "" in runs that release 1.0.0 stored.
+    """
     unconfirmed: str = ""
-    """The robot's message, until the broker has confirmed it."""
+    """The body of the robot's message, kept until the broker has confirmed its publish."""
     wrong_reference: str = ""
     ids: dict[str, str] = {}
-    """Those that were first mentioned in this step."""
+    """The ids that were first mentioned in this step, by `values.id_key`."""
     values: list[Value] = []
     remarks: list[Remark] = []
     content: dict[str, Any] = {}
-    """The use case that was sent in this step, abridged. Later steps are judged against it."""
+    """The content sent in this step, with long texts cut. Later steps are checked against it."""
     times: list[Time] = []
-    """The times in that use case that were right."""
+    """The date-times in `content` that passed their checks."""
     status: str = ""
     """The distributionStatus of the editor's message."""
 
     def remark(
         self, now: float, french: str, english: str, distribution_id: str = "", case_id: str = ""
     ) -> None:
+        """Add a remark to the step, unless it already has the same one."""
         if all(
             (each.text[0], each.distribution_id) != (french, distribution_id)
             for each in self.remarks
@@ -137,16 +143,18 @@ class Attempt(Struct):
         due: Any = None,
         got: Any = None,
     ) -> None:
+        """End the step with a failure that a tester cannot accept. Only the first is kept."""
         if all(value.kind is not Kind.FAULT for value in self.values):
             self.values.insert(0, Value(path, Kind.FAULT, due, got, (french, english)))
         self.ended_at = self.ended_at or now
 
 
 class Run(Struct):
-    """A case that `client` plays with the robot `partner`. `at` is the index of the current step.
+    """One execution of a test case between `client` and the robot `partner`.
 
-    A run that `is_attended` has a person, who marks values and goes to the next step; any other
-    goes on by itself. One that `is_closed` takes no more messages.
+    `at` is the index of the current step. If the run `is_attended`, a tester marks values and moves
+    to the next step; otherwise the run advances by itself. Once it `is_closed`, the run accepts no
+    more messages.
     """
 
     id: str
@@ -165,24 +173,27 @@ class Run(Struct):
     is_closed: bool = False
     at: int = 0
     software: str = ""
-    """As the tester names it."""
+    """The name of the tested software, as the tester entered it."""
     connected_as: str = ""
-    """As it names itself to the broker."""
+    """The name that the tested software gave in its connection to the broker."""
     people: list[str] = []
     changed_at: float = 0.0
     health_side: tuple[str, ...] = ()
-    """Those of `client` and `partner` that are of the health force."""
+    """The ids, among `client` and `partner`, that belong to the health force."""
 
     @property
     def ids(self) -> Ids:
+        """The id that this run uses for each id of the book, from all steps so far."""
         return {
             key: value for attempt in reversed(self.attempts) for key, value in attempt.ids.items()
         }
 
     @property
     def awaited(self) -> int | None:
-        """The step that takes the editor's next message. Its software may be ahead of the person
-        who marks values."""
+        """The index of the step that expects the editor's next message, or None.
+
+        It may lie after the current step, because the software may be ahead of the tester.
+        """
         for at in range(self.at, len(self.attempts)):
             if self.case.steps[at].type == "send" and not self.attempts[at].ended_at:
                 return at
@@ -192,8 +203,10 @@ class Run(Struct):
 
     @property
     def timed(self) -> list[tuple[Step, Attempt]]:
-        """The steps whose time is running, also those that the person has left. A person may take
-        any time to send."""
+        """The steps whose timeout is running, including steps that the tester has left.
+
+        In an attended run, a step in which the editor sends has no timeout.
+        """
         return [
             (step, attempt)
             for step, attempt in zip(self.case.steps, self.attempts, strict=True)
@@ -207,10 +220,12 @@ class Run(Struct):
 
 
 def worst(verdicts: Iterable[Verdict]) -> Verdict:
+    """Return the worst of these verdicts, or INCOMPLETE if there are none."""
     return min(verdicts, key=list(Verdict).index, default=Verdict.INCOMPLETE)
 
 
 def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
+    """Return the verdict of one value, taking the tester's mark into account."""
     if value.kind in (Kind.EQUAL, Kind.EXTRA):
         return Verdict.RIGHT
     if value.mark is Mark.CLOSE and value.comment.strip():
@@ -222,11 +237,13 @@ def verdict_of_value(value: Value, is_attended: bool) -> Verdict:
 
 
 def verdict_of_step(attempt: Attempt, is_attended: bool) -> Verdict:
+    """Return a step's verdict. A step that the page did for the software is incomplete."""
     ended = Verdict.RIGHT if attempt.ended_at and attempt.supplier != "page" else Verdict.INCOMPLETE
     return worst((ended, *(verdict_of_value(value, is_attended) for value in attempt.values)))
 
 
 def verdict_of(run: Run) -> Verdict:
+    """Return the verdict of a whole run."""
     steps = worst(verdict_of_step(attempt, run.is_attended) for attempt in run.attempts)
     # A script that echoes the examples passes every step, so only a person can call a run
     # "conforme".
@@ -237,8 +254,7 @@ def verdict_of(run: Run) -> Verdict:
 
 
 def write(run: Run, at: int) -> tuple[dict[str, Any], dict[str, str]]:
-    """Return a step's use case as its sender would write it now, and the ids that it mentions
-    first."""
+    """Return a step's content as its sender would write it now, and the ids that are new in it."""
     step = run.case.steps[at]
     known = run.ids
     moments = [latest_moment(each.content) for each in run.case.steps]
@@ -259,8 +275,10 @@ def write(run: Run, at: int) -> tuple[dict[str, Any], dict[str, str]]:
 
 
 def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
-    """Return what a person looks for in the software, or must enter there. `content` is from
-    `write`."""
+    """Return the values that a tester must find on the software's screen, or type in.
+
+    `content` is the result of `write`.
+    """
     step = run.case.steps[at]
     known = run.ids
     fixed = _fixed(run, at)
@@ -287,6 +305,7 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
 
 
 def _fixed(run: Run, at: int) -> dict[FieldPath, str]:
+    """Return the values of a step that the run dictates in place of the book's, by path."""
     step = run.case.steps[at]
     fixed = _owners(run, step) | dict.fromkeys(select(step.overridden, step.content), run.partner)
     if step.is_answer and at and (before := run.attempts[at - 1].message_ids):
@@ -295,8 +314,11 @@ def _fixed(run: Run, at: int) -> dict[FieldPath, str]:
 
 
 def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
-    """Return who has opened the case, at the place where a step names the owner that the case was
-    opened with."""
+    """Return the expected `owner` field of a step that repeats the case's first owner.
+
+    The book's owner stands for the client or for the robot, whichever owned the case when it was
+    opened. The result is empty for any other step.
+    """
     first = next((each for each in run.case.steps if case_of(each.content)), step)
     owner = first.content.get("createCaseHealth", {}).get("owner")
     if not owner or step.model not in _WITH_OWNER or step.content[step.root].get("owner") != owner:
@@ -310,8 +332,7 @@ def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
 
 
 def _new_owner(run: Run, step: Step, content: dict[str, Any]) -> dict[FieldPath, str]:
-    """Return the robot as the owner that is due, if the editor hands the case to somebody who is
-    not in the story."""
+    """Expect the robot as `owner` if the editor hands the case over to an unknown party."""
     place = step.root, "owner"
     if step.model not in _WITH_OWNER or is_within(place, select(step.ignored, step.content)):
         return {}
@@ -331,7 +352,10 @@ def _ignored(run: Run, step: Step) -> tuple[str | None, ...]:
 
 
 def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
-    """Go to a step. If it has not begun and the robot sends in it, return the use case to send."""
+    """Make step `at` the current step, and return the content that the robot must now send.
+
+    Return None if the step has already begun, or if the editor is the sender.
+    """
     run.at, attempt = at, run.attempts[at]
     if attempt.began_at:
         return None
@@ -346,15 +370,19 @@ def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
 
 
 def reset(run: Run, at: int) -> None:
-    """Forget what became of a step. The robot will make the same ids again; those of the editor are
-    learned anew."""
+    """Discard the result of a step, so that it can be done again.
+
+    The robot will generate the same ids again, and the editor's ids are learned anew.
+    """
     old = run.attempts[at]
     run.attempts[at] = Attempt(number=old.number + bool(old.began_at))
 
 
 def reopen(run: Run, at: int, now: float) -> dict[str, Any]:
-    """Wait again for the acknowledgement of a step, whose marks stay. Return the use case to send
-    once more."""
+    """Prepare to resend the robot's message of a step, and return its content.
+
+    The step waits for an acknowledgement again. The tester's marks are kept.
+    """
     attempt = run.attempts[at]
     attempt.values = [value for value in attempt.values if value.kind is not Kind.FAULT]
     attempt.began_at = now
@@ -366,8 +394,10 @@ def reopen(run: Run, at: int, now: float) -> dict[str, Any]:
 
 
 def confirm(run: Run, at: int, now: float) -> None:
-    """Record that the broker has the robot's message. Nobody acknowledges an acknowledgement or an
-    error report."""
+    """Note that the broker has confirmed the robot's message of a step.
+
+    If the message is an acknowledgement or an error report, the step ends, as no answer will come.
+    """
     attempt = run.attempts[at]
     attempt.unconfirmed, attempt.sent_at = "", attempt.sent_at or now
     if run.case.steps[at].is_answer:
@@ -375,8 +405,10 @@ def confirm(run: Run, at: int, now: float) -> None:
 
 
 def expire(run: Run, now: float, hub_back_at: float) -> bool:
-    """End the steps whose time is over, and return whether there was one. Time counts from the
-    hub's return."""
+    """Fail the steps whose timeout has passed, and return whether any step ended.
+
+    A timeout starts again at `hub_back_at`, the time when the hub last recovered from an outage.
+    """
     seconds = f"{run.timeout_seconds:g} s"
     timed = run.timed
     for step, attempt in timed:
@@ -411,8 +443,7 @@ def expire(run: Run, now: float, hub_back_at: float) -> bool:
 
 
 def reference_in(content: dict[str, Any]) -> str:
-    """Return the distributionID that an acknowledgement or an error report is about; "" for any
-    other use case."""
+    """Return the distributionID that an acknowledgement or an error report refers to, or ""."""
     return next(
         (str(content[root].get(name, "")) for root, name in REFERENCES.values() if root in content),
         "",
@@ -427,7 +458,7 @@ def step_that_sent(run: Run, distribution_id: str) -> int | None:
 
 
 def wants(run: Run, content: dict[str, Any]) -> bool:
-    """Return whether a use case from the editor is the awaited one, by its model and its case."""
+    """Return whether the editor's content has the model and the case that the run expects next."""
     if (at := run.awaited) is None or (step := run.case.steps[at]).root not in content:
         return False
     if step.is_answer:
@@ -440,8 +471,10 @@ def wants(run: Run, content: dict[str, Any]) -> bool:
 def take(
     run: Run, read: Summary, envelope: dict[str, Any], pack: Pack, now: float, supplier: Supplier
 ) -> int | None:
-    """Take a whole message from the editor. Return the index of the `send` step whose message it
-    is, if any."""
+    """Apply a message from the editor to the run.
+
+    Return the index of the step that the message belongs to, or None if it is no step's message.
+    """
     distribution_id = read.distribution_id
     content = use_case_of(envelope)
     if (earlier := step_that_sent(run, distribution_id)) is not None:
@@ -477,7 +510,7 @@ def take(
 
 
 def take_report(run: Run, error: dict[str, Any], now: float) -> None:
-    """Take the hub's error report about a message of the robot."""
+    """Apply the hub's error report about one of the robot's messages to that message's step."""
     if (at := step_that_sent(run, error["referencedDistributionID"])) is None:
         return
     french, _, english = error["errorCause"].partition(" / ")
@@ -491,7 +524,7 @@ def take_report(run: Run, error: dict[str, Any], now: float) -> None:
 
 
 def _is_receipt(content: dict[str, Any]) -> bool:
-    """Return whether a use case is the plain acknowledgement that every message gets."""
+    """Return whether a content is the plain acknowledgement that every message gets."""
     reference = content.get("reference")
     return (
         reference is not None
@@ -501,10 +534,10 @@ def _is_receipt(content: dict[str, Any]) -> bool:
 
 
 def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
-    """Return the step that this acknowledgement corrects: its only difference is the `step` of an
-    earlier one.
+    """Return the index of a failed step that this acknowledgement corrects, or None.
 
-    Software may send INTEGRE before the CONSULTE that the book awaits.
+    The step must have failed only because an earlier acknowledgement had another `reference.step`.
+    For example, software may send INTEGRE before the CONSULTE that the book expects.
     """
     about = step_that_sent(run, reference_in(content))
     said = content.get("reference", {}).get("step")
@@ -523,6 +556,7 @@ def _take_answer(
     supplier: Supplier,
     is_awaited: bool,
 ) -> None:
+    """Apply the editor's acknowledgement or error report to the step that it refers to."""
     answer_id = read.distribution_id
     about = reference_in(content)
     at = step_that_sent(run, about)
@@ -584,7 +618,10 @@ def _take_answer(
 def _take_stray(
     run: Run, distribution_id: str, content: dict[str, Any], now: float, supplier: Supplier
 ) -> None:
-    """Take a message that no step asks for. It counts if the software sent it in the run's case."""
+    """Handle a message that no step expects.
+
+    The message fails a step if the software sent it in the run's case. Otherwise it gets a remark.
+    """
     model = USE_CASES.get(next(iter(content), ""), "?")
     at = run.awaited
     case_id = case_of(content)[:300] if supplier == "software" else ""
@@ -621,7 +658,7 @@ def _take_stray(
 
 
 def _count_early_strays(run: Run, attempt: Attempt) -> None:
-    """Count the messages of the run's case that came before the message that named the case."""
+    """Count as surplus the unexpected messages that came before the run knew its case id."""
     for remark in attempt.remarks:
         if remark.case_id and remark.case_id == run.ids.get(CASE):
             _add_surplus(attempt, remark.distribution_id, "message")
@@ -640,7 +677,7 @@ def _add_surplus(attempt: Attempt, distribution_id: str, model: str) -> None:
 
 
 def _add_contradictions(attempt: Attempt, found: list[Value]) -> None:
-    """Add contradictions to a step. A value that is already wrong is not blamed twice."""
+    """Add contradictions to a step, except for values that have already failed."""
     blamed = {
         value.path for value in attempt.values if value.kind in (Kind.DIFFERENT, Kind.CONTRADICTION)
     }
@@ -653,7 +690,7 @@ def _add_contradictions(attempt: Attempt, found: list[Value]) -> None:
 def _judge_in_story(
     run: Run, at: int, content: dict[str, Any], comparison: Comparison, pack: Pack, now: float
 ) -> None:
-    """Judge a message against the earlier steps, and keep it for the later ones."""
+    """Check a message against the earlier steps, and store its content for the later steps."""
     attempt = run.attempts[at]
     due = run.case.steps[at].content
     earlier = [
@@ -694,9 +731,10 @@ def _judge_in_story(
 
 
 def _status_due(run: Run, at: int) -> str:
-    """Return the distributionStatus that a step's message must have, or "" if either will do.
+    """Return the distributionStatus that a step's message must have, or "" if any is allowed.
 
-    A test system may call everything an exercise, but a case does not become one halfway."""
+    A test system may send everything as an exercise, but the status must not change within a case.
+    """
     step = run.case.steps[at]
     if step.status == "Exercise":
         return step.status
@@ -709,6 +747,7 @@ def _status_due(run: Run, at: int) -> str:
 
 
 def _compare(run: Run, at: int, read: Summary, content: dict[str, Any]) -> Comparison:
+    """Compare the editor's message with a step's file, and store the results in the step."""
     step = run.case.steps[at]
     attempt = run.attempts[at]
     known = run.ids

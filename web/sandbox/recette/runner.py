@@ -1,7 +1,7 @@
-"""Plays the runs of all editors through the robot, on the event loop of `hubex ihm`.
+"""Executes the acceptance runs of all editors through the robots, on the event loop.
 
-Each change of a run is read, made and stored without an `await` between. A message is stored before
-it is published and until it is confirmed, so a run goes on after a restart of anything.
+Invariant: a run is read, changed and stored without an `await` in between. A robot's message is
+stored before it is published and until it is confirmed, so a run survives a restart of any process.
 """
 
 import asyncio
@@ -32,15 +32,20 @@ from web.shared.parties import Parties, Party
 
 TICK_SECONDS: Final = 1.0
 IDLE_SECONDS: Final = 3600.0
-"""A run that nobody has changed for so long takes only messages of its own case, until somebody
-opens it again."""
+"""The time without a change after which an attended run is idle.
+
+An idle run accepts only messages of its own case, until somebody opens it again.
+"""
 LATE_SECONDS: Final = 600.0
-"""For so long, a run that has ended takes late answers, second copies and further messages of its
-case."""
+"""How long an ended run still accepts late answers, duplicates and further messages of its case."""
 
 
 class Runner:
-    """`more` is set, and replaced, whenever a run has changed. Methods raise sqlite3.Error."""
+    """Drives acceptance runs: sends the robot's messages, takes the editor's, and times steps.
+
+    To wait for a change of any run, await the event `more`: each change sets it and then replaces
+    it. Methods raise sqlite3.Error.
+    """
 
     def __init__(self, store: Store, parties: Parties, robots: Robots, history: History) -> None:
         self.store = store
@@ -49,25 +54,28 @@ class Runner:
         self._history = history
         self.more = asyncio.Event()
         self.why_away = ""
-        """Why no step's time is running; "" while the hub passes messages."""
+        """The reason for which all timeouts are suspended, or "" while the hub is up."""
         self._started_at = time.time()
         self._heard = history.last_change
         self._back_at: dict[str, float] = {}
-        """By robot: when it was last unable to pass messages."""
+        """The last time at which each robot could not exchange messages, by the robot's id."""
         self._maybe_busy = store.open_ids()
-        """The client and the id of each run that may have a message to publish, or a step whose
-        time is running."""
+        """The (client, run id) of each run that may have a message to publish or a running timeout.
+        """
         robots.script = self._take
 
     async def run(self) -> None:
-        """Publish the robot's messages and keep the time, until cancelled."""
+        """Publish the robots' messages and enforce the steps' timeouts, until cancelled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(self._publish_often())
             tasks.create_task(self._keep_time())
 
     def start(self, run: Run) -> None:
-        """Begin a new run. It ends the client's earlier one of this case, and any other that goes
-        on by itself."""
+        """Start a new run.
+
+        This closes the client's earlier run of the same case. An unattended run also closes the
+        client's other unattended runs.
+        """
         for other in self.store.open_runs(run.client):
             is_same = (other.edition.key, other.number) == (run.edition.key, run.number)
             if is_same or not other.is_attended and not run.is_attended:
@@ -79,16 +87,17 @@ class Runner:
         self.store.trim(run.client)
 
     def go_to(self, run: Run, at: int) -> None:
+        """Move a run to step `at`, and queue the robot's message for it. The caller saves the run."""
         if (content := rules.begin(run, at, time.time())) is not None:
             self._enqueue(run, at, content)
 
     def send_again(self, run: Run, at: int) -> None:
+        """Queue the robot's message of step `at` once more. The caller saves the run."""
         run.at = at
         self._enqueue(run, at, rules.reopen(run, at, time.time()))
 
     def save(self, run: Run) -> None:
-        """Store a run. One without a person first goes on to the next step that is not judged, or
-        ends."""
+        """Store a run. An unattended run first advances to its next open step, or is closed."""
         while not run.is_attended and not run.is_closed and run.attempts[run.at].ended_at:
             if run.at + 1 == len(run.attempts):
                 run.is_closed = True
@@ -100,18 +109,18 @@ class Runner:
         self._wake()
 
     def keep_alive(self, run: Run) -> None:
-        """Record that somebody has a run open, so that it does not count as idle."""
+        """Note that somebody is viewing a run, so that the run does not become idle."""
         if not run.is_closed and time.time() - run.changed_at > IDLE_SECONDS / 2:
             self.save(run)
 
     def why_waiting(self, run: Run) -> str:
-        """Return why the time of a run's steps is stopped, or ""."""
+        """Return the reason for which the timeouts of a run are suspended, or ""."""
         return self._robots.trouble_of(f"{run.partner}@{run.vhost}") or (
             self.why_away if _has_waited(run) else ""
         )
 
     def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
-        """Return a block in which an unexpected error ends this run, unfinished, and no other."""
+        """Return a context manager that closes this run as unfinished on an unexpected exception."""
 
         def close(why: str) -> None:
             if (stored := self.store.run(run.client, run.id)) is not None:
@@ -126,8 +135,10 @@ class Runner:
         return surviving(close)
 
     def _busy_runs(self) -> list[Run]:
-        """Return the runs that wait for the broker or the clock. Any other is not read again until
-        it is saved."""
+        """Return the runs that have a message to publish or a running timeout.
+
+        Any other run is not read from the database again until it is next saved.
+        """
         runs = [
             run
             for key in self._maybe_busy
@@ -155,6 +166,7 @@ class Runner:
     def _take(
         self, robot: Party, received: Received, read: Summary, envelope: dict[str, Any]
     ) -> Claim:
+        """Apply a message that a robot received to its run, and return how the robot answers."""
         content = use_case_of(envelope)
         pack = self._parties.packs[robot.vhost]
         now = time.time()
@@ -242,6 +254,7 @@ class Runner:
                     await self._expire(waiting)
 
     async def _expire(self, runs: list[Run]) -> None:
+        """Fail the overdue steps of these runs, unless the hub or their robot is down."""
         asked_at = time.time()
         health = await asyncio.to_thread(fetch_health, self._parties.config.http)
         why = next((part.why for part in health.parts if part.health is Health.DOWN), "down")
@@ -260,8 +273,10 @@ class Runner:
                         self.save(run)
 
     def _note_refusals(self) -> None:
-        """Show the editor's messages that the hub has refused, with their cause. The robot never
-        sees them."""
+        """Add a remark to open runs for each message of the editor that the hub has refused.
+
+        The refusals come from the history, because a refused message never reaches the robot.
+        """
         if self._heard == self._history.last_change:
             return
         runs = self.store.open_since(time.time() - IDLE_SECONDS)
@@ -307,16 +322,16 @@ def _is_busy(run: Run) -> bool:
 
 
 def _has_waited(run: Run) -> bool:
-    """Return whether a step with a time limit takes longer than steps usually do."""
+    """Return whether a step with a timeout has been waiting for longer than one tick."""
     return any(time.time() - attempt.began_at > TICK_SECONDS for _, attempt in run.timed)
 
 
 def _choose(
     runs: list[Run], ended: list[Run], distribution_id: str, content: dict[str, Any], now: float
 ) -> Run | None:
-    """Return the run that an editor's message belongs to.
+    """Return the run that an editor's message belongs to, or None.
 
-    `runs` are the open ones, the one that changed last first. `ended` are those of the message's
+    `runs` are the open runs, the most recently changed first. `ended` are the runs of the message's
     case that have just ended.
     """
     ids = {distribution_id, rules.reference_in(content)} - {""}

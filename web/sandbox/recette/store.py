@@ -1,5 +1,7 @@
-"""Runs, imported books and issued reports, in an SQLite file of their own. For one thread; a
-command may use it too."""
+"""Stores acceptance runs, imported books and issued reports in their own SQLite file.
+
+Use a store from one thread only. A command in another process may open the same file.
+"""
 
 import time
 from pathlib import Path
@@ -18,11 +20,13 @@ from web.shared.database import RECETTE_STEPS, open_database
 EVERYBODY: Final = ""
 CLIENT_MAX_BYTES = 50_000_000
 CLIENT_MAX_RUNS = 5000
-"""Above this, a client's oldest runs go. Our book takes about 0.4 MB each time."""
+"""Beyond either limit, a client's oldest runs are deleted. Running hubex's book stores 0.4 MB."""
 OPEN_MAX_BYTES = 3_000_000
 OPEN_MAX_RUNS = 100
-"""Of one client's open runs, which are read for each of its messages. Beyond that, the oldest are
-closed."""
+"""Beyond either limit, a client's oldest open runs are closed.
+
+The limits are low because all open runs of a client are read for each of its messages.
+"""
 CLIENT_MAX_BOOKS: Final = 5
 CLIENT_MAX_REPORTS: Final = 1000
 
@@ -36,6 +40,8 @@ _SURPLUS: Final = """id IN (
 
 
 class LastRun(Struct, frozen=True):
+    """A summary of a client's newest run of one test case."""
+
     id: str
     verdict: Verdict
     at: float
@@ -44,11 +50,13 @@ class LastRun(Struct, frozen=True):
 
 
 class Store:
-    """Methods raise sqlite3.Error."""
+    """The database of acceptance tests. Methods raise sqlite3.Error."""
 
     def __init__(self, ihm_file: Path) -> None:
-        """Open the file beside `ihm.file`, whose size limit is for messages. Raises
-        SettingsError."""
+        """Open the database beside `ihm.file`. Raises SettingsError.
+
+        It is a separate file because the size limit of `ihm.file` is meant for messages.
+        """
         self._database = open_database(
             ihm_file.with_name(f"{ihm_file.stem}-recette.sqlite"), RECETTE_STEPS
         )
@@ -57,7 +65,7 @@ class Store:
         self._database.close()
 
     def add_book(self, book: Book, client: str = EVERYBODY) -> None:
-        """Offer a book to one client or to all. It replaces an older one of the same name."""
+        """Offer a book to one client or to all, replacing an older book of the same name."""
         with transaction(self._database) as database:
             old = [
                 each.edition
@@ -73,7 +81,7 @@ class Store:
             database.execute("INSERT OR REPLACE INTO recette_book VALUES (?, ?, ?, ?)", row)
 
     def books(self, client: str) -> list[Shelved]:
-        """Return the books of all, then the client's own; of each the newest first."""
+        """Return the books offered to everybody, then the client's own; each group newest first."""
         return [*self._books_of(EVERYBODY), *self._books_of(client)]
 
     def _books_of(self, client: str) -> list[Shelved]:
@@ -83,7 +91,7 @@ class Store:
         return [shelved(book, "operator" if client == EVERYBODY else "guest") for (book,) in rows]
 
     def save(self, run: Run) -> None:
-        """Store a run, and close those of its client for which there is no more room."""
+        """Store a run, and close its client's oldest open runs if they exceed the limits."""
         self._write(run)
         for old in self._runs(
             _SURPLUS.format("NOT is_closed"), run.client, OPEN_MAX_BYTES, OPEN_MAX_RUNS
@@ -107,11 +115,14 @@ class Store:
         )
 
     def trim(self, client: str) -> None:
+        """Delete a client's oldest runs beyond the limits of count and size."""
         query = f"DELETE FROM recette_run WHERE {_SURPLUS.format('TRUE')}"  # noqa: S608
         self._database.execute(query, (client, CLIENT_MAX_BYTES, CLIENT_MAX_RUNS))
 
     def forget(self, before: dict[str, float]) -> None:
-        """Drop the runs, books and reports of these clients, each before its epoch seconds."""
+        """Delete each client's runs, books and reports from before `before[client]` (epoch
+        seconds).
+        """
         with transaction(self._database) as database:
             database.executemany(
                 "DELETE FROM recette_run WHERE client = ? AND started_at < ?", before.items()
@@ -124,8 +135,10 @@ class Store:
             )
 
     def issue(self, report: Confirmation) -> Confirmation:
-        """Keep the facts of a report, and return them as they were first issued. The client's
-        oldest ones go."""
+        """Store the facts of a report, and return them as they were when first issued.
+
+        The client's oldest reports beyond `CLIENT_MAX_REPORTS` are deleted.
+        """
         if (known := self.confirmation(report.id)) is not None:
             return known
         with transaction(self._database) as database:
@@ -146,8 +159,7 @@ class Store:
         return None if row is None else msgspec.json.decode(row[0], type=Confirmation)
 
     def verdicts_now(self, report: Confirmation) -> dict[str, Verdict]:
-        """Return the present verdict of each run of a report that is still kept, by the run's
-        id."""
+        """Return the current verdict of each run of a report that is still stored, by run id."""
         query = "SELECT verdict FROM recette_run WHERE id = ?"
         return {
             case.run_id: Verdict(verdict)
@@ -159,12 +171,14 @@ class Store:
         return next(iter(self._runs("client = ? AND id = ?", client, identifier)), None)
 
     def open_runs(self, client: str) -> list[Run]:
-        """Return a client's runs that take messages, the one that changed last first."""
+        """Return a client's open runs, the most recently changed first."""
         return self._runs("NOT is_closed AND client = ? ORDER BY changed_at DESC", client)
 
     def last_change(self, client: str, identifier: str) -> tuple[str, float]:
-        """Return a run's id and `changed_at` without reading it, or ("", 0). "current" is the first
-        of `open_runs`."""
+        """Return a run's id and `changed_at` without decoding the run, or ("", 0) if none matches.
+
+        The identifier "current" means the open run that changed last.
+        """
         which = "NOT is_closed" if identifier == "current" else "id = :id"
         query = f"SELECT id, max(changed_at) FROM recette_run WHERE client = :client AND {which}"  # noqa: S608
         found, changed_at = self._database.execute(
@@ -173,8 +187,7 @@ class Store:
         return found or "", changed_at or 0.0
 
     def open_since(self, moment: float) -> list[Run]:
-        """Return the open runs of all clients that have changed since then, or that go on by
-        themselves."""
+        """Return all clients' open runs that changed after `moment` or are unattended."""
         return self._runs("NOT is_closed AND (changed_at > ? OR NOT is_attended)", moment)
 
     def open_ids(self) -> set[tuple[str, str]]:
@@ -182,8 +195,7 @@ class Store:
         return set(self._database.execute("SELECT client, id FROM recette_run WHERE NOT is_closed"))
 
     def closed_with(self, client: str, since: float, distribution_id: str) -> list[Run]:
-        """Return a client's first closed runs that have changed since then, and mention this id
-        somewhere."""
+        """Return up to three of a client's runs, closed after `since`, that contain this id."""
         where = (
             "client = ? AND is_closed AND changed_at > ? AND instr(run, "
             "?) ORDER BY started_at LIMIT 3"
@@ -191,8 +203,10 @@ class Store:
         return self._runs(where, client, since, msgspec.json.encode(distribution_id))
 
     def ended_in_case(self, client: str, since: float, case_id: str) -> list[Run]:
-        """Return the client's newest run in a case, if it went to its end without a person since
-        then."""
+        """Return the client's newest run of an emergency case, in a list of at most one.
+
+        The run must be unattended, have completed all its steps, and have changed after `since`.
+        """
         if not case_id:
             return []
         where = (
@@ -208,6 +222,7 @@ class Store:
         ]
 
     def latest(self, client: str, most: int) -> list[Run]:
+        """Return a client's `most` newest runs, newest first."""
         return self._runs("client = ? ORDER BY started_at DESC LIMIT ?", client, most)
 
     def _runs(self, where: str, *values: object) -> list[Run]:

@@ -1,7 +1,7 @@
-"""Judges a message of the editor by what the partner believes after it. Pure.
+"""Checks an editor's message against the earlier messages of its run (the "story"). No I/O.
 
-The comparison with a step's file sees one message. Here the message is read after the earlier ones
-of its run: it must contradict neither itself nor them
+`comparison` looks at one message alone. This module reads the message after the earlier ones, as a
+recipient would, and reports where it contradicts itself or them
 (docs/reference/acceptance-book.md#the-story).
 """
 
@@ -29,21 +29,24 @@ from web.sandbox.recette.values import (
 )
 
 Content = dict[str, Any]
-"""A use case under its root."""
+"""The content of a message, as `{root element: body}`."""
 
 MESSAGE_PATH: Final = "$.content[0].jsonContent.embeddedJsonContent.message"
 _KEPT_CHARACTERS: Final = 300
 _COMPARED_CHARACTERS: Final = 200
-"""Fewer than are kept, because blanks that do not count move the place where a text was cut."""
+"""How much of two texts is compared.
+
+This is less than is kept, because ignored blanks shift the place at which a text was cut.
+"""
 _SAME_PLACE_DEGREES: Final = 0.01
-"""About a kilometre: software may round a position, or find it again from the address."""
+"""The tolerance for positions, about a kilometre: software may round or recompute a position."""
 _THIS_MESSAGE: Final = "this message"
 _SUBJECTS: Final = {
     **dict.fromkeys(("createCase", "createCaseHealth", "createCaseHealthUpdate"), "case"),
     **dict.fromkeys(("resourcesInfo", "resourcesInfoCisu"), "vehicles"),
     "resourcesRequest": "request",
 }
-"""The use cases that speak of the same things, at the same places."""
+"""The subject of each use case. Use cases with one subject have the same fields for it."""
 _IDS_OF_ELEMENTS: Final = {
     "patient": ("patientId", "idPat"),
     "medicalNote": ("medicalNoteId", "idObs"),
@@ -54,10 +57,10 @@ _STATUS_ROOTS: Final = ("resourcesInfo", "resourcesInfoCisu", "resourcesStatus")
 
 
 class Story(Struct, frozen=True):
-    """The earlier steps of a run. `told` has each use case that was sent, and whether the editor
-    sent it.
+    """The earlier steps of a run, against which a new message is checked.
 
-    `in_book` has the book's files of the same steps, and last that of the step that is judged.
+    `told` has each content that was sent, with whether the editor sent it. `in_book` has the book's
+    files of the same steps, followed by the file of the step that is being checked.
     """
 
     told: Sequence[tuple[Content, bool]]
@@ -66,6 +69,7 @@ class Story(Struct, frozen=True):
     now_seconds: float
 
     def believed_after(self, content: Content) -> Case:
+        """Return the state of the case after the earlier steps and this content."""
         # The robot's statuses may be dated a little ahead, so `times` compares those with a
         # tolerance.
         earlier = [
@@ -79,7 +83,7 @@ class Story(Struct, frozen=True):
 
 
 def abridged(content: Content) -> Content:
-    """Return a use case as a run keeps it for its story: without the ends of long texts."""
+    """Return a copy of a content with its long texts cut, for storage in a run."""
     texts = {
         place: value[:_KEPT_CHARACTERS]
         for place, value in leaves(content)
@@ -92,8 +96,7 @@ def abridged(content: Content) -> Content:
 def envelope_faults(
     envelope: dict[str, Any], run_started_at: float, now_seconds: float
 ) -> list[Value]:
-    """Return a difference for each contradiction in an envelope, with its header, or with the
-    run."""
+    """Return a failed value for each contradiction within an envelope, its header or the run."""
     # Without a pack, no use case is read.
     found = fold_case([envelope], now_seconds, packs=()).contradictions
     faults = _differences(found, envelope)
@@ -120,9 +123,9 @@ def envelope_faults(
 
 
 def story_faults(story: Story, content: Content, extras: Sequence[FieldPath]) -> list[Value]:
-    """Return a difference for each contradiction that a use case brings into the story.
+    """Return a failed value for each contradiction that a content adds to the earlier steps.
 
-    `extras` are the places in `content` of the fields that the step does not ask for.
+    `extras` are the paths in `content` of the fields that the step does not ask for.
     """
     content = abridged(content)
     believed = story.believed_after(content)
@@ -200,6 +203,7 @@ def _without_indices(contradiction: Contradiction) -> tuple[str, str]:
 def _contradicting_extras(
     story: Story, content: Content, extras: Sequence[FieldPath]
 ) -> Iterator[Value]:
+    """Yield a failed value for each extra field that contradicts an earlier message."""
     said: dict[FieldPath, list[Any]] = {}
     for earlier, _ in story.told:
         # One message may give a fact several values: a published file gives one id to two notes.
@@ -223,11 +227,10 @@ def _plain(value: Any) -> Any:
 
 
 def _facts(content: Content) -> Iterator[tuple[FieldPath, FieldPath, Any]]:
-    """Yield the name, the place and the value of each lasting fact. The name is the same in every
-    message.
+    """Yield (name, path, value) for each field that should stay the same between messages.
 
-    In a name, an element of a list is known by its id. Elements without one are additions, and
-    replace nothing.
+    A name is like a path, but identifies a list element by its id, and so is the same in every
+    message. Elements without an id are skipped, because they add to a list and replace nothing.
     """
     ((root, body),) = content.items()
     if root not in _SUBJECTS:
@@ -257,8 +260,10 @@ def _are_apart(one: Position, other: Position) -> bool:
 
 
 def _changes_of_state(root: str, asked_for: Case, believed: Case) -> Iterator[Value]:
-    """Yield what the extra fields change in the state of the case, although no earlier message
-    names that field."""
+    """Yield a failed value for each important change that extra fields make to the case.
+
+    `asked_for` is the case's state without the extra fields, and `believed` is the state with them.
+    """
 
     def change(field: str, due: Any, received: Any, french: str, english: str) -> Value:
         why = (

@@ -1,12 +1,14 @@
-"""Compares texts as a person sees them, by character
-(docs/reference/acceptance-book.md#what-is-compared). Pure."""
+"""Normalises and diffs texts as a person sees them. No I/O.
+
+The rules are in docs/reference/acceptance-book.md#what-is-compared.
+"""
 
 import unicodedata
 from difflib import SequenceMatcher
 from typing import Final
 
 Pieces = list[tuple[str, bool]]
-"""A text in pieces, each with whether it differs from the other text."""
+"""A text split into pieces, each with a flag that is true where the other text differs."""
 
 _LOOKALIKES: Final = {
     **dict.fromkeys(map(ord, "’‘‛ʼʹ′´`＇"), "'"),
@@ -17,14 +19,15 @@ _LOOKALIKES: Final = {
 }
 _NORMALISED_CHARACTERS: Final = 64
 _MATCHED_CHARACTERS: Final = 300
-"""Normalising a run of accents, and matching two texts, take at least the square of their
-length."""
+"""Both limits bound the cost: normalising accents and diffing texts take quadratic time."""
 _SHOWN_CHARACTERS: Final = 200
 
 
 def as_seen(text: str, is_strict: bool = False) -> str:
-    """Return a text without what nobody can see. Even a strict one loses its CR: a form in a
-    browser writes CR LF."""
+    """Return a text without invisible differences, such as extra blanks or kinds of apostrophes.
+
+    With `is_strict`, only CR LF is replaced by LF, because a browser's form writes CR LF.
+    """
     if is_strict:
         return text.replace("\r\n", "\n")
     if not text.isascii():
@@ -45,8 +48,10 @@ def _common_start(left: str, right: str) -> str:
 
 
 def difference(due: str, received: str) -> tuple[Pieces, Pieces]:
-    """Return both texts in pieces. Where they have little in common, all between their equal ends
-    is one piece."""
+    """Split both texts into equal and differing pieces.
+
+    If the texts have little in common, all between their common start and end is one piece.
+    """
     head = _common_start(due, received)
     tail = _common_start(due[len(head) :][::-1], received[len(head) :][::-1])[::-1]
     left, right = (text[len(head) : len(text) - len(tail)] for text in (due, received))

@@ -1,4 +1,4 @@
-"""Checks that the editor's times keep the order that they have in the book. Pure.
+"""Checks that the editor's date-times are in the same order as in the book. No I/O.
 
 Software dates its messages with the real time, so only the order counts. The rules and their
 reasons are in docs/reference/acceptance-book.md#the-story.
@@ -21,14 +21,16 @@ from web.sandbox.recette.values import (
 )
 
 ROUNDING_SECONDS: Final = 60
-"""Software may give one field to the minute and another to the second."""
+"""The tolerance for rounding: software may give one time to the minute, another to the second."""
 TYPING_SECONDS: Final = 1800
-"""A tester fills the fields of one message in any order."""
+"""The tolerance within one message, whose fields a tester may fill in any order."""
 
 
 class Time(Struct, frozen=True, array_like=True):
-    """A time of a step: its place in the book's file, and its epoch seconds in the book and in the
-    run."""
+    """One date-time of a step: its path in the book's file, and its value there and in the run.
+
+    Both values are epoch seconds.
+    """
 
     place: FieldPath
     in_book: float
@@ -36,12 +38,12 @@ class Time(Struct, frozen=True, array_like=True):
 
     @property
     def field(self) -> FieldPath:
-        """The last two names of its place, which are the same in every model that has the field."""
+        """The last two names of the path, which identify the field in every model that has it."""
         return tuple(part for part in self.place if isinstance(part, str))[-2:]
 
 
 def time_of(place: FieldPath, in_book: Any, in_run: Any) -> Time | None:
-    """Return the time at a place, or None unless both values date something that has happened."""
+    """Pair a field's date-times in the book and in the run; None unless they date a past event."""
     moment = moment_of(place, in_book)
     if (
         moment is None
@@ -54,8 +56,7 @@ def time_of(place: FieldPath, in_book: Any, in_run: Any) -> Time | None:
 
 
 def times_written(in_book: dict[str, Any], written: dict[str, Any]) -> list[Time]:
-    """Return the times of a use case that was written from the book's file, and so has the same
-    places."""
+    """Return the date-times of a content that was generated from the book's file `in_book`."""
     in_run = dict(leaves(written))
     return [
         time for place, value in leaves(in_book) if (time := time_of(place, value, in_run[place]))
@@ -63,10 +64,10 @@ def times_written(in_book: dict[str, Any], written: dict[str, Any]) -> list[Time
 
 
 def too_early(times: Sequence[Time], editors: Sequence[Time], robots: Sequence[Time]) -> list[Time]:
-    """Return those of a message's times that lie before a time that they follow in the book.
+    """Return the date-times of a message that precede a time which they follow in the book.
 
-    `editors` and `robots` are the times of each side's earlier steps. A time that is the book's own
-    is always right.
+    `editors` and `robots` are the date-times of each side's earlier steps. A date-time that is
+    copied unchanged from the book is always accepted.
     """
     early = {*_before_earlier_steps(times, editors, robots), *_before_their_own_message(times)}
     return [time for time in times if time in early and time.in_run != time.in_book]

@@ -1,6 +1,7 @@
-"""The values of a use case: their places, and making a book's ids and dates new.
+"""Addresses the values inside a message, and replaces a book's ids and dates for a run. No I/O.
 
-Pure. An id of the book stands for whatever its first mention in a run made of it
+Throughout this package, a "place" is the path of a value, as a tuple of names and list indexes.
+Each id of the book stands for the id that replaced it at its first mention in the run
 (docs/reference/acceptance-book.md#what-is-compared).
 """
 
@@ -23,7 +24,7 @@ from clientlib.messages import date_time
 
 FieldPath = tuple[str | int, ...]
 Ids = MutableMapping[str, str]
-"""What the book's ids stand for in a run, by `id_key`."""
+"""The id that a run uses for each id of the book, by `id_key`."""
 
 CASE: Final = "case"
 _CASE_FIELDS: Final = ("caseId", "MAIN_EVENT_ID")
@@ -45,39 +46,44 @@ _FAMILIES: Final = {
     },
     **dict.fromkeys(("initialAlert_ID", "newAlert_ID"), "alert"),
 }
-"""The fields that hold ids. Each side has its own "local" ones, and the "free" ones may change with
-each message."""
+"""The family of id that each field holds.
+
+Each side has its own "local" ids, and "free" ids may change with each message.
+"""
 _DATE_TIME: Final = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d")
 MAY_LIE_AHEAD: Final = ("start", "end", "START_TIME", "END_TIME")
 _MOST_AHEAD_SECONDS: Final = 120
 ONE_STORY_SECONDS: Final = 86_400
-"""A file that is so much older than the others of its case was written for another story: it is
-dated by itself."""
+"""The longest time span of one test case.
+
+A file that is dated more than this before the case's other files was written for another scenario,
+so its dates are shifted separately.
+"""
 MOST_DEPTH: Final = 16
 _MOST_SEARCHED_VALUES: Final = 20_000
 _WILDCARD: Final = re.compile(r"\.\.|[*:~]")
 
 
 class Kind(StrEnum):
-    """How a value was judged."""
+    """The outcome of checking one value."""
 
     SHOWN = "shown"
-    """Only a person can say whether the software shows it."""
+    """A tester must check that the software shows the value; the hub cannot."""
     EQUAL = "equal"
     DIFFERENT = "different"
     EXTRA = "extra"
-    """The editor filled a field of which the book says nothing. That alone is no fault."""
+    """The editor filled a field that the book's file lacks. That alone is not an error."""
     CONTRADICTION = "contradiction"
-    """A value cannot be true together with the rest of its message, or with the earlier
-    messages."""
+    """The value contradicts the rest of its message, or an earlier message."""
     SURPLUS = "surplus"
-    """The editor sent a message of the case that no step asks for. `received` is its
-    distributionID."""
+    """The editor sent a message of the case that no step expects. `received` is its id."""
     FAULT = "fault"
-    """An acknowledgement or a message is missing or wrong. No person can let that pass."""
+    """An acknowledgement or a message is missing or wrong. A tester cannot accept this failure."""
 
 
 class Mark(StrEnum):
+    """A tester's judgement of a value. CLOSE means accepted with reservations."""
+
     NONE = ""
     RIGHT = "right"
     CLOSE = "close"
@@ -85,8 +91,11 @@ class Mark(StrEnum):
 
 
 class Value(Struct):
-    """One thing that is judged. `due` and `received` are JSON, None if absent. `why` is French,
-    then English."""
+    """The result of checking one value of a step.
+
+    `due` is the expected JSON value and `received` the actual one; each is None if absent. `why` is
+    an explanation in French, then in English.
+    """
 
     path: str
     kind: Kind
@@ -102,11 +111,12 @@ class Value(Struct):
 
 
 def path_of(place: FieldPath) -> str:
+    """Format a path as JSONPath, such as `$.patient[0].id`."""
     return "$" + "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in place)
 
 
 def leaves(value: Any, place: FieldPath = ()) -> Iterator[tuple[FieldPath, Any]]:
-    """Yield each text, number and truth value with its place."""
+    """Yield the path and the value of each string, number and boolean in a JSON value."""
     waiting = [(place, value)]
     while waiting:
         place, value = waiting.pop()
@@ -118,12 +128,12 @@ def leaves(value: Any, place: FieldPath = ()) -> Iterator[tuple[FieldPath, Any]]
 
 
 def size_of(value: Any) -> int:
-    """Estimate quickly, and never too low, how many values, objects and lists there are inside."""
+    """Return a quick upper estimate of the number of values, objects and lists in a JSON value."""
     return sum(map(msgspec.json.encode(value).count, b",[{"))
 
 
 def changed(value: Any, news: dict[FieldPath, Any], place: FieldPath = ()) -> Any:
-    """Return a copy with other values at some places."""
+    """Return a copy of a JSON value, with the values at the paths in `news` replaced."""
     if isinstance(value, dict):
         return {key: changed(inner, news, (*place, key)) for key, inner in value.items()}
     if isinstance(value, list):
@@ -142,12 +152,12 @@ def _compiled(path: str) -> Any:
 
 
 def is_supported(path: str) -> bool:
+    """Return whether a text is a JSONPath simple enough to be allowed in a book."""
     return _compiled(path.strip()) is not None
 
 
 def is_searchable(paths: Iterable[str | None] | None, content: dict[str, Any]) -> bool:
-    """Return whether these paths cost little, though each one with a wildcard may visit all
-    values."""
+    """Return whether these JSONPaths are cheap enough, given that a wildcard visits all values."""
     return (
         sum(bool(_WILDCARD.search(path or "")) for path in paths or ()) * size_of(content)
         <= _MOST_SEARCHED_VALUES
@@ -155,8 +165,10 @@ def is_searchable(paths: Iterable[str | None] | None, content: dict[str, Any]) -
 
 
 def select(paths: Sequence[str | None] | None, content: dict[str, Any]) -> set[FieldPath]:
-    """Return the places that JSONPaths name in a use case. Wildcards name none unless it
-    `is_searchable`."""
+    """Return the paths of the values that these JSONPaths match in a content.
+
+    Paths with wildcards are skipped unless `is_searchable` allows them.
+    """
     found: set[FieldPath] = set()
     if not is_searchable(paths, content):
         paths = [path for path in paths or () if not _WILDCARD.search(path or "")]
@@ -167,6 +179,7 @@ def select(paths: Sequence[str | None] | None, content: dict[str, Any]) -> set[F
 
 
 def is_within(place: FieldPath, others: set[FieldPath]) -> bool:
+    """Return whether a path is one of `others`, or lies below one of them."""
     return bool(others) and any(
         place[:length] in others for length in range(min(len(place), MOST_DEPTH) + 1)
     )
@@ -176,14 +189,16 @@ def is_within(place: FieldPath, others: set[FieldPath]) -> bool:
 
 
 def family_of(place: FieldPath) -> str:
-    """Return which kind of id a place holds, or ""."""
+    """Return the family of id (such as "patient") that the field at a path holds, or ""."""
     parent, name = ["", "", *(part for part in place if isinstance(part, str))][-2:]
     return _FAMILIES.get(f"{parent}_ID" if name in ("ID", "id") else name, "")
 
 
 def id_key(place: FieldPath, value: Any, side: str) -> str:
-    """Return the name of a book's id in `Ids`, or "" for any other value. `side` tells who writes
-    the message."""
+    """Return the key in `Ids` for an id of the book, or "" if the value is not an id.
+
+    `side` is the step's type, "send" or "receive", and so says who writes the message.
+    """
     family = family_of(place) if isinstance(value, str) else ""
     # The files of a published story disagree about its case id, so all are one.
     return (
@@ -207,7 +222,7 @@ def case_of(content: dict[str, Any]) -> str:
 
 
 def moment_of(place: FieldPath, value: Any) -> datetime | None:
-    """Return the time that a value names, unless it is no date-time or a date of birth."""
+    """Parse a date-time value. Return None for any other value, and for a date of birth."""
     if isinstance(value, str) and place[-1] != "birthDate" and _DATE_TIME.fullmatch(value):
         with suppress(ValueError):
             return datetime.fromisoformat(value)
@@ -215,7 +230,7 @@ def moment_of(place: FieldPath, value: Any) -> datetime | None:
 
 
 def latest_moment(content: Any) -> float:
-    """Return the latest time of things that have happened, in epoch seconds; 0 if there is none."""
+    """Return the latest time of a past event in a content, in epoch seconds; 0 if there is none."""
     moments = (
         moment_of(place, value)
         for place, value in leaves(content)
@@ -225,18 +240,21 @@ def latest_moment(content: Any) -> float:
 
 
 class Clock(Struct, frozen=True):
-    """Turns the times of a story into those of a run.
+    """Converts the date-times of a book's test case into date-times of a run.
 
-    `sent` has, for earlier messages, the latest time in the story and when the message was sent.
-    Software dates its own messages with the real time, and rightly keeps the newer of two statuses:
-    so what follows such a message in the story must follow it in the run, by a second for each
-    minute.
+    Times are moved by `shift_seconds`, and further if needed to keep their order. `sent` has, for
+    each earlier message, its latest time in the book and the time at which it was really sent.
+
+    Software dates its own messages with the real time, and rightly keeps the newer of two statuses.
+    So a time that follows such a message in the book must also follow it in the run. It does so by
+    one second for each minute in the book.
     """
 
     shift_seconds: float
     sent: Sequence[tuple[float, float]] = ()
 
     def moved(self, place: FieldPath, moment: datetime) -> datetime:
+        """Return the time in the run for a date-time of the book."""
         told = moment.timestamp()
         after = (
             ceil(came + min((told - then) / 60, _MOST_AHEAD_SECONDS)) - told
@@ -249,8 +267,10 @@ class Clock(Struct, frozen=True):
 def renew(
     content: dict[str, Any], ids: Ids, side: str, author: str, seed: str, clock: Clock
 ) -> dict[str, Any]:
-    """Return a use case as `author` would write it: later, and with the run's ids. Add those that
-    it makes to `ids`."""
+    """Return a book's content as `author` would send it now, with the run's dates and ids.
+
+    Newly generated ids are added to `ids`.
+    """
     news: dict[FieldPath, Any] = {}
     for place, value in leaves(content):
         if moment := moment_of(place, value):

@@ -1,5 +1,4 @@
-"""Runs in words, for the page, the terminal and the reports: each value with its label, in one
-language."""
+"""Turns runs into JSON with labels in one language, for the page, the terminal and the reports."""
 
 import re
 from collections import Counter
@@ -53,12 +52,13 @@ def _labels_of(models: Models, nomenclature: str) -> dict[str, str]:
 
 
 def describe_book(edition: Edition, lang: Lang) -> View:
+    """Return a book's identity as JSON, with a phrase that says who supplied it."""
     origin = _SUPPLIERS[edition.supplier][lang == "en"].format(edition.guest).replace(" ()", "")
     return {"key": edition.key, **asdict(edition), "origin": origin}
 
 
 def describe(run: Run, models: Models, lang: Lang) -> View:
-    """Return a run as docs/reference/acceptance-book.md#the-api describes it."""
+    """Return a run in the JSON form of docs/reference/acceptance-book.md#the-api."""
     steps = [_step(run, at, models, lang) for at in range(len(run.attempts))]
     names = (
         "id client partner vhost pack number at is_attended is_closed software connected_as people"
@@ -76,7 +76,7 @@ def describe(run: Run, models: Models, lang: Lang) -> View:
 
 
 def summarise(runs: Sequence[View], issued: Confirmation, address: str) -> View:
-    """Return the report of some runs of one book. `address` is that of the hub's pages."""
+    """Return the JSON report about some runs of one book. `address` is the pages' base URL."""
     steps = [step for run in runs for step in run["steps"]]
     values = [value for step in steps for value in step["values"]]
 

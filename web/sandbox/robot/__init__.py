@@ -1,2 +1,1 @@
-"""The robot partner: test clients that `hubex ihm` plays, so that an editor who works alone gets
-answers."""
+"""The robots: automatic test clients that answer an editor who has no partner to test with."""

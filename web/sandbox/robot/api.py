@@ -19,13 +19,17 @@ from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, pla
 
 
 class _Wish(Struct, forbid_unknown_fields=True):
+    """The body of a request that sets the robots' behaviour."""
+
     behaviour: Behaviour
 
 
 class _Order(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
+    """The body of a request that makes a robot send a story."""
+
     story: str
     robot: str = ""
-    """By default the first that can tell the story."""
+    """The id of the robot that sends; by default the first robot that can send this story."""
     case: str = ""
     """The id of the case that the story continues; by default a new one."""
 
@@ -36,8 +40,7 @@ def _robots(request: Request) -> Robots:
 
 
 async def describe(request: Request) -> Response:
-    """Return how the robots treat this client, and each robot with the stories that it can tell
-    it."""
+    """Return the robots' behaviour towards this client, and the stories that each can send."""
     party = await playable_of(request)
     hub = hub_of(request)
     robots = [
@@ -65,7 +68,7 @@ async def behave(request: Request) -> Response:
 
 
 async def tell(request: Request) -> Response:
-    """Have a robot send a story to this client, and answer once the broker has confirmed it."""
+    """Have a robot send a message template ("story") to this client, and wait for the confirm."""
     party = await playable_of(request)
     hub = hub_of(request)
     order = await body_of(request, _Order)
@@ -105,6 +108,7 @@ async def tell(request: Request) -> Response:
 
 
 async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
+    """Return the names of the stories that this robot may send to this client."""
     perimeter = (await hub.parties.directory(party.vhost)).perimeter
     both_health = robot.client.is_health and party.client.is_health
     return [

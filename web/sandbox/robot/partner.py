@@ -1,7 +1,8 @@
-"""Plays the clients of `ihm.robots` on the broker (docs/how-to/editors/test-with-the-robot.md).
+"""Runs the robots, which are the clients listed in `ihm.robots`, on the broker.
 
-A robot is an ordinary test client. It serves all guests at once, and tells them apart by the
-publisher that the broker vouches for: how it treats one guest changes nothing for another.
+A robot is an ordinary test client (docs/how-to/editors/test-with-the-robot.md). It serves all
+guests at once, and distinguishes them by the publisher that the broker has authenticated. The
+behaviour that one guest chooses therefore changes nothing for another guest.
 """
 
 import asyncio
@@ -50,12 +51,15 @@ from web.shared.parties import Parties, Party
 
 AGAIN_SECONDS: Final = 2.0
 VEHICLE_SECONDS: Final = 3.0
-"""Between a case and the departure of its vehicles, and between that and their arrival."""
+"""The delay from a case to the departure of its vehicles, and from departure to arrival."""
 MOST_RESCUES: Final = 5
-"""For one guest at a time, so that a load test is not answered by three times its messages."""
+"""The most cases of one guest for which vehicles are being sent at the same time.
+
+Without this limit, a load test would be answered by three times as many messages as it sends.
+"""
 MOST_REMEMBERED: Final = 10_000
 PREFETCH: Final = 2 * MOST_WAITING
-"""More than may wait, so that the robot sees what lies behind a flood."""
+"""A robot's prefetch. It exceeds `MOST_WAITING`, so the robot sees the messages behind a flood."""
 
 
 class Behaviour(StrEnum):
@@ -68,28 +72,35 @@ class Behaviour(StrEnum):
 
 
 class Claim(Enum):
-    """What a script, such as a case of the acceptance book, makes of a message that a robot has
-    received."""
+    """How a script, such as an acceptance run, wants a robot to answer a received message."""
 
     NONE = auto()
-    """It is none of the script's: the robot behaves as usual."""
+    """The message does not belong to the script, so the robot behaves as usual."""
     ACKNOWLEDGE = auto()
     SILENCE = auto()
 
 
 Script = Callable[[Party, Received, Summary, dict[str, Any]], Claim]
-"""Gets the robot, its delivery, and the message's summary and parsed JSON. An sqlite3.Error causes
-a redelivery."""
+"""A hook that sees each message before a robot answers it.
+
+The arguments are the robot, the delivery, and the message's summary and parsed JSON. If the hook
+raises sqlite3.Error, the message is redelivered.
+"""
 
 
 class MessageTooLarge(ValueError):
-    """The broker would close the robot's channel, which serves all guests."""
+    """A robot's message exceeds the size limit, and is not published.
+
+    Publishing it would make the broker close the robot's channel, which serves all guests.
+    """
 
 
 @contextmanager
 def surviving(then: Callable[[str], None] = lambda _: None) -> Iterator[None]:
-    """Log an error that a second try would meet again, and give its name to `then`. One guest's
-    message or book must not stop what serves all. Raises ClientError, SettingsError, sqlite3.Error.
+    """Log and suppress an unexpected exception, and pass the name of its type to `then`.
+
+    One guest's message or acceptance book must not stop a task that serves all guests. ClientError,
+    SettingsError and sqlite3.Error are raised as usual, because a retry may succeed.
     """
     try:
         yield
@@ -103,8 +114,10 @@ def surviving(then: Callable[[str], None] = lambda _: None) -> Iterator[None]:
 
 
 class Robots:
-    """The robots of one `hubex ihm`, on its event loop. `behaviours` is by client id, and ends with
-    the process."""
+    """Runs the robots of one `hubex ihm`. Use it only on the event loop's thread.
+
+    `behaviours` has the behaviour that each client has chosen, by client id. It is lost at restart.
+    """
 
     def __init__(self, parties: Parties, history: History) -> None:
         self._parties = parties
@@ -117,8 +130,10 @@ class Robots:
         self._answered: OrderedDict[tuple[str, str], None] = OrderedDict()
 
     async def run(self) -> None:
-        """Play each robot on each vhost where it receives, until cancelled. Follow changes of the
-        directory."""
+        """Run each robot on each vhost where it receives, until cancelled.
+
+        Robots are started and stopped as the directory changes.
+        """
         playing: dict[Party, asyncio.Task[None]] = {}
         try:
             while self._parties.config.ihm.robots:
@@ -140,9 +155,10 @@ class Robots:
             )
 
     async def partners_of(self, party: Party) -> list[Party]:
-        """Return the robots that a client can talk to on its vhost, those of another force first.
+        """Return the robots that a client can exchange messages with on its vhost.
 
-        Raises ClientError, SettingsError."""
+        Robots of another force come first. Raises ClientError or SettingsError.
+        """
         return sorted(
             (
                 robot
@@ -161,8 +177,10 @@ class Robots:
         )
 
     async def send(self, robot: Party, body: bytes, copies: int = 1) -> None:
-        """Publish a JSON message as a robot, and wait for the confirm. Raises ClientError,
-        MessageTooLarge."""
+        """Publish a JSON message as a robot, and wait for the broker's confirm.
+
+        Raises ClientError or MessageTooLarge.
+        """
         if len(body) > self._parties.config.delivery.max_message_bytes:
             raise MessageTooLarge
         read = summary(body)
@@ -173,11 +191,14 @@ class Robots:
             await publish(*self._channels[robot.name], robot.client, kind_of(read), body)
 
     def copies_for(self, client_id: str) -> int:
+        """Return how many times the robots send each message to this client."""
         return 2 if self.behaviours.get(client_id) is Behaviour.TWICE else 1
 
     def _keep_copy(self, robot: Party, guest: str, publisher: str, body: bytes) -> None:
-        """Keep a body for the pages of `guest`, unless that may be a real client
-        (docs/concepts/data-protection.md)."""
+        """Store a body for the pages of the client `guest`, unless it may be a real client.
+
+        See docs/concepts/data-protection.md.
+        """
         # Without real peers the router lets only test clients through, also one that these pages do
         # not know yet.
         if not robot.client.real_peers or any(
@@ -199,6 +220,7 @@ class Robots:
         ]
 
     async def _play(self, robot: Party) -> None:
+        """Keep one robot connected and answering, until cancelled."""
         config = self._parties.config
         while True:
             try:
@@ -224,8 +246,10 @@ class Robots:
             await asyncio.sleep(AGAIN_SECONDS)
 
     async def _serve(self, robot: Party, inboxes: Inboxes) -> None:
-        """Treat the guests' messages in turn, until an error. Those that still wait are then
-        delivered again."""
+        """Handle the guests' messages in round-robin order, until an error is raised.
+
+        The broker then redelivers the messages that were still waiting.
+        """
         turns = Turns()
         while True:
             for _ in range(max(inboxes.arrived, 0 if turns else 1)):
@@ -241,6 +265,7 @@ class Robots:
                 await inboxes.done(received)
 
     async def _give_up(self, robot: Party, read: Summary) -> None:
+        """Send an error report in place of an answer that would be too large."""
         limit_bytes = self._parties.config.delivery.max_message_bytes
         await self.send(
             robot,
@@ -248,6 +273,7 @@ class Robots:
         )
 
     async def _react(self, robot: Party, received: Received) -> None:
+        """Acknowledge one received message, and start sending vehicles if it calls for them."""
         pack = self._parties.packs[robot.vhost]
         guest = received.publisher
         if received.first_seen_at < self._parties.removed_at.get(guest, 0):
@@ -306,8 +332,10 @@ class Robots:
     async def _send_slowly(
         self, robot: Party, about: Summary, bodies: Iterable[bytes], copies: int
     ) -> None:
-        """Send one message every few seconds. Each is tried for a minute, so that a broker may
-        restart."""
+        """Send one message every few seconds.
+
+        Each message is retried for a minute, which is enough for a broker to restart.
+        """
         await asyncio.sleep(VEHICLE_SECONDS)
         for body in bodies:
             until = time.monotonic() + 60

@@ -1,5 +1,4 @@
-"""What the robot sends after it has acknowledged a case or a request: its answer, its vehicles,
-their statuses."""
+"""Builds a robot's replies to a case or a request: an answer, then vehicles and their statuses."""
 
 from collections.abc import Iterator
 from typing import Any, Final
@@ -24,7 +23,10 @@ _VEHICLES: Final = {
 def answer_to_request(
     robot: Client, pack: Pack, read: Summary, request: dict[str, Any]
 ) -> bytes | None:
-    """Return the RS-RR that accepts an RS-DR; None if the pack's models cannot say it."""
+    """Return the response (RS-RR) that accepts a request for resources (RS-DR).
+
+    Return None if that response is not valid in the pack's models.
+    """
     content = stories.content("chest-answer", robot.id, request["caseId"])
     content["resourcesResponse"]["requestId"] = request["request"]["requestId"]
     content["resourcesResponse"]["response"]["freetext"] = (
@@ -36,8 +38,10 @@ def answer_to_request(
 def vehicles_for(
     robot: Client, directory: Directory, pack: Pack, read: Summary, case: dict[str, Any]
 ) -> Iterator[bytes]:
-    """Yield the messages in which vehicles leave for a case and arrive. Each is dated when it is
-    asked for."""
+    """Yield the messages that say that vehicles have left for a case, and have arrived.
+
+    Each message is dated at the moment when the caller takes it from the iterator.
+    """
     request_id = case.get("request", {}).get("requestId")
     to_health = directory.routes.clients.get(read.sender, Client(read.sender)).is_health
     if robot.is_health and not directory.carries("RS-RI"):
@@ -55,8 +59,7 @@ def vehicles_for(
 
 
 def too_large_to_answer(robot: Client, pack: Pack, read: Summary, limit_bytes: int) -> bytes:
-    """Return the error report about a message whose ids are so long that the robot's answer cannot
-    be sent."""
+    """Build the error report for a message whose ids would make the robot's answer too large."""
     error = {
         "errorCode": {
             "statusCode": int(Code.INVALID_MESSAGE),

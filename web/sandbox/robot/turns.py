@@ -1,8 +1,10 @@
-"""Whose message a robot treats next (docs/how-to/editors/test-with-the-robot.md). No I/O.
+"""Chooses which waiting message a robot handles next. No I/O.
 
-Law: guests take turns, and each one's messages keep their order. A robot's inbox is one queue for
-all guests, so a flood must leave it for the others to be seen: the guest who takes the most room
-loses its newest messages.
+Invariant: guests are served in round-robin order, and each guest's messages keep their order.
+
+All guests share a robot's inbox, so the robot must drain a flood to reach the other guests'
+messages. When too many messages wait, the guest who uses the most capacity loses its newest
+messages (docs/how-to/editors/test-with-the-robot.md).
 """
 
 from collections import deque
@@ -13,22 +15,27 @@ from clientlib.inboxes import Received
 
 MOST_WAITING: Final = 250
 PLACE_BYTES: Final = 32 * 1024
-"""A larger message takes several places, so that those that wait need some 8 MiB."""
+"""A message counts once more towards `MOST_WAITING` for each multiple of this size.
+
+The waiting messages therefore need about 8 MiB at most.
+"""
 
 
 class Turns:
-    """The messages that wait for one robot. True while there are any."""
+    """The messages that wait for one robot. An instance is truthy while any message waits."""
 
     def __init__(self) -> None:
         self._lines: dict[str, deque[Received]] = {}
-        """By publisher, in the order of their turns."""
+        """The waiting messages of each publisher. The first publisher is served next."""
 
     def __bool__(self) -> bool:
         return bool(self._lines)
 
     def add(self, received: Received) -> list[Received]:
-        """Let a message wait. Return those for which there is no room: never the only one of a
-        guest."""
+        """Queue a message, and return the messages that are dropped to stay within capacity.
+
+        A guest's only waiting message is never dropped.
+        """
         self._lines.setdefault(received.publisher, deque()).append(received)
         lines = self._lines.values()
         surplus = []
@@ -39,7 +46,7 @@ class Turns:
         return surplus
 
     def take(self) -> Received:
-        """Return the oldest message of the guest whose turn it is. One must wait."""
+        """Remove and return the next guest's oldest message. At least one message must be waiting."""
         guest = next(iter(self._lines))
         line = self._lines.pop(guest)
         if len(line) > 1:

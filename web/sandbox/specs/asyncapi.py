@@ -1,5 +1,4 @@
-"""The hub's protocol as an AsyncAPI 3 document, from the packs, the configuration and the directory
-of the hub."""
+"""Generates the hub's AsyncAPI 3 document from a pack, the configuration and the directory."""
 
 import re
 from collections.abc import Iterable, Iterator
@@ -28,12 +27,15 @@ from web.sandbox.specs.schema import Bundle
 ACK_MODEL: Final = "RC-REF"
 ERROR_MODEL: Final = "RS-ERROR"
 ANYBODY: Final = Client("{client}")
-"""A placeholder client, for a document whose names have a parameter."""
+"""A placeholder client, for the generic document in which the client's id is a parameter."""
 _SCHEMAS: Final = "#/components/schemas/"
 _ANY: Final = "any"
 _MESSAGE_OF: Final = {names.MESSAGE: _ANY, names.ACK: ACK_MODEL, names.INFO: ERROR_MODEL}
-"""One message for each channel. Of several, generators make a union that cannot be read: all have
-the same envelope."""
+"""The single message type of each channel.
+
+With several types, code generators make a union that cannot be decoded, because all messages have
+the same envelope.
+"""
 _LANGUAGES: Final = ("fr", "en")
 _HEADERS: Final = {
     names.HEADER_CLIENT: ("string", "Who published it; no client can forge it."),
@@ -58,8 +60,10 @@ def sendable(models: Models, client: Client) -> list[UseCase]:
 def document(
     models: Models, config: Config, all_vhosts: Iterable[Vhost], client: Client | None
 ) -> dict[str, Any]:
-    """Build the AsyncAPI document with a client's own names, or with a parameter `client` if it is
-    None."""
+    """Build the AsyncAPI document with a client's own queue names and routing keys.
+
+    If `client` is None, these names contain the parameter `client` instead.
+    """
     who = client or ANYBODY
     address = config.broker.public_address or host_and_port(config.broker.host, config.broker.port)
     cases = sendable(models, who) if client else list(models.manifest.use_cases)
@@ -222,8 +226,10 @@ def _message(models: Models, case: UseCase, bundle: Bundle, client: Client) -> d
 
 
 def _any_message(models: Models, cases: list[UseCase], bundle: Bundle) -> dict[str, Any]:
-    """Return the envelope with each use case as an optional field: a reader does not know which one
-    comes."""
+    """Describe a message of any use case: the envelope, with each use case as an optional field.
+
+    A consumer needs this type because it does not know which use case comes next.
+    """
     fields = _header(models, bundle)["properties"] | {
         case.root: bundle.reference(case.file) for case in cases
     }
@@ -249,8 +255,10 @@ def _headers() -> dict[str, Any]:
 
 
 def _payload(models: Models, content: dict[str, Any], bundle: Bundle) -> Any:
-    """Return the envelope with `content` as its message. Tools resolve each reference: with all use
-    cases in each envelope, they take minutes.
+    """Return the envelope's schema with the schema `content` as its message.
+
+    Each envelope gets only its own content, because tools resolve every reference, and would take
+    minutes if each envelope listed all use cases.
     """
     shell = orjson.loads((models.folder / models.manifest.envelope.file).read_bytes())
 
@@ -274,10 +282,10 @@ def _payload(models: Models, content: dict[str, Any], bundle: Bundle) -> Any:
 
 
 def _named(schema: Any, name: str) -> Any:
-    """Give each object and list of codes a `title` of its own, and keep its label as `x-label`.
+    """Give each object and enumeration a unique `title`, and keep its label as `x-label`.
 
-    Generators name their classes by `title`, and make one class of all that share it. Labels are
-    not unique.
+    Code generators name their classes by `title`, and merge all schemas that share a title. The
+    original labels are not unique.
     """
     if not isinstance(schema, dict):
         return schema

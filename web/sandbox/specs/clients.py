@@ -1,4 +1,4 @@
-"""Fills in the clients of `examples/`. `@NAME@` in them is a fact of one client (`facts`)."""
+"""Fills the `@NAME@` placeholders of the example programs in `examples/` for one client."""
 
 import re
 from collections.abc import Mapping
@@ -17,28 +17,29 @@ OLDEST: Final = {
     "AMQP_CLIENT": "5.7.3",
     "GSON": "2.8.9",
 }
-"""The oldest version of each library with which the clients pass their conformance test."""
+"""The oldest version of each library with which the example programs pass their tests."""
 _FACT: Final = re.compile("@([A-Z_]+)@")
 
 
 def template(name: str) -> str:
-    """Return a client's source, with the versions of its libraries filled in."""
+    """Return an example program's source, with only the versions of its libraries filled in."""
     source = (files("examples") / name).read_text("utf-8")
     return _FACT.sub(lambda found: OLDEST.get(found[1], found[0]), source)
 
 
 def filled(name: str, facts: Mapping[str, str]) -> str:
+    """Return an example program's source, with every placeholder filled in from `facts`."""
     return _FACT.sub(lambda found: facts[found[1]], template(name))
 
 
 def facts(
     client: Client, has_step: Mapping[str, bool], address: str, sample: str, max_bytes: int
 ) -> dict[str, str]:
-    """Return the values for a client's templates. `address` is `host:port`; `sample` is the first
-    file to send.
+    """Return the value of each placeholder in the example programs, for one client.
 
-    `has_step` has the vhosts to read, and says whether the RC-REF of each has a `step`. The client
-    sends on the first.
+    `address` is `host:port`, and `sample` is the first file to send. The keys of `has_step` are the
+    vhosts to read, and the client sends on the first of them. Its values say whether
+    acknowledgements (RC-REF) on that vhost have the field `step`.
     """
     host, _, port = address.rpartition(":")
     return {

@@ -1,9 +1,8 @@
-"""What changes from one pack to another, and whom each change breaks. Pure but for the packs'
-files.
+"""Lists the changes between two packs of message models, and whom each change breaks.
 
-A change breaks senders when a message that the old pack takes is refused by the new one, and
-recipients when the new pack takes a message that the old one refused. So what breaks senders from A
-to B breaks recipients from B to A.
+A change breaks senders if the new pack refuses a message that the old pack accepts. It breaks
+recipients if the new pack accepts a message that the old pack refuses. So a change that breaks
+senders from A to B breaks recipients from B to A. The only I/O is reading the packs' files.
 """
 
 from collections.abc import Iterator, Mapping
@@ -56,7 +55,7 @@ _DATE: Final = (
     "[0-9]{4}-(0[1-9]|1[0-2])-([0-2][1-9]|[12]0)T([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]"
     r"(\.[0-9]+)?(Z|[+\-]([01][0-9]|2[0-3]):[0-5][0-9])"
 )
-"""Date-times, but for days that not every month has: enough to tell two patterns of them apart."""
+"""A pattern for date-times, without the days 30 and 31. That suffices to compare two patterns."""
 _WIDER: Final = {
     (narrow + many, wide + many)
     for narrow, wide in (("integer", "number"), ("date", "text"), ("day", "text"))
@@ -65,7 +64,7 @@ _WIDER: Final = {
 
 
 class Change(Struct, frozen=True):
-    """One change of a model's field ("" is the model itself). `what` names its sentence."""
+    """One change of a field, or of the model if `field` is "". `what` is a key of `_SENTENCES`."""
 
     model: str
     field: str
@@ -94,8 +93,10 @@ class Change(Struct, frozen=True):
 
 
 def compare(old: Models, new: Models) -> list[Change]:
-    """Return every change between two packs: first those that break senders, then those that break
-    recipients."""
+    """Return every change between two packs, starting with those that break senders.
+
+    The changes that break only recipients come next.
+    """
     changes = list(_models(old, new))
     return sorted(
         changes, key=lambda change: (not change.breaks_senders, not change.breaks_recipients)
@@ -204,7 +205,7 @@ def _limits(before: Field, after: Field) -> Iterator[Change]:
 
 
 def _is_stricter(field: Field, other: Field) -> bool:
-    """Return whether `field` has a limit that `other` lacks or has wider."""
+    """Return whether `field` has a limit that `other` lacks, or that is wider in `other`."""
     theirs = {limit.is_lower: limit.strictness() for limit in other.limits}
     return any(
         limit.strictness() > theirs.get(limit.is_lower, (-inf, False)) for limit in field.limits
@@ -212,7 +213,7 @@ def _is_stricter(field: Field, other: Field) -> bool:
 
 
 def _texts(before: Field, after: Field, old: Models, new: Models) -> Iterator[Change]:
-    """Yield the changes in a field's closed list or pattern."""
+    """Yield the changes in a text field's list of allowed codes, or in its pattern."""
     if before.codes is None and after.codes is None:
         if before.pattern != after.pattern:
             fewer = _takes_more(before.pattern, after.pattern, before.is_date)
@@ -254,10 +255,10 @@ def _listed(codes: list[str]) -> str:
 
 @lru_cache(maxsize=1024)
 def _takes_more(pattern: str, other: str, is_date: bool) -> bool:
-    """Return whether `pattern` accepts a text that `other` refuses; "" accepts all.
+    """Return whether `pattern` accepts a text that `other` refuses; "" accepts every text.
 
-    It walks both automata together and stops at the first such text: building their difference
-    would take seconds.
+    The function walks both automata together and stops at the first such text, because building
+    their difference would take seconds.
     """
     one = _automaton(pattern, is_date)
     two = _automaton(other, is_date)
@@ -279,8 +280,10 @@ def _takes_more(pattern: str, other: str, is_date: bool) -> bool:
 
 @lru_cache(maxsize=256)
 def _automaton(pattern: str, is_date: bool) -> interegular.FSM:
-    """Build the automaton of the whole texts that a pattern matches. JSON Schema patterns are
-    unanchored by default."""
+    """Build the automaton that accepts the whole texts that a pattern matches.
+
+    JSON Schema patterns are unanchored by default.
+    """
     inner = pattern.removeprefix("^").removesuffix("$")
     before = "" if pattern.startswith("^") else "(.|\\n)*"
     after = "" if pattern.endswith("$") else "(.|\\n)*"

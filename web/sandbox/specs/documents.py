@@ -1,5 +1,4 @@
-"""The pages of `docs/` that the hub hands to editors: the protocol on its own pages, and `docs/fr/`
-in each kit."""
+"""Reads the documents that the hub gives to editors: the protocol, and `docs/fr/` for kits."""
 
 import re
 from pathlib import Path
@@ -8,7 +7,7 @@ from typing import Final
 from web.sandbox.specs.error_codes import ERROR_CODES
 
 _DOCS: Final = Path(__file__).parents[3] / "docs"
-"""The wheel has these pages at the same place."""
+"""The folder of the documents. The wheel ships them at the same relative path."""
 _PROTOCOLS: Final = {"fr": "fr/protocole.md", "en": "protocol.md"}
 _LINK: Final = re.compile(r"\[([^]]+)]\([^)]+\)")
 _LINK_OUT_OF_FOLDER: Final = re.compile(r"\[([^]]+)]\(\.\./[^)]+\)")
@@ -21,7 +20,7 @@ _FRENCH_ERROR_CODES: Final = (
 def read_protocol(language: str) -> str:
     """Return the protocol in "fr" or "en" as Markdown, from its first section on.
 
-    The links are left out, because they only work in the site.
+    Links are removed, because they work only on the documentation site.
     """
     page = _COMMENT.sub("", (_DOCS / _PROTOCOLS[language]).read_text("utf-8"))
     return _LINK.sub(r"\1", page[page.index("## ") :])
@@ -36,13 +35,15 @@ def list_error_codes(language: str) -> str:
 
 
 def with_french_error_codes(page: str) -> str:
-    """Put the error codes in the place that a page keeps for them, if it has one."""
+    """Replace a page's placeholder for the error codes, if it has one, by their French list."""
     return page.replace(_FRENCH_ERROR_CODES, list_error_codes("fr"))
 
 
 def french_pages() -> dict[str, str]:
-    """Return the files of `docs/fr/` by name, complete and without links to the rest of the
-    site."""
+    """Return the files of `docs/fr/` by name, ready to be read without the documentation site.
+
+    The error codes are filled in, and links that leave the folder are removed.
+    """
     pages = {file.name: file.read_text("utf-8") for file in sorted((_DOCS / "fr").iterdir())}
     return {
         name: _LINK_OUT_OF_FOLDER.sub(r"\1", _COMMENT.sub("", with_french_error_codes(page)))

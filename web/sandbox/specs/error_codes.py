@@ -1,5 +1,4 @@
-"""What each code of an error report means, in French and English. The pages and the site show these
-sentences."""
+"""The meaning of each error report code in French and English, for the pages and the documents."""
 
 from typing import Final
 
@@ -7,7 +6,7 @@ from msgspec import Struct
 
 
 class ErrorCode(Struct, frozen=True):
-    """What an RS-ERROR with this code means, and what to do."""
+    """What an error report (RS-ERROR) with this code means and what to do, in French and English."""
 
     code: int
     name: str

@@ -1,5 +1,7 @@
-"""Generates an example of each model with all its fields, using values from the stories where they
-fit."""
+"""Generates an example of each model in which every field is filled.
+
+Values come from the message templates ("stories") where those have a valid one.
+"""
 
 from collections.abc import Iterator
 from datetime import datetime
@@ -32,7 +34,7 @@ def example(models: Models, root: str) -> Any:
 
 
 def whole(models: Models, case: UseCase, sender: str, recipient: str) -> bytes:
-    """Return an example as a whole message. Its id and date are always the same."""
+    """Return a model's example inside an envelope, with a fixed id and date."""
     fresh = MessageIdentity(new_id(sender, _UNIQUE), sender, datetime.fromisoformat(DATE_TIME))
     kind = {"RC-REF": "Ack", "RS-ERROR": "Error"}.get(case.model, "Report")
     content = {case.root: example(models, case.root)}
@@ -54,7 +56,7 @@ def text_for(field: Field) -> str:
 
 
 def _texts(field: Field) -> Iterator[str]:
-    """Yield texts that may suit the field, the most telling first."""
+    """Yield candidate texts for a field, the most realistic first."""
     if field.is_day:
         moment = datetime.fromisoformat(DATE_TIME)
         yield from (
@@ -111,7 +113,7 @@ def value_for(field: Field, models: Models) -> Any:
 
 
 def _within(wanted: float, field: Field) -> float:
-    """Return `wanted` if the field's limits admit it, else a number at or near them."""
+    """Return `wanted` if the field's limits allow it, or else a number at or near those limits."""
     ends = [limit.number for limit in field.limits]
     near = (wanted, *ends, *(end + step for end in ends for step in (1, -1)), sum(ends) / 2)
     return next((number for number in near if admit(field.limits, number)), wanted)
@@ -123,8 +125,7 @@ def _told_of(field: Field) -> tuple[Any, ...]:
 
 @cache
 def _told() -> dict[tuple[str, ...], tuple[Any, ...]]:
-    """Collect the values in all stories, keyed by the last two names of their path and by the last
-    one alone."""
+    """Collect the values in all stories, by the last two names of their path and by the last."""
     found: dict[tuple[str, ...], dict[Any, None]] = {}
     for file in sorted(MESSAGES.glob("stories/*.json")):
         if file.name != "index.json":

@@ -1,5 +1,6 @@
-"""A pack's models as fields with their labels: what people read, compare and search. Read from the
-pack's own schemas, so it says what the hub enforces.
+"""Presents a pack's models as lists of labelled fields, for people to read, compare and search.
+
+The fields come from the pack's own JSON Schemas, so they show what the hub enforces.
 """
 
 from collections.abc import Iterator, Mapping
@@ -19,10 +20,13 @@ KINDS: Final = {"string": "text", "object": "group"}
 
 
 class Field(Struct, frozen=True):
-    """One field. `path` leads to it from the model's root, without indices. It occurs at least
-    `low` times and at most `high` (None: without limit). `is_list` when JSON has an array, which
-    has `fewest` items at least where it is there. `codes` is a closed list, None where every text
-    passes; `nomenclature` names the list that the codes are of, open or closed.
+    """One field of a message model.
+
+    - `path` leads to the field from the model's root, without list indexes.
+    - The field occurs at least `low` times and at most `high` times (None: no limit).
+    - `is_list` says that JSON has an array, which has at least `fewest` items if it is present.
+    - `codes` are the only allowed values, or None if the list of values is not enforced.
+    - `nomenclature` names the field's code list, whether or not the list is enforced.
     """
 
     path: tuple[str, ...]
@@ -40,9 +44,9 @@ class Field(Struct, frozen=True):
     is_open: bool = False
     """For a group, whether it allows fields that it does not list."""
     note: tuple[str, str] = ("", "")
-    """What goes into it, in French and English, where its label is not enough."""
+    """Advice on filling the field, in French and English, where its label is not enough."""
     is_day: bool = False
-    """Whether it is a date without a time; `is_date` says that it has one."""
+    """Whether the field is a date without a time. `is_date` means a date with a time."""
     limits: tuple[Limit, ...] = ()
 
     @property
@@ -57,7 +61,7 @@ class Field(Struct, frozen=True):
 
 
 class Models:
-    """The models of one pack's folder, which `load_pack` has found whole."""
+    """The models in one pack's folder. The pack must already have passed `load_pack`."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -65,7 +69,7 @@ class Models:
 
     @cached_property
     def entries(self) -> dict[str, ModelEntry | UseCase]:
-        """By root element: the envelope, the header, and each use case."""
+        """The manifest entries of the envelope, the header and each use case, by root element."""
         manifest = self.manifest
         entries: tuple[ModelEntry | UseCase, ...] = (
             manifest.envelope,
@@ -76,7 +80,7 @@ class Models:
 
     @cached_property
     def by_name(self) -> dict[str, dict[str, Field]]:
-        """Model -> its fields by name, in their order."""
+        """The fields of each model in schema order, by model name and then by dotted path."""
         return {
             entry.model: {field.name: field for field in self._fields(entry.file)}
             for entry in self.entries.values()
@@ -145,8 +149,9 @@ class Models:
 
 
 def parents(code: str, labels: Mapping[str, str]) -> list[str]:
-    """Return the labels above a code, the highest first: of C04.00.00 and C04.02.00 for C04.02.01,
-    of SMUR for SMUR.PED.
+    """Return the labels of a code's ancestors, the most general first.
+
+    The ancestors of C04.02.01 are C04.00.00 and C04.02.00. The ancestor of SMUR.PED is SMUR.
     """
     steps = code.split(".")
     found = []

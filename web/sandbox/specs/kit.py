@@ -1,5 +1,7 @@
-"""All that an editor needs for the first morning, as files: certificates, samples, three clients
-that run, the order of steps, and the French documents.
+"""Builds a client's starter kit: the files that an editor needs to connect for the first time.
+
+A kit has certificates, sample messages, three example programs, a README with the steps to follow,
+and the French documents.
 """
 
 import io
@@ -29,7 +31,7 @@ from web.sandbox.specs.fields import Models
 from web.sandbox.specs.samples import sample_message
 
 SECRET: Final = ("cle.pem", "certificat.p12")
-"""Files that only their owner may read."""
+"""The files of a kit that contain the private key, and that only their owner may read."""
 COMMANDS: Final = {
     "Python": (
         "python3 -I -m venv .venv && .venv/bin/pip install pika && .venv/bin/python client.py"
@@ -38,7 +40,7 @@ COMMANDS: Final = {
     "Java": "mvn -q dependency:copy-dependencies -DoutputDirectory=lib"
     ' && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java',
 }
-"""What runs each client, in the kit's folder."""
+"""The shell command that runs each example program from the kit's folder."""
 _FIRST: Final = ("RC-EDA", "RS-EDA")
 _SAMPLES: Final = "exemples"
 _DOCUMENTS: Final = "documentation"
@@ -86,12 +88,13 @@ Si la machine du hub meurt, il écrit `reconnexion` et passe à l'adresse suivan
 def kit(
     config: Config, all_rules: Mapping[str, Rules], vhost: str, client: Client, identity: bytes
 ) -> dict[str, bytes]:
-    """Return the files of a client's kit by name. Raises PkiError, or OSError if the authorities
-    are unreadable.
+    """Return the files of a client's kit by name.
 
-    The kit's clients send on `vhost`, and also read each other vhost of `all_rules` on which the
+    The example programs send on `vhost`, and also read each other vhost of `all_rules` on which the
     client receives. `identity` is the client's certificate and key in PEM, or b"" if another
     authority issues them.
+
+    Raises PkiError, or OSError if the file of certificate authorities cannot be read.
     """
     rules = all_rules[vhost]
     directory = all_rules[vhost].directory
@@ -131,8 +134,10 @@ def kit(
 
 
 def robot_for(config: Config, directory: Directory, client: Client) -> str:
-    """Return the robot to which a client should write first, or "". It is a SAMU, to which every
-    model may go; one on the client's own vhost is preferred.
+    """Return the id of the robot to which a client should write first, or "" if there is none.
+
+    The robot is a health client, because such a client may receive every model. A robot on the
+    client's own vhost is preferred.
     """
     routes = filter(None, map(directory.route, config.ihm.robots))
     played = (route for route in routes if route.reader.test and route.vhost in config.ihm.vhosts)
@@ -145,6 +150,7 @@ def robot_for(config: Config, directory: Directory, client: Client) -> str:
 
 
 def zipped(files: Mapping[str, bytes]) -> bytes:
+    """Return a ZIP archive of these files."""
     held = io.BytesIO()
     with zipfile.ZipFile(held, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in files.items():
@@ -164,10 +170,10 @@ def _identity(client: Client, content: bytes) -> dict[str, bytes]:
 def _samples(
     rules: Rules, client: Client, robot: str, models: Models
 ) -> Iterator[tuple[str, bytes]]:
-    """Yield each model that the hub would deliver for the client, with a sample.
+    """Yield the name of each model that the hub would deliver for the client, with a sample.
 
-    It goes to the robot; failing that, to the client itself, or from another force to a health
-    client.
+    A sample is addressed to the robot if possible. Otherwise a health client writes to itself, and
+    a client of another force writes to a health client.
     """
     directory = rules.directory
     now = datetime.now().astimezone()
@@ -205,8 +211,10 @@ def _readme_lines(
     has_identity: bool,
     has_authorities: bool,
 ) -> Iterator[str]:
-    """Yield LISEZMOI.md. `others` has the pack's name for each vhost that the clients read besides
-    their own."""
+    """Yield the lines of the kit's French README, LISEZMOI.md.
+
+    `others` has the pack's name for each further vhost that the example programs read.
+    """
     common_name = " ou ".join(f"`{login}`" for login in client.users)
     yield f"# Raccorder {client.id}\n"
     yield "| | |\n|---|---|"

@@ -1,8 +1,7 @@
-"""Says what goes into the fields of RC-EDA, RS-EDA, RS-RI, RS-DR and RS-RR whose label is not
-enough.
+"""Advice on filling the unclear fields of the models RC-EDA, RS-EDA, RS-RI, RS-DR and RS-RR.
 
-These sentences are the hub's own reading of the models and of their published samples. They are no
-national rule.
+These sentences are this project's interpretation of the models and of their published samples. They
+are not a national rule.
 """
 
 from typing import Final
@@ -264,8 +263,10 @@ NOTES: Final = {
 
 
 def note_of(file: str, path: tuple[str, ...]) -> tuple[str, str]:
-    """Return the sentence about a field of the model in this file, in French and English; empty
-    ones if it has none."""
+    """Return the advice about a field in French and English, or two empty strings.
+
+    `file` is the name of the model's schema file.
+    """
     steps = (file.partition(".")[0], *path)
     ends = (".".join(steps[start:]) for start in range(len(steps)) if steps[0] in MODELS)
     return next((NOTES[end] for end in ends if end in NOTES), ("", ""))

@@ -1,8 +1,7 @@
-"""The sample messages of a kit: the stories of `web/sandbox/stories.py`, cut to fit the models of
-the client's vhost.
+"""Builds a kit's sample messages by adapting the stories to the models of the client's vhost.
 
-A sample reads like a real exercise. For a message with every field of a model, see
-`web/sandbox/specs/examples.py`.
+The stories are the message templates of `web/sandbox/stories.py`, so a sample reads like a real
+exercise. For a message with every field of a model, see `web/sandbox/specs/examples.py`.
 """
 
 from collections.abc import Mapping
@@ -28,14 +27,14 @@ _NAMES_IN_STORIES: Final = {
     "mobilizedResource": "resource",
     "obsDatime": "datetime",
 }
-"""The stories are in the newest models, which have renamed these fields of v1."""
+"""The stories' name for each field of pack v1 that newer packs have renamed."""
 _TEXTS_OF_V1: Final = {
     "fileId": "EX2601200118",
     "ressourceFinessGeo": "500000001",
     "ressourceFinessLegal": "500000000",
     "ressourceStructure": "SMUR de l'exercice",
 }
-"""Only v1 requires these fields, so no story has them."""
+"""Values for the fields that only pack v1 requires, and that no story therefore has."""
 _TYPES: Final = {
     "text": (str,),
     "boolean": (bool,),
@@ -48,8 +47,10 @@ _TYPES: Final = {
 def sample_message(
     models: Models, pack: Pack, case: UseCase, sender: str, recipient: str, case_number: str
 ) -> bytes:
-    """Return a new JSON message of a use case. Samples with one `case_number` share the case of
-    their story."""
+    """Return a new sample message of a use case, as JSON.
+
+    Samples with the same `case_number` share a case id if their stories are in the same group.
+    """
     if case.root == models.manifest.header.root:
         return _header_alone(case, pack, sender, recipient)
     name, body = _story(case, sender, recipient, case_number)
@@ -60,7 +61,7 @@ def sample_message(
 
 
 def _header_alone(case: UseCase, pack: Pack, sender: str, recipient: str) -> bytes:
-    """Return a message whose use case is a header, which agrees with its envelope."""
+    """Return a sample for the model that is just a header, consistent with its envelope."""
     message = orjson.loads(stories.wrap({}, pack, sender, recipient, "Report"))
     embedded = message["content"][0]["jsonContent"]["embeddedJsonContent"]
     header = embedded["message"]
@@ -71,8 +72,10 @@ def _header_alone(case: UseCase, pack: Pack, sender: str, recipient: str) -> byt
 def _story(
     case: UseCase, sender: str, recipient: str, case_number: str
 ) -> tuple[str, Mapping[str, Any]]:
-    """Return the name and the body of a use case's first story. The name is "" if no story has this
-    use case."""
+    """Return the name and the body of the first story of a use case.
+
+    If no story has this use case, the name is "" and the body is a default.
+    """
     for index, group in enumerate(stories.groups(), 1):
         for card in group["stories"]:
             content = stories.content(card["name"], sender, f"{sender}.EX{case_number}{index}")
@@ -98,8 +101,7 @@ def _story(
 def _fit_group(
     told: Mapping[str, Any], path: tuple[str, ...], models: Models, case: UseCase
 ) -> dict[str, Any]:
-    """Keep what the model admits of a story's group, and add the required fields that are then
-    missing."""
+    """Adapt one object of a story to a model: drop invalid fields, and add required ones."""
     fields = [
         field
         for field in models.by_name[case.model].values()

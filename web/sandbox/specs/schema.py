@@ -1,5 +1,4 @@
-"""The JSON Schemas of a pack in one file, for editors' tools: every `$ref` leads to a definition in
-it."""
+"""Exports a pack's models for editors' tools, as self-contained JSON Schemas and as tables."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -16,8 +15,10 @@ DRAFT: Final = "http://json-schema.org/draft-07/schema#"
 
 
 class Bundle:
-    """Collects schemas and all that they refer to into `definitions`, rewriting each `$ref` to
-    `place` plus a name."""
+    """Collects schemas, and every schema that they refer to, into `definitions`.
+
+    Each `$ref` is rewritten to the prefix `place` followed by the definition's name.
+    """
 
     def __init__(self, folder: Path, place: str = DEFINITION) -> None:
         self.definitions: dict[str, Any] = {}
@@ -41,6 +42,7 @@ class Bundle:
         return name
 
     def reference(self, file: str) -> dict[str, str]:
+        """Add a file's schema, and return a `$ref` to it."""
         return {"$ref": f"{self._place}{self.add(file)}"}
 
     def case(self, entry: ModelEntry | UseCase) -> dict[str, Any]:
@@ -69,8 +71,10 @@ class Bundle:
 
 
 def one_file(models: Models, root: str) -> dict[str, Any]:
-    """Return a self-contained schema of a use case, or of whole messages if `root` is the
-    envelope's."""
+    """Return a self-contained JSON Schema for the use case with this root element.
+
+    For the envelope's root element, the schema describes whole messages.
+    """
     bundle = Bundle(models.folder)
     entry = models.entries[root]
     is_message = root == models.manifest.envelope.root

@@ -1,5 +1,4 @@
-"""The specifications within `hubex ihm`: their pages for everybody, and a client's kit for whoever
-is invited as it."""
+"""The routes of the public specification pages, and of a client's starter kit for its guests."""
 
 import asyncio
 from collections.abc import Sequence
@@ -32,7 +31,11 @@ async def _to_folder(_: Request) -> Response:
 
 
 async def _file(request: Request) -> Response:
-    """Serve a file of the site, in turns of their own: some files take a second to make, once."""
+    """Serve a file of the specifications.
+
+    These requests wait in a separate turn from the guest's others, because some files take a second
+    to generate the first time.
+    """
     async with turn((_file, find_guest(request))):
         return await run_in_threadpool(_read, request)
 
@@ -53,8 +56,10 @@ def _read(request: Request) -> Response:
 
 
 async def _kit(request: Request) -> Response:
-    """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the
-    client."""
+    """Serve the starter kit of `hubex clients add --kit` as a ZIP file.
+
+    From then on, the page leaves a test client's inboxes to the editor's software.
+    """
     party = await party_of(request)
     sandbox = sandbox_of(request)
     config = sandbox.parties.config
@@ -90,9 +95,10 @@ async def _kit(request: Request) -> Response:
 
 
 def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:
-    """Return the certificate and key of a test client, whose guest may act as it anyway; else b"".
+    """Return a test client's certificate and key in PEM, or b"" if they must not be given out.
 
-    The key of a shared login is never given: it would open the inboxes of the others.
+    A test client's guest may already act as that client, so the key grants nothing new. The key of
+    a shared login is never returned, because it would open other clients' inboxes.
     """
     folder = config.directory.clients_certificates
     own = (

@@ -1,8 +1,7 @@
-"""The pages of the specifications with all that they read and offer, as files: `hubex ihm` serves
-them, and `hubex specs build` writes them.
+"""Generates the static site of the specifications: its pages, their data, and the downloads.
 
-Each file is made when it is first asked for. All addresses are relative, so that the site works in
-any folder.
+`hubex ihm` serves these files, and `hubex specs build` writes them to disk. Each file is generated
+on first use. All URLs are relative, so that the site works in any folder.
 """
 
 import csv
@@ -47,7 +46,7 @@ SHARED: Final = (
     ),
     *("pages/style.css", "pages/texts.js", "pages/places.js", "vendor/lit-html.js"),
 )
-"""Files of the test interface that these pages use."""
+"""The files in `web/` that the specification pages share with the other pages."""
 _BYTE_ORDER_MARK: Final = "\ufeff"
 _EPOCH: Final = (1980, 1, 1, 0, 0, 0)
 
@@ -65,7 +64,7 @@ class Site:
         }
         self._files: dict[str, File] = dict(self._all())
         self.read: Callable[[str], bytes] = cache(lambda name: self._files[name]())
-        """A file's bytes. Raises KeyError."""
+        """Return the bytes of the file with this name. Raises KeyError."""
 
     @property
     def names(self) -> Iterable[str]:
@@ -117,7 +116,7 @@ class Site:
     # ---- what the pages read ---------------------------------------------------------------------
 
     def _packs(self) -> list[dict[str, Any]]:
-        """Describe the packs, oldest first. The pack of the hub's first vhost `is_default`."""
+        """Describe the packs, oldest first. `is_default` marks the pack of the hub's first vhost."""
         return [
             {
                 "name": name,
@@ -167,8 +166,11 @@ def _render_protocol(language: str) -> list[list[str]]:
 
 
 def _group(entry: ModelEntry | UseCase) -> str:
-    """Classify a model: `shared` between forces, `health` only, or `around` if it is not about a
-    case."""
+    """Return the group in which the pages list a model.
+
+    The group is `shared` if all forces use the model, `health` if only health clients do, and
+    `around` if the model is not about a case.
+    """
     if not isinstance(entry, UseCase) or not entry.header or entry.model.startswith("TECHNICAL"):
         return "around"
     return "shared" if entry.model in MAY_LEAVE else "health"
@@ -203,12 +205,14 @@ def _field(field: Field, listed: str | None, count: int) -> dict[str, Any]:
 # ---- lists of codes ------------------------------------------------------------------------------
 
 Codes = tuple[tuple[str, ...] | None, str]
-"""A field's closed list, None where every text passes, and its nomenclature."""
+"""A field's allowed codes (None if they are not enforced), and the name of its code list."""
 
 
 def _named_lists(models: Models) -> dict[str, Codes]:
-    """Return each code list that fields use, named after its nomenclature, or after its first field
-    on a clash."""
+    """Return each code list that some field uses, by a unique name.
+
+    The name is that of the nomenclature, or of the list's first field if that is absent or taken.
+    """
     found: dict[str, Codes] = {}
     for model, fields in models.by_name.items():
         for field in fields.values():
@@ -220,8 +224,7 @@ def _named_lists(models: Models) -> dict[str, Codes]:
 
 
 def _lists(models: Models) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Yield each code list with its labels, those of each code's parents, and the fields that use
-    it."""
+    """Yield each code list's name, with its codes, their labels, and the fields that use it."""
     for name, key in _named_lists(models).items():
         labels = models.codes_of(key[1]) if key[1] else {}
         codes = key[0] if key[0] is not None else tuple(labels)

@@ -1,4 +1,4 @@
-"""Models and comparisons as text: for a terminal, and as Markdown."""
+"""Formats models and pack comparisons as text for a terminal, or as Markdown."""
 
 from collections.abc import Iterable, Iterator
 from textwrap import wrap

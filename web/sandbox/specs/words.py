@@ -1,4 +1,4 @@
-"""Types in words, French and English: the same on the pages and in a terminal."""
+"""Describes field types and limits in French and English, for the pages and the terminal."""
 
 from collections.abc import Mapping
 from typing import Final

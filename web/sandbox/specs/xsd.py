@@ -1,9 +1,10 @@
-"""The XML Schema of a pack: for editors to download, and the judge that the tests compare the hub's
-XML reading with.
+"""Generates the XML Schema of a pack.
 
-It is derived from the nodes of the JSON Schemas, and shares nothing else with `validators.xml`. A
-file a namespace: the envelope's (`main.xsd`), the message's (the base namespace), and one a use
-case.
+Editors download this schema, and the tests use it as an independent check of the hub's XML parser.
+It is derived from the parsed JSON Schemas, and shares nothing else with `validators.xml`.
+
+There is one file for each namespace: the envelope's (`main.xsd`), the message's (the base
+namespace), and each use case's.
 """
 
 import re
@@ -33,8 +34,7 @@ SIMPLE = f"""
 
 
 class _File:
-    """One schema document. Classes become named types, once each, with their own names where those
-    are free."""
+    """Builds one XSD document. Each class becomes a named type, with a number if its name is taken."""
 
     def __init__(self, namespace: str, token: bool = False) -> None:
         """Start a schema document. With `token`, its texts are `xs:token`, as in the envelope."""
@@ -87,7 +87,7 @@ class _File:
         return None
 
     def _text_facets(self, node: Text) -> tuple[str, str]:
-        """Return the type that a text restricts, and the facets."""
+        """Return the XSD base type and the facets that describe a text field."""
         facets = "".join(f"<xs:enumeration value={quoteattr(code)}/>" for code in node.codes or ())
         if node.pattern is not None and not node.date_time:
             facets += f'<xs:pattern value="{escape(_xsd_pattern(node.pattern))}"/>'
@@ -123,8 +123,10 @@ class _File:
 
 
 def _number_facets(node: Number) -> tuple[str, str]:
-    """Return the type that a number restricts, and the facets. A facet's value must itself be of
-    that type."""
+    """Return the XSD base type and the facets that describe a number field.
+
+    Integer limits are clamped, because a facet's value must itself be valid in the base type.
+    """
     facets = ""
     for limit in node.limits:
         number = min(max(limit.number, -(2**31)), 2**31 - 1) if node.integer else limit.number
@@ -148,8 +150,10 @@ def case_file(pack: Pack, root: str) -> str:
 
 
 def files(pack: Pack) -> dict[str, str]:
-    """Return the schemas of whole messages and bare use cases by file name; `main.xsd` imports all
-    others."""
+    """Return the XSD files for whole messages and for use cases without an envelope, by name.
+
+    `main.xsd` imports all the others.
+    """
     return {name: indented(text) for name, text in _files(pack).items()}
 
 
