@@ -79,12 +79,12 @@ class SecurityMiddleware:
     """Middleware that adds security headers and refuses cross-site requests."""
 
     def __init__(self, app: ASGIApp, address: str) -> None:
-        # As a browser writes it: in lower case, and without the scheme's own port.
         self._app = app
+        # Normalise the address as a browser does: lower case, and without the default port.
         self._origin = str(URL(address))
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        async def guarded(message: Message) -> None:
+        async def send_with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
                 own = dict(message["headers"])  # a report has a policy of its own
                 message["headers"] = [
@@ -94,9 +94,11 @@ class SecurityMiddleware:
             await send(message)
 
         if scope["type"] == "http" and _is_foreign(Request(scope), self._origin):
-            await Response("This page belongs to another site.\n", 403)(scope, receive, guarded)
+            await Response("This page belongs to another site.\n", 403)(
+                scope, receive, send_with_headers
+            )
         else:
-            await self._app(scope, receive, guarded)
+            await self._app(scope, receive, send_with_headers)
 
 
 def _is_foreign(request: Request, own_origin: str) -> bool:
@@ -104,19 +106,19 @@ def _is_foreign(request: Request, own_origin: str) -> bool:
 
     A request without that header is allowed, because browsers omit the header only for reads.
     """
-    # It comes from the identity provider's site; its state protects it.
+    # The login callback comes from the identity provider's site. Its `state` protects it.
     if request.scope["path"] == CALLBACK:
         return False
     if is_public(request.scope["path"]):
         return False
     origin = request.headers.get("origin")
-    # A proxy may put its upstream's address into Host.
-    return origin not in (None, own_origin) and urlsplit(origin).netloc != request.headers.get(
-        "host"
-    )
+    if origin in (None, own_origin):
+        return False
+    # Host is only the second choice, because a proxy may put its upstream's address there.
+    return urlsplit(origin).netloc != request.headers.get("host")
 
 
-async def _wrong(request: Request, error: Exception) -> Response:
+async def _error_response(request: Request, error: Exception) -> Response:
     """Answer an HTTP error with JSON that has a French and an English text."""
     assert isinstance(error, HTTPException)
     known = isinstance(error, ApiError)
@@ -124,10 +126,12 @@ async def _wrong(request: Request, error: Exception) -> Response:
     return Response(f'{{"error": {text}}}', error.status_code, media_type="application/json")
 
 
-async def _broker_away(request: Request, error: Exception) -> Response:
+async def _broker_unavailable(request: Request, error: Exception) -> Response:
     """Answer 503 when a handler could not use the broker."""
     french = "Le broker ne répond pas, ou refuse ces pages. Réessayez dans un instant."
-    return await _wrong(request, ApiError(503, french, f"The broker cannot be used: {error}"))
+    return await _error_response(
+        request, ApiError(503, french, f"The broker cannot be used: {error}")
+    )
 
 
 async def _alive(_: Request) -> Response:
@@ -156,10 +160,10 @@ def application(config: Config) -> Starlette:
     parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
     packs = Packs(config.packs.folder)
     folders = pack_folders(config.packs.folder)
-    by_name = {name: packs.load(name)[1] for name in folders}
+    packs_by_name = {name: packs.load(name)[1] for name in folders}
 
     @asynccontextmanager
-    async def living(_: Starlette) -> AsyncIterator[None]:
+    async def lifespan(_: Starlette) -> AsyncIterator[None]:
         jobs = (
             following.run(),
             SentCopies(parties, history).run(),
@@ -202,14 +206,14 @@ def application(config: Config) -> Starlette:
             Middleware(BodyLimit, config.delivery.max_message_bytes),
             Middleware(GZipMiddleware, minimum_size=1000),
         ],
-        exception_handlers={HTTPException: _wrong, ClientError: _broker_away},
-        lifespan=living,
+        exception_handlers={HTTPException: _error_response, ClientError: _broker_unavailable},
+        lifespan=lifespan,
     )
 
     # Each folder's handlers find their own state here, so no folder imports another audience.
     app.state.hub = Hub(parties, access)
     app.state.overview = Overview(config, monitor_of(config))
-    app.state.sandbox = Sandbox(parties, history, mailboxes, robots, following, by_name)
+    app.state.sandbox = Sandbox(parties, history, mailboxes, robots, following, packs_by_name)
     app.state.robots = robots
     app.state.recette = recette
     app.state.specifications = Site(config, parties.vhosts)
@@ -246,7 +250,7 @@ async def _trim_often(history: History) -> None:
         try:
             history.trim(time.time())
         except sqlite3.Error:
-            pass  # busy, or a full disk: whoever sends is told
+            pass  # busy, or a full disk: a guest who sends a message will see the error
         await asyncio.sleep(TRIM_SECONDS)
 
 

@@ -1,4 +1,4 @@
-"""Who may enter the test interface, as whom, and what is noted of it."""
+"""Tests who may enter the web UI, as which client, and what the audit log says about it."""
 
 import asyncio
 import json
@@ -66,8 +66,7 @@ def connect(site: Site) -> closing[HTTPConnection]:
 
 
 def read_to_end(stream: HTTPResponse) -> bytes:
-    """Return the rest of a stream. Fail when it goes on: its pings would keep a plain read waiting
-    for ever."""
+    """Read a stream to its end. Fail if it goes on, since pings would block a read for ever."""
     pieces: list[bytes] = []
 
     def has_ended() -> bool:
@@ -170,7 +169,7 @@ def test_the_web_ui_acts_as_a_client_only_on_the_configured_vhosts(site: Site) -
 def test_reusing_the_message_id_of_another_client_gives_no_access_to_that_message(
     site: Site,
 ) -> None:
-    """Its owner still sees where it is; whoever copied the id sees that he was refused."""
+    """The id's owner still sees its message's state; the other client sees only its refusal."""
     owner, copier = Guest(site.invite(S)), Guest(site.invite(A))
     body = encoded(site.hub.party(S).message(B))
     identifier = json.loads(owner.ask(f"/api/c/{S}/messages", body))["id"]

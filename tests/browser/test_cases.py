@@ -97,7 +97,7 @@ def test_the_pages_and_the_search_name_a_samu_by_the_directory_or_by_its_departe
     assert (found("SAMU 01"), found("SAMU 10")) == ({PEER}, {ABSENT})
 
 
-def test_the_exchanges_page_folds_the_messages_of_a_case_into_one_row_a_state_and_a_timeline(
+def test_the_exchanges_page_shows_a_case_as_one_row_with_its_state_and_timeline(
     site: Site, page: Page
 ) -> None:
     opening = draft(site, page, "chest-case")
@@ -134,7 +134,7 @@ def test_the_exchanges_page_folds_the_messages_of_a_case_into_one_row_a_state_an
     expect(page.locator(".reading pre")).to_be_in_viewport()
 
 
-def test_an_overdue_case_says_so_until_it_is_acknowledged_and_leaves_the_headline_green(
+def test_a_case_is_shown_as_overdue_until_acknowledged_while_the_headline_stays_green(
     site: Site, page: Page
 ) -> None:
     request = draft(site, page, "chest-request", to=ABSENT)

@@ -1,5 +1,4 @@
-"""The site of `docs/`, built and opened from its files, as a French editor without a network reads
-it."""
+"""Tests the documentation site, built from `docs/` and opened from disk without a network."""
 
 import subprocess
 import sys
@@ -36,7 +35,7 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
         ("recette", "recette"),
     ],
 )
-def test_the_sites_search_finds_a_french_page(
+def test_the_search_of_the_documentation_site_finds_a_french_page(
     built: Path, browser: Browser, word: str, found: str
 ) -> None:
     with window(browser, offline=True) as context:

@@ -1,5 +1,4 @@
-"""docs/start/premiers-pas.md, step by step: an editor alone, with the page open and each of the
-kit's clients."""
+"""Follows docs/start/premiers-pas.md step by step, with each example program of the kit."""
 
 import json
 import zipfile

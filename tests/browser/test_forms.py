@@ -1,4 +1,4 @@
-"""The form of "Écrire" shows all of a message, and gives back what it was given."""
+"""Tests that the compose page's form shows a whole message and returns it unchanged."""
 
 import re
 from datetime import datetime
@@ -21,19 +21,23 @@ pytestmark = pytest.mark.covers("web/pages", "schemas")
 
 ROOT: Final = Path(__file__).parents[2]
 REFERENCE: Final = ROOT.parent / "shared" / "reference" / "samples" / "examples"
-"""Published examples: bodies of use cases, where this folder is."""
+"""The folder of published example bodies, which exists only on some machines."""
 USUAL_FILLED: Final = """
 async (pack) => {
-  const [{ USUAL }, { form, fresh, newMemory }, { guided, manifest }, { render }] = await Promise.all(
-    ["/pages/usual.js", "/pages/form.js", "/pages/model.js", "/vendor/lit-html.js"].map((name) => import(name)));
+  const [{ USUAL }, { form, fresh, newMemory }, { guided, manifest }, { render }] =
+    await Promise.all(
+    ["/pages/usual.js", "/pages/form.js", "/pages/model.js", "/vendor/lit-html.js"]
+      .map((name) => import(name)));
   const bodies = [], author = "fr.health.samu050", faults = { errors: [], warnings: [] };
   for (const { root } of (await manifest(pack)).use_cases.filter((each) => USUAL[each.model])) {
     const known = await guided(pack, root), value = fresh(known, known.schema, root, author);
     const place = document.createElement("div"), memory = newMemory();
-    const changed = () => render(form(value, known, { path: "$", faults, changed, memory, author }), place);
+    const changed = () =>
+      render(form(value, known, { path: "$", faults, changed, memory, author }), place);
     changed();
     for (const field of place.querySelectorAll(".usual :is(input, select, textarea)")) {
-      const guide = known.guide.get(field.closest(".field").dataset.path.slice(2).replaceAll("[0]", ""));
+      const guide = known.guide.get(
+        field.closest(".field").dataset.path.slice(2).replaceAll("[0]", ""));
       field.value = field.options?.[1].value ?? guide.codes?.[0][0] ?? guide.fits ?? "essai";
       field.dispatchEvent(new Event("change"));
     }
@@ -42,16 +46,19 @@ async (pack) => {
   return bodies;
 }
 """
-"""Takes a pack's name; each use case that has usual fields, with those alone filled in."""
+"""JavaScript that fills only the common fields of each use case, and returns the bodies."""
 THROUGH_THE_FORM: Final = """
 async ([pack, root, value]) => {
   const [{ form, newMemory }, { guided }, { render }, { synchronise }] = await Promise.all(
-    ["/pages/form.js", "/pages/model.js", "/vendor/lit-html.js", "/pages/controls.js"].map((name) => import(name)));
+    ["/pages/form.js", "/pages/model.js", "/vendor/lit-html.js", "/pages/controls.js"]
+      .map((name) => import(name)));
   const known = await guided(pack, root), place = document.createElement("div");
   const faults = { errors: [], warnings: [] };
-  render(form(value, known, { path: "$", faults, changed: () => {}, memory: newMemory(), author: "" }), place);
+  render(form(value, known, { path: "$", faults, changed: () => {}, memory: newMemory(),
+      author: "" }), place);
   synchronise(place);
-  const fields = [...place.querySelectorAll("input:not([aria-hidden]), textarea, select:not(.more)")];
+  const fields = [
+    ...place.querySelectorAll("input:not([aria-hidden]), textarea, select:not(.more)")];
   for (const field of fields) {
     field.agreed = null; // as if a person had typed it
     if (field.value) field.dispatchEvent(new Event("change"));
@@ -59,8 +66,7 @@ async ([pack, root, value]) => {
   return [value, fields.length];
 }
 """
-"""Takes a pack's name and a use case; the value after each field was written anew, and how many
-there are."""
+"""JavaScript that retypes each field of a use case; returns the result and the field count."""
 
 
 def leaves(value: object) -> list[object]:
@@ -74,7 +80,7 @@ def leaves(value: object) -> list[object]:
 
 
 def same_moments(value: object) -> object:
-    """Return the value with its times in UTC: a time that is typed gets the browser's offset."""
+    """Convert all times in a value to UTC, because a typed time gets the browser's offset."""
     moment = rb"\d{4}-\d\d-\d\dT[\d:]{8}[+-]\d\d:\d\d"
     in_utc = re.sub(
         moment,
@@ -85,7 +91,7 @@ def same_moments(value: object) -> object:
 
 
 def bodies(pack: str) -> list[tuple[str, dict[str, Any]]]:
-    """Of stories and published examples, those that the pack takes."""
+    """Return the message templates and published examples that are valid in this pack."""
     known = load_pack(shipped_packs() / pack)
     found = []
     for card in (card for group in stories.groups() for card in group["stories"]):

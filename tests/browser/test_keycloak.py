@@ -25,10 +25,12 @@ pytestmark = pytest.mark.covers("web/shared/provider.py", "web/shared/login.py",
 VERSION: Final = "26.5.6"
 CACHE: Final = Path.home() / ".cache" / "hubex" / f"keycloak-{VERSION}"
 INSTALL: Final = f"""mkdir -p "$0" && cd "$0"
-mvn --batch-mode -q dependency:copy -Dartifact=org.keycloak:keycloak-quarkus-dist:{VERSION}:tar.gz -DoutputDirectory=.
+mvn --batch-mode -q dependency:copy -Dartifact=org.keycloak:keycloak-quarkus-dist:{VERSION}:tar.gz \
+-DoutputDirectory=.
 tar xzf *.tar.gz --strip-components=1 && bin/kc.sh build --db=dev-file
 apt-get download nginx && dpkg -x nginx_*.deb . && touch complete"""
-CERTIFY: Final = """openssl req -x509 -newkey rsa:2048 -nodes -keyout pages.key -out provider-ca.pem -subj /CN=test
+CERTIFY: Final = """openssl req -x509 -newkey rsa:2048 -nodes -keyout pages.key \
+-out provider-ca.pem -subj /CN=test
 -addext subjectAltName=DNS:localhost,IP:127.0.0.1"""
 SECRET: Final = "a secret: with % and +"
 
@@ -41,7 +43,7 @@ class Site(NamedTuple):
 
 
 def documented(language: str, own: dict[str, object]) -> str:
-    """A block of the document, with the test's own addresses and files."""
+    """Return a code block of docs/login.md, with the test's own addresses and files put in."""
     text: str = re.findall(
         f"```{language}\n(.*?)```", (ROOT / "docs/login.md").read_text(), re.DOTALL
     )[0]
@@ -52,8 +54,10 @@ def documented(language: str, own: dict[str, object]) -> str:
 
 
 def realm(url: str) -> dict[str, Any]:
-    """Step 2 of the document; a client whose groups are in signed user info only; and one without
-    the mapper."""
+    """Return the Keycloak realm of step 2 in docs/login.md, with two more clients.
+
+    One client gets groups only in signed user info, and the other has no groups mapper.
+    """
 
     def groups_in(where: str) -> list[dict[str, Any]]:
         config = {"claim.name": "groups", "full.path": "false", f"{where}.token.claim": "true"}
@@ -112,7 +116,10 @@ def running(output: Path, *command: str | Path, **environment: str) -> Iterator[
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    """Both stand behind nginx. To a browser, localhost and 127.0.0.1 are two sites."""
+    """Start nginx in front of Keycloak and the web UI, which a browser sees as two sites.
+
+    The two sites are localhost and 127.0.0.1.
+    """
     if not (CACHE / "complete").exists():
         installed(["sh", "-ec", INSTALL, str(CACHE)], "Keycloak or nginx")
     folder, (hub, hub_tls, provider, provider_tls) = (
@@ -136,8 +143,10 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
     )
     (CACHE / "data/import").mkdir(parents=True, exist_ok=True)
     (CACHE / "data/import/health-realm.json").write_bytes(orjson.dumps(realm(site.url)))
-    options = f"""--optimized --import-realm --cache=local --db-url=jdbc:h2:file:{folder}/db;NON_KEYWORDS=VALUE
-    --hostname={site.provider_url} --http-enabled=true --http-host=127.0.0.1 --http-port={provider}""".split()
+    options = f"""--optimized --import-realm --cache=local
+    --db-url=jdbc:h2:file:{folder}/db;NON_KEYWORDS=VALUE
+    --hostname={site.provider_url} --http-enabled=true
+    --http-host=127.0.0.1 --http-port={provider}""".split()
     with (
         running(
             folder / "nginx.out",
@@ -222,7 +231,7 @@ def test_an_operator_logs_in_and_out_through_keycloak(
         ("level", "marie", {"# acr_values": "acr_values"}, "niveau d'authentification"),
     ],
 )
-def test_page_and_log_say_why_a_login_is_refused(
+def test_the_page_and_the_log_give_the_reason_for_a_refused_keycloak_login(
     browser: Browser, site: Site, reason: str, name: str, changes: dict[str, str], words: str
 ) -> None:
     with logged_in(browser, site, name, changes, reason) as page:

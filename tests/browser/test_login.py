@@ -69,7 +69,7 @@ def configured(folder: Path, issuer: str) -> Config:
 
 @contextmanager
 def served(config: Config) -> Iterator[Site]:
-    """`hubex ihm` in this process, where a test can reach what it hears from the provider."""
+    """Run `hubex ihm` in this process, so that a test can alter the provider's answers."""
     options: dict[str, Any] = {
         "factory": True,
         "log_config": None,
@@ -118,7 +118,7 @@ def tell_name(page: Page, name: str) -> None:
 
 
 def status_of_search(page: Page, site: Site) -> int:
-    """502 for an operator, since no watch runs."""
+    """Return the HTTP status of the operators' search: 502 for an operator, as no watch runs."""
     return page.request.get(f"{site.url}/api/operations").status
 
 
@@ -267,7 +267,7 @@ def test_a_forged_oidc_token_is_refused_and_audited(page: Page, pages: Site) -> 
 def test_login_accepts_the_operator_group_from_the_id_token(
     page: Page, pages: Site, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """This also shows that a token is not refused for having been signed anew."""
+    """This test also shows that re-signing a token does not by itself cause a refusal."""
     forge(monkeypatch, signed_with(groups=["hub-operators"]))
     log_in(page, pages, "paul")
     expect(page.get_by_role("button", name="Se déconnecter (paul)")).to_be_visible()

@@ -1,5 +1,7 @@
-"""Each screen, empty and full, wide and narrow, light and dark: nothing serious for axe-core, no
-sideways scrolling, few bytes. The pictures are left in the artefacts' folder, to be looked at.
+"""Checks each screen for accessibility (axe-core), sideways scrolling and download size.
+
+Each screen is tested empty and full, wide and narrow, light and dark. Screenshots are saved in the
+artefacts' folder, for a person to review.
 """
 
 from collections.abc import Iterator
@@ -103,7 +105,7 @@ def test_each_web_ui_screen_is_accessible_and_fits_wide_and_narrow_windows(
 
 
 def weight_bytes(context: BrowserContext, address: str, ready: str) -> int:
-    """What a first visit of this page costs on the wire."""
+    """Return the number of bytes that a first visit of this page downloads."""
     page = context.new_page()
     session, came = context.new_cdp_session(page), []
     session.send("Network.enable")
@@ -155,6 +157,6 @@ def test_the_web_ui_lists_each_of_3000_messages_once_with_five_pages_open(
 
 
 def shown(page: Page) -> int:
-    """How many messages the list has."""
+    """Return the number of messages in the page's list."""
     expect(page.locator(".filters button").first).to_contain_text("Tous")
     return int((page.locator(".filters button").first.inner_text().split() + ["0"])[1])

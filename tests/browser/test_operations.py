@@ -1,4 +1,4 @@
-"""Exploitation: whose message, and where is it, in the page's language."""
+"""Tests that the operators' search page shows a message's stages in the page's language."""
 
 from playwright.sync_api import Browser, expect
 
@@ -20,7 +20,8 @@ SAID = {
     "not delivered: expired in q.in.message, its sender was told (500)": (
         "pas remis : expiré dans q.in.message, son émetteur a été prévenu (500)"
     ),
-    "no acknowledgement, and the broker has lost data: its sender was told to send it again (500)": (
+    "no acknowledgement, and the broker has lost data: "
+    "its sender was told to send it again (500)": (
         "pas d'acquittement, et le broker a perdu des données : "
         "son émetteur a été prié de le renvoyer (500)"
     ),
@@ -31,7 +32,7 @@ SAID = {
         "cette machine seulement : `hubex watch` ne répond pas à localhost:1"
     ),
 }
-"""What `hubex trace` says, and the pages in French."""
+"""Sentences of `hubex trace`, each with the French text that the pages must show."""
 ALL = (
     *(*story._FROM.values(), *story._BECAME.values(), *story._UNTOLD.values()),
     *(
@@ -46,7 +47,7 @@ ALL = (
     *("delivered and acknowledged (x)", "answered with an error (x)"),
     *("delivered and refused by its recipient (x)", "delivered and failed at its recipient (x)"),
 )
-"""Each of its sentences."""
+"""The sentences of `hubex trace` that the pages must translate."""
 SCRIPT = (
     "async (all) => { const { said } = await import('/pages/hub.js'); "
     "return all.map((one) => said(one)); }"

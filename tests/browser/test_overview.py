@@ -1,4 +1,4 @@
-"""The operators' first page, on a hub without any test client."""
+"""Tests the operators' overview page, on a hub without any test client."""
 
 import json
 import re
@@ -32,7 +32,7 @@ CLIENTS = (
 LOOPING = Client("fr.health.samu610", phone="02 33 00 00 61", notices=False, vhosts=(HERE,))
 NOT_READING = Client("fr.health.samu720", phone="02 43 00 00 72", vhosts=(HERE,))
 INBOX_MAX_BYTES = 4 * 1024 * 1024
-"""Small, so that some 150 unread messages fill a quota."""
+"""A small inbox limit, so that about 150 unread messages fill a quota."""
 ON_BOTH = Client("fr.health.samu140", phone="02 31 00 00 15", vhosts=(HERE, THERE))
 REASONS = {
     "monitor.password_file is not set": "monitor.password_file n'est pas renseigné",
@@ -56,7 +56,7 @@ REASONS = {
     "the watch's clock is 3600 s behind the broker's": "elle retarde de 3600 s sur celle du broker",
     "a sentence that is not known, sorry": "",
 }
-"""What /health says, and the page in French."""
+"""Sentences of the health report, each with the French text that the page must show."""
 
 
 @pytest.fixture(scope="module")

@@ -30,7 +30,7 @@ def row(page: Page, identifier: str) -> Locator:
 def test_reply_and_resend_prefill_the_editor_from_the_original_message(
     site: Site, browser: Browser
 ) -> None:
-    """Neither goes to the first client of the list, and an old draft is in nobody's way."""
+    """Neither action defaults to the first client of the list or restores an old draft."""
     with window(browser) as context:
         page = enter(context, site.invite(A, B))
         identifier = say(page, A, B)
@@ -138,7 +138,7 @@ def test_the_web_ui_sends_and_shows_xml_for_an_xml_client(site: Site, browser: B
 def test_the_message_form_opens_for_a_blank_model_and_for_pasted_xml(
     site: Site, browser: Browser
 ) -> None:
-    """For a model with nothing in it, and for XML that somebody pasted."""
+    """The form opens both for an empty use case and for pasted XML."""
     with window(browser) as context:
         page = enter(context, site.invite(S, B))
         sent = say(page, B, S)
@@ -211,7 +211,7 @@ def test_the_message_form_finds_codes_and_fields_by_their_label(
 def test_a_new_row_in_the_message_list_does_not_move_the_keyboard_focus(
     site: Site, browser: Browser
 ) -> None:
-    """Otherwise Enter, or a click that has begun, opens another message than the chosen one."""
+    """If the focus moved, Enter or a click in progress would open the wrong message."""
     with window(browser) as context:
         page = enter(context, site.invite(S, A))
         chosen = say(page, S, A)
@@ -321,7 +321,7 @@ def test_the_message_history_survives_a_restart_of_the_web_ui(site: Site, browse
 
 
 def hide(page: Page, hidden: bool) -> None:
-    """As another tab in front does it; without a screen all pages are in front."""
+    """Simulate that another tab hides the page. A headless browser treats all tabs as visible."""
     page.evaluate(
         "hidden => { Object.defineProperty(document, 'hidden', {value: hidden, configurable: "
         "true});"
@@ -331,7 +331,7 @@ def hide(page: Page, hidden: bool) -> None:
 
 
 def test_the_web_ui_keeps_updating_with_eight_tabs_open(site: Site, browser: Browser) -> None:
-    """Browsers allow six connections to a host: a hidden page gives its own back."""
+    """Browsers allow six connections to a host, so a hidden page must close its event stream."""
     with window(browser) as context:
         first = enter(context, site.invite(S, A))
         pages = [first]

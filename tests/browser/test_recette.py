@@ -66,8 +66,7 @@ def recette(site: Site, word: str, client: str, *more: object) -> Iterator[subpr
 
 
 def ended(running: subprocess.Popen[str], folder: Path) -> tuple[int, str, dict[str, Any]]:
-    """Return the exit code, the output and the JSON report of a run, once its three reports are
-    seen to agree."""
+    """Return a run's exit code, output and JSON report, after checking that its reports agree."""
     said = "".join(running.communicate(timeout=RUN_SECONDS))
     assert (folder / "report.json").exists(), said
     report, junit = (
@@ -296,8 +295,7 @@ def step_is(page: Page, heading: str) -> None:
 
 
 def go_on(page: Page, button: str) -> None:
-    """Leave a step. The next one may be drawn before it takes the focus, which would then be taken
-    from the keys."""
+    """Go to the next step, and wait until it has the focus so that no key press is lost."""
     follow(page, button)
     expect(page.locator(".step h2")).to_be_focused()
 
@@ -416,7 +414,7 @@ def test_two_testers_run_an_acceptance_case_by_keyboard_and_print_its_report(
     assert printed.count("≈ approché") == 2
 
 
-def test_mistakes_against_the_story_fail_a_run_and_the_hub_confirms_its_report(
+def test_contradictory_messages_fail_an_acceptance_run_and_the_hub_confirms_its_report(
     site: Site, browser: Browser
 ) -> None:
     software, guest = site.hub.party(BY_HAND), Guest(site.invite(BY_HAND))

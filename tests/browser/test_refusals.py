@@ -17,7 +17,10 @@ from tests.support.messages import encoded, inner
 
 @pytest.fixture(scope="module")
 def page(site: Site, browser: Browser) -> Iterator[Page]:
-    """A guest of a SAMU that the page plays, a SAMU that software plays, and a fire service."""
+    """Open the pages as a guest of three clients.
+
+    They are a health client operated from the page, one operated by software, and a fire service.
+    """
     with window(browser, bypass_csp=True) as context:
         opened = enter(context, site.invite(A, NEW, S))
         assert context.request.post(f"{site.url}/api/c/{NEW}/player", data="software").ok

@@ -1,5 +1,4 @@
-"""The robot partner answers software, obeys its page and its API, and treats each guest by
-itself."""
+"""Tests that the robot answers software, obeys its page and API, and keeps guests separate."""
 
 import json
 import re
@@ -200,7 +199,7 @@ def test_the_compose_page_defaults_to_a_test_robot_and_lists_robots_by_name(
         )
 
 
-def test_the_former_and_the_next_holder_of_a_client_id_see_no_content_of_each_other(
+def test_two_successive_holders_of_a_client_id_cannot_see_each_others_messages(
     site: Site,
 ) -> None:
     former, of_two = Guest(site.invite(NEW)), Guest(site.invite(NEW, S))
@@ -232,7 +231,7 @@ def test_the_former_and_the_next_holder_of_a_client_id_see_no_content_of_each_ot
 
 
 def test_the_web_ui_shows_no_message_content_on_a_hub_without_test_vhosts(site: Site) -> None:
-    """Runs last: the pages stay without a sandbox."""
+    """This test must run last, because it leaves the web UI without a sandbox."""
     guest = Guest(site.invite(S))
     both = exchange(site, guest, S, HEALTH_ROBOT)
     site.stop("ihm")

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.covers("web/pages", "web/sandbox/api/preview.py", "web/
 
 @pytest.fixture(scope="module")
 def site(cluster: LocalCluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    """Two SAMU, and a fire service in the other perimeter."""
+    """Start a hub with two health clients, and a fire service in another perimeter."""
     clients = (
         *(Client(name, vhosts=("writing",), test=True) for name in (A, A2, FENCE)),
         Client(S, format=Format.XML, vhosts=("writing-fire",), test=True),

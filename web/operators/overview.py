@@ -124,6 +124,7 @@ class Overview:
             self._broker_due_at = began + (
                 0 if self._broker.error else REST_FACTOR * (time.monotonic() - began)
             )
+
         try:
             summary = self._watch.summary()
             watch_error = "" if summary.hears else NOT_HEARING
@@ -131,16 +132,17 @@ class Overview:
             summary = None
             watch_error = str(error)
         broker = self._broker
-        verdicts = summary.verdicts if summary and summary.hears else None
+        statuses = summary.verdicts if summary and summary.hears else None
         down = {
-            (v, each.client)
-            for each in verdicts or ()
-            if each.reason is Reason.LINK_DOWN
-            for v in each.vhosts
+            (vhost, link_status.client)
+            for link_status in statuses or ()
+            if link_status.reason is Reason.LINK_DOWN
+            for vhost in link_status.vhosts
         }
         called_links = {
             link.name for link in content.links if link.sends and (link.vhost, link.client) in down
         }
+
         report = fetch_health(self._http)
         others_forward = self._others_forward(
             report, summary.last_forwarded_at if summary else None
@@ -151,32 +153,36 @@ class Overview:
         is_broker_down = any(cause.kind == BROKER for cause in causes)
         is_known = not (broker.error or is_broker_down)
         if is_broker_down:
-            verdicts = None  # the watch may not have noticed yet
+            statuses = None  # the watch may not have noticed yet
         of_client = defaultdict[str, list[ClientStatus]](list)
-        for verdict in verdicts or ():
-            of_client[verdict.client].append(verdict)
+        for client_status in statuses or ():
+            of_client[client_status.client].append(client_status)
         days = {day.client: day for day in summary.clients} if summary else {}
+
+        calls = None
+        overdue = None
+        if statuses is not None:
+            calls = [status for status in statuses if status.reason is not Reason.SERVED]
+            overdue = sum(status.overdue for status in statuses)
+        parked = sum(queue.messages for queue in broker.queues if queue.name == PARKED)
+
         return Figures(
-            time.time(),
-            passing,
-            causes,
-            None
-            if verdicts is None
-            else [each for each in verdicts if each.reason is not Reason.SERVED],
-            find_sender_calls(content, broker, days, time.time()),
-            sum(day.unreported for day in days.values()) if summary else None,
-            None if verdicts is None else sum(each.overdue for each in verdicts),
-            sum(queue.messages for queue in broker.queues if queue.name == PARKED)
-            if is_known
-            else None,
-            summary.last_forwarded_at if summary else None,
-            summary.minutes if summary else None,
-            [
-                ClientRow(each.id, each.phone, of_client[each.id], days.get(each.id))
-                for each in content.clients
+            at=time.time(),
+            passing=passing,
+            causes=causes,
+            calls=calls,
+            sender_calls=find_sender_calls(content, broker, days, time.time()),
+            unreported=sum(day.unreported for day in days.values()) if summary else None,
+            overdue=overdue,
+            parked=parked if is_known else None,
+            last_forwarded_at=summary.last_forwarded_at if summary else None,
+            minutes=summary.minutes if summary else None,
+            clients=[
+                ClientRow(client.id, client.phone, of_client[client.id], days.get(client.id))
+                for client in content.clients
             ],
-            summary.latency if summary else None,
-            waiting(broker.queues) if is_known else None,
+            latency=summary.latency if summary else None,
+            queues=waiting(broker.queues) if is_known else None,
         )
 
     def _others_forward(self, report: HealthReport, last_forwarded_at: float | None) -> bool:
@@ -206,11 +212,11 @@ class Overview:
 
 def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:
     """Return the queues that have the most waiting messages, longest first."""
-    found = [
+    non_empty = [
         WaitingQueue(queue.name, queue.vhost, queue.messages, queue.consumers)
         for queue in queues
-        # Probes expire after a second, and streams and copies wait for nobody.
+        # Leave out the hub's internal probes, streams and copies, where nothing awaits delivery.
         if queue.messages
         and queue.name not in (PROBE, DIRECTORY, DIRECTORY_COPY, CASES, CASES_COPY, SANDBOX)
     ]
-    return tuple(sorted(found, key=lambda queue: (-queue.messages, queue.name))[:MOST_QUEUES])
+    return tuple(sorted(non_empty, key=lambda queue: (-queue.messages, queue.name))[:MOST_QUEUES])

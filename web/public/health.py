@@ -87,11 +87,11 @@ def queues_to_be_read(content: Content, vhost: str, read: Collection[str]) -> li
     return shared or own or [names.UNKNOWN_QUEUE]
 
 
-def national_health(reading: HealthSnapshot) -> dict[str, Any]:
+def national_health(snapshot: HealthSnapshot) -> dict[str, Any]:
     """Return the answer of /health."""
-    judge = _Judge(reading)
-    vhosts = reading.content.vhosts
-    dispatchers = {vhost.name: judge.vhost(vhost.name) for vhost in vhosts}
+    statuses = _ComponentStatuses(snapshot)
+    vhosts = snapshot.content.vhosts
+    dispatchers = {vhost.name: statuses.vhost(vhost.name) for vhost in vhosts}
     health, fire = (
         _joined(dispatchers[v.name] for v in vhosts if v.perimeter == name)
         for name in (HEALTH, FIRE)
@@ -100,9 +100,9 @@ def national_health(reading: HealthSnapshot) -> dict[str, Any]:
     routing = (
         Status.DEGRADED if fire is Status.UP and health in (Status.DOWN, Status.DEGRADED) else fire
     )
-    broker = judge.broker
-    routers = judge.routers(dispatchers.values())
-    connections, of_connections = judge.fire_connections()
+    broker = statuses.broker
+    routers = statuses.routers(dispatchers.values())
+    connections, of_connections = statuses.fire_connections()
     return {
         "status": _overall(broker, routers, (health, routing)),
         "components": _leaves(
@@ -144,28 +144,28 @@ def _leaves(statuses: Mapping[str, Status]) -> dict[str, Any]:
 
 def _broker_status(passing: Passing, causes: Iterable[Cause], broker: BrokerView) -> Status:
     kinds = {cause.kind for cause in causes}
-    # Without a router, the management API is the only witness.
+    # Without a router, only the management API can show that the broker is down.
     if kinds & {BROKER, ALARM} or (broker.is_unreachable and passing is Passing.NONE):
         return Status.DOWN
     return Status.DEGRADED if kinds & OF_THE_BROKER else Status.UP
 
 
-class _Judge:
+class _ComponentStatuses:
     """Computes each component's status from a snapshot, using the overview page's causes."""
 
-    def __init__(self, reading: HealthSnapshot) -> None:
-        self._reading = reading
-        self._passing, self._causes = find_causes(reading.report, reading.broker, "")
+    def __init__(self, snapshot: HealthSnapshot) -> None:
+        self._snapshot = snapshot
+        self._passing, self._causes = find_causes(snapshot.report, snapshot.broker, "")
         self._read = {
-            (queue.vhost, queue.name) for queue in reading.broker.queues if queue.consumers
+            (queue.vhost, queue.name) for queue in snapshot.broker.queues if queue.consumers
         }
-        self.broker = _broker_status(self._passing, self._causes, reading.broker)
+        self.broker = _broker_status(self._passing, self._causes, snapshot.broker)
 
     def vhost(self, name: str) -> Status:
         """Return whether messages pass in a vhost."""
-        content = self._reading.content
-        report = self._reading.report
-        if self.broker is Status.DOWN or self._reading.broker.error:
+        content = self._snapshot.content
+        report = self._snapshot.report
+        if self.broker is Status.DOWN or self._snapshot.broker.error:
             return Status.DOWN if self._passing is Passing.NONE else Status.UNKNOWN
         consumed = {queue for vhost, queue in self._read if vhost == name}
         read = _joined(
@@ -174,8 +174,8 @@ class _Judge:
         is_held_up = any(
             cause.kind == PartKind.QUEUES and name in cause.names for cause in self._causes
         )
-        # A router that hangs is still a consumer, and only a router's report tells of a queue that
-        # stands still.
+        # A frozen router is still a consumer, and only a router's report shows a stalled queue. So
+        # without a working router's report, UP is not certain.
         is_unsure = any(
             part.kind is PartKind.HUB and part.health is Health.DOWN for part in report.parts
         )
@@ -183,18 +183,18 @@ class _Judge:
 
     def routers(self, vhosts: Iterable[Status]) -> Status:
         """Return the status of all routers, given that of each vhost."""
-        found = _joined(vhosts)
-        if found is Status.UNKNOWN and self._passing is Passing.NONE:
+        combined = _joined(vhosts)
+        if combined is Status.UNKNOWN and self._passing is Passing.NONE:
             return Status.DOWN
-        has_fault = any(cause.kind in OF_THE_ROUTERS for cause in self._causes)
-        return Status.DEGRADED if found is Status.UP and has_fault else found
+        has_problem = any(cause.kind in OF_THE_ROUTERS for cause in self._causes)
+        return Status.DEGRADED if combined is Status.UP and has_problem else combined
 
     def fire_connections(self) -> tuple[dict[str, Status], dict[str, Status]]:
         """Return the status of both directions to the fire service, and of their components.
 
         Both results are empty if the directory has no partner hub of the fire service.
         """
-        partners = fire_partners(self._reading.content)
+        partners = fire_partners(self._snapshot.content)
         if not partners:
             return {}, {}
         components: dict[str, Status] = {}
@@ -206,8 +206,8 @@ class _Judge:
 
     def _to(self, partners: list[Client], components: dict[str, Status]) -> Status:
         """Return whether the partners consume their inboxes; add each inbox to `components`."""
-        found: list[Status] = []
-        for vhost in (each.name for each in self._reading.content.vhosts):
+        statuses: list[Status] = []
+        for vhost in (each.name for each in self._snapshot.content.vhosts):
             inboxes = [
                 each.inbox(kind)
                 for each in partners
@@ -220,8 +220,8 @@ class _Judge:
             }
             if read:
                 components |= read | {f"{vhost}-consumers": _joined(read.values())}
-                found += read.values()
-        return _joined(found)
+                statuses += read.values()
+        return _joined(statuses)
 
     def _from(self, partner: Client, components: dict[str, Status]) -> Status:
         """Return whether messages can come from a partner hub; add its shovels to `components`.
@@ -229,37 +229,39 @@ class _Judge:
         If a link fetches from the partner, the link's shovels must be running. Otherwise the
         partner publishes by itself, and must be connected.
         """
-        content = self._reading.content
-        found = []
-        for each in content.shovels:
-            if each.link.client == partner.id and each.fetching:
-                vhost = each.link.vhost
+        content = self._snapshot.content
+        statuses = []
+        for shovels in content.shovels:
+            if shovels.link.client == partner.id and shovels.fetching:
+                vhost = shovels.link.vhost
                 moving = [
-                    self._seen((vhost, name) in self._reading.shovels) for name in each.fetching
+                    self._seen((vhost, name) in self._snapshot.shovels) for name in shovels.fetching
                 ]
                 components |= dict(
                     zip(
-                        (f"{vhost}-{queue}" for queue in each.link.far_queues), moving, strict=False
+                        (f"{vhost}-{queue}" for queue in shovels.link.far_queues),
+                        moving,
+                        strict=False,
                     )
                 )
                 of_vhost = f"{vhost}-shovels"  # another partner may have a link there too
                 components[of_vhost] = _joined([*moving, components.get(of_vhost, moving[0])])
-                found += moving
-        if found:
-            return _joined(found)
+                statuses += moving
+        if statuses:
+            return _joined(statuses)
         places = {
             (vhost.name, user)
             for vhost in content.vhosts
             if partner.is_on(vhost.name)
             for user in partner.users
         }
-        return self._seen(not places.isdisjoint(self._reading.broker.connected))
+        return self._seen(not places.isdisjoint(self._snapshot.broker.connected))
 
     def _seen(self, is_there: bool) -> Status:
         """Return UP or DOWN for a consumer, shovel or connection that the broker should list.
 
         While the management API fails, return UNKNOWN, or DOWN if the broker is known to be down.
         """
-        if self._reading.broker.error:
+        if self._snapshot.broker.error:
             return Status.DOWN if self.broker is Status.DOWN else Status.UNKNOWN
         return Status.UP if is_there else Status.DOWN

@@ -99,10 +99,8 @@ class Public:
         self._parties = parties
         self._monitor = monitor_of(parties.config, TIMEOUT_SECONDS)
         self._threads = ThreadPoolExecutor(2, "hubex-public")
-        self._entries, self._health = (
-            CachedResult(self._read_entries),
-            CachedResult(self._read_health),
-        )
+        self._entries = CachedResult(self._read_entries)
+        self._health = CachedResult(self._read_health)
 
     def routes(self) -> list[Route]:
         pages: dict[str, Callable[[Request], Awaitable[Response]]] = {
@@ -205,6 +203,7 @@ async def _specs_page(_: Request) -> Response:
     )
     links = ", ".join(f'<a href="{CLIENTS_PATH}/{name}">{name}</a>' for name in PERIMETERS)
     schemas = orjson.dumps(OPENAPI["components"]["schemas"], option=orjson.OPT_INDENT_2).decode()
-    content = f"""<h1>Annuaire</h1><p>{escape(OPENAPI["info"]["description"])}</p>{"".join(paths)}<p>{links}</p>
+    description = escape(OPENAPI["info"]["description"])
+    content = f"""<h1>Annuaire</h1><p>{description}</p>{"".join(paths)}<p>{links}</p>
 <h2><a href="{SPECS_PATH}/openapi.json">openapi.json</a></h2><pre>{escape(schemas)}</pre>"""
     return HTMLResponse(plain_page("Annuaire", content))

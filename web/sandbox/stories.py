@@ -24,15 +24,14 @@ from validators import Pack
 _FOLDER: Final = MESSAGES / "stories"
 _SENT_AT: Final = datetime.fromisoformat("2026-01-12T15:00:00+01:00")
 KIND_OF_ROOT: Final = {"reference": "Ack", "error": "Error"}
-_CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE = _MARKS = (
-    "fr.exemple.dossier.EX0",
-    "fr.exemple.dossier",  # who opened the case
-    "fr.exemple.auteur",  # who sends this message
-    "EX0",  # the case's number
-    "00000000-0000-4000-8000-000000000000",  # of this message alone
-)
-_MADE_NEW: Final = re.compile(
-    rf"{'|'.join(map(re.escape, _MARKS))}|\d{{4}}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d"
+_CASE: Final = "fr.exemple.dossier.EX0"
+_OWNER: Final = "fr.exemple.dossier"  # who opened the case
+_AUTHOR: Final = "fr.exemple.auteur"  # who sends this message
+_NUMBER: Final = "EX0"  # the case's number
+_UNIQUE: Final = "00000000-0000-4000-8000-000000000000"  # an id that is new in each message
+_PLACEHOLDERS: Final = (_CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE)
+_REPLACED: Final = re.compile(
+    rf"{'|'.join(map(re.escape, _PLACEHOLDERS))}|\d{{4}}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d"
 )
 
 
@@ -80,15 +79,17 @@ def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
     unique = str(uuid4())
     case_id = case_id or f"{sender}.EX{unique[:8]}"
     owner, _, number = case_id.rpartition(".")
-    made = {
+    replacements = {
         _CASE: case_id,
         _OWNER: owner or sender,
         _AUTHOR: sender,
         _NUMBER: number,
         _UNIQUE: unique,
     }
-    found: dict[str, Any] = orjson.loads(_renewed(_text(name), made, datetime.now().astimezone()))
-    return found
+    parsed: dict[str, Any] = orjson.loads(
+        _renewed(_text(name), replacements, datetime.now().astimezone())
+    )
+    return parsed
 
 
 def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
@@ -110,13 +111,13 @@ def wrap(
     return new_message(fresh, recipient, kind, status, use_case, has_header=has_header)
 
 
-def _renewed(text: str, made: Mapping[str, str], now: datetime) -> str:
+def _renewed(text: str, replacements: Mapping[str, str], now: datetime) -> str:
     def new(old: re.Match[str]) -> str:
-        if old[0] in made:
-            return orjson.dumps(made[old[0]]).decode()[1:-1]
+        if old[0] in replacements:
+            return orjson.dumps(replacements[old[0]]).decode()[1:-1]
         return date_time(now + (datetime.fromisoformat(old[0]) - _SENT_AT))
 
-    return _MADE_NEW.sub(new, text)
+    return _REPLACED.sub(new, text)
 
 
 def _text(name: str) -> str:

@@ -126,10 +126,8 @@ class Access:
             "INSERT OR REPLACE INTO revocation VALUES (?, ?)", (name, time.time())
         )
         logins = self._database.execute("DELETE FROM login WHERE name = ?", (name,)).rowcount
-        return (
-            logins
-            + self._database.execute("DELETE FROM invitation WHERE name = ?", (name,)).rowcount
-        )
+        invitations = self._database.execute("DELETE FROM invitation WHERE name = ?", (name,))
+        return logins + invitations.rowcount
 
     def withdraw(self, before: Mapping[str, float]) -> None:
         """Remove each client from the invitations made before `before[client]`, in epoch seconds.
@@ -220,11 +218,10 @@ def in_force(guest: Guest | None, has_provider: bool) -> Guest | None:
     If an identity provider is configured, only its logins make an operator. Otherwise only
     invitations do. Return None if the guest has no right left.
     """
-    if (
-        guest is None
-        or not guest.is_operator
-        or (guest.source is NameOrigin.PROVIDER) == has_provider
-    ):
+    if guest is None or not guest.is_operator:
+        return guest
+    is_from_provider = guest.source is NameOrigin.PROVIDER
+    if is_from_provider == has_provider:
         return guest
     return replace(guest, is_operator=False) if guest.clients else None
 

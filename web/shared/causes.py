@@ -131,7 +131,8 @@ def find_causes(
     unknown = [
         part for part in bad if part.kind in ASK_THE_BROKER and part.why.startswith(NOT_KNOWN)
     ]
-    # A node that has just started, or lacks the hub's files, cannot tell of its members either.
+    # A node that has just started, or lacks the hub's files, cannot report its queue members
+    # either. Show only the node's own problem.
     nodes = {part.name for part in _of(bad, PartKind.NODE)}
     bad = [
         part
@@ -149,7 +150,7 @@ def find_causes(
         ]
     causes = []
     explained = {PartKind.BALANCER} if is_refusing else set[PartKind]()
-    # One node's blocks all nodes.
+    # An alarm on one node blocks publishers on all nodes.
     if alarms := [part for part in _of(bad, PartKind.NODE) if BLOCKED in part.why]:
         causes.append(_cause(ALARM, Health.DOWN, alarms))
         bad = [part for part in bad if part not in alarms]
@@ -175,7 +176,8 @@ def find_causes(
                 (broker.error or unknown[0].why.removeprefix(NOT_KNOWN),),
             )
         )
-    # The hub's own part only counts its workers, and a link that does not send is among the calls.
+    # The hub's own check only counts its workers. A link that does not send is already listed with
+    # the clients to telephone.
     explained.add(PartKind.HUB)
     bad = [part for part in bad if part.kind is not PartKind.LINK or part.name not in called_links]
     causes += _by_kind(part for part in bad if part.kind not in explained)
@@ -183,8 +185,8 @@ def find_causes(
         return Passing.NONE, causes
     if any(cause.kind in HOLD_UP for cause in causes):
         return Passing.SOME, causes
-    # A consumer is no proof: the broker keeps a frozen router as one until its heartbeats are
-    # missed.
+    # A consumer does not prove that a router works: the broker keeps a frozen router's consumers
+    # until its heartbeats time out.
     if is_router_down(report) and not others_forward:
         return Passing.UNPROVEN, causes
     return Passing.ALL, causes
@@ -246,7 +248,7 @@ def find_sender_calls(
 
     These senders are over a quota now, or do not read their answers or their error reports.
     """
-    # Reports lie where the client's route leads, so any vhost counts.
+    # Error reports go to the vhost of the client's route, so look at the queues of all vhosts.
     emptied = {queue.name for queue in broker.queues} - {
         queue.name for queue in broker.queues if queue.messages
     }
@@ -256,15 +258,17 @@ def find_sender_calls(
         if (day := days.get(client.id)) is None:
             continue
         who = client.id, client.phone, client.test
-        if (at := day.over_quota_at) and now - at < OVER_QUOTA_SECONDS:
+
+        at = day.over_quota_at
+        if at and now - at < OVER_QUOTA_SECONDS:
             recipient = day.over_quota_recipient, phones.get(day.over_quota_recipient, "")
             calls.append(SenderCall(*who, OVER_QUOTA, day.refused.get(BY_QUOTA, 0), at, *recipient))
-        if (at := day.unread_answers_at) and now - at < OVER_QUOTA_SECONDS:
+
+        at = day.unread_answers_at
+        if at and now - at < OVER_QUOTA_SECONDS:
             calls.append(SenderCall(*who, UNREAD_ANSWERS, day.refused.get(UNREAD_ANSWERS, 0), at))
-        if (
-            (at := day.not_listening_at)
-            and now - at < NOT_LISTENING_SECONDS
-            and client.inbox(INFO) not in emptied
-        ):
+
+        at = day.not_listening_at
+        if at and now - at < NOT_LISTENING_SECONDS and client.inbox(INFO) not in emptied:
             calls.append(SenderCall(*who, NOT_LISTENING, day.unreported, at))
     return sorted(calls, key=lambda call: -call.count)

@@ -19,18 +19,24 @@ from watch.database import BUSY_SECONDS, connect, transaction
 IHM_STEPS: Final = (
     """
 CREATE TABLE IF NOT EXISTS invitation (
-    token TEXT NOT NULL UNIQUE, name TEXT NOT NULL, clients TEXT NOT NULL, is_operator INTEGER NOT NULL,
+    token TEXT NOT NULL UNIQUE, name TEXT NOT NULL, clients TEXT NOT NULL,
+    is_operator INTEGER NOT NULL,
     ends_at REAL NOT NULL
 );
 CREATE TABLE IF NOT EXISTS session (
     cookie TEXT PRIMARY KEY, token TEXT NOT NULL REFERENCES invitation (token) ON DELETE CASCADE
 ) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS login (cookie TEXT PRIMARY KEY, name TEXT NOT NULL, ends_at REAL NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS login (
+    cookie TEXT PRIMARY KEY, name TEXT NOT NULL, ends_at REAL NOT NULL
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS player (client TEXT PRIMARY KEY, player TEXT NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS message (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, changed INTEGER NOT NULL, at REAL NOT NULL,
-    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
-    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, changed INTEGER NOT NULL,
+    at REAL NOT NULL,
+    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL,
+    case_id TEXT NOT NULL,
+    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL,
+    reason TEXT NOT NULL,
     PRIMARY KEY (vhost, id, publisher)
 );
 CREATE UNIQUE INDEX IF NOT EXISTS message_changed ON message (changed);
@@ -38,14 +44,17 @@ CREATE INDEX IF NOT EXISTS message_id ON message (id);
 CREATE INDEX IF NOT EXISTS message_at ON message (at);
 CREATE INDEX IF NOT EXISTS message_about ON message (about) WHERE about != '';
 CREATE TABLE IF NOT EXISTS body (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL,
     content BLOB NOT NULL, PRIMARY KEY (vhost, id, publisher, client)
 );
 CREATE INDEX IF NOT EXISTS body_at ON body (at);
 CREATE TABLE IF NOT EXISTS arrival (
     vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
-    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
-    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
+    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL,
+    case_id TEXT NOT NULL,
+    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL,
+    reason TEXT NOT NULL,
     PRIMARY KEY (vhost, id, publisher, client)
 ) WITHOUT ROWID;
 CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
@@ -53,13 +62,15 @@ CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
 END;
 CREATE TABLE IF NOT EXISTS heard (source TEXT PRIMARY KEY, number INTEGER NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS recent (
-    id TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, checksum INTEGER NOT NULL, line BLOB NOT NULL
+    id TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, checksum INTEGER NOT NULL,
+    line BLOB NOT NULL
 );
 CREATE UNIQUE INDEX IF NOT EXISTS recent_id ON recent (id, client, at, checksum);
 """,
     """
 CREATE TABLE robot_copy (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL,
     title TEXT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (id, publisher, client)
 );
 CREATE INDEX robot_copy_at ON robot_copy (at);
@@ -72,7 +83,8 @@ INSERT INTO revocations_known VALUES ((julianday('now') - julianday('1970-01-01'
 """,
     """
 CREATE TABLE sent_copy (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL,
     title TEXT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (id, publisher, client)
 );
 CREATE INDEX sent_copy_at ON sent_copy (at);
@@ -93,20 +105,26 @@ CREATE INDEX sent_copy_at ON sent_copy (at);
 RECETTE_STEPS: Final = (
     """
 CREATE TABLE IF NOT EXISTS recette_book (
-    key TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, book BLOB NOT NULL, PRIMARY KEY (client, key)
+    key TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, book BLOB NOT NULL,
+    PRIMARY KEY (client, key)
 );
 CREATE TABLE IF NOT EXISTS recette_run (
-    id TEXT PRIMARY KEY, client TEXT NOT NULL, book TEXT NOT NULL, number INTEGER NOT NULL, pack TEXT NOT NULL,
-    verdict TEXT NOT NULL, is_attended INTEGER NOT NULL, is_closed INTEGER NOT NULL, started_at REAL NOT NULL,
+    id TEXT PRIMARY KEY, client TEXT NOT NULL, book TEXT NOT NULL, number INTEGER NOT NULL,
+    pack TEXT NOT NULL,
+    verdict TEXT NOT NULL, is_attended INTEGER NOT NULL, is_closed INTEGER NOT NULL,
+    started_at REAL NOT NULL,
     changed_at REAL NOT NULL, run BLOB NOT NULL
 );
 CREATE INDEX IF NOT EXISTS recette_run_client ON recette_run (client, started_at);
 CREATE INDEX IF NOT EXISTS recette_run_open ON recette_run (changed_at) WHERE NOT is_closed;
 """,
     """
-CREATE TABLE recette_report (id TEXT PRIMARY KEY, client TEXT NOT NULL, at REAL NOT NULL, report BLOB NOT NULL);
+CREATE TABLE recette_report (
+    id TEXT PRIMARY KEY, client TEXT NOT NULL, at REAL NOT NULL, report BLOB NOT NULL
+);
 CREATE INDEX recette_report_client ON recette_report (client, at);
-UPDATE recette_run SET verdict = 'sans contrôle visuel' WHERE verdict = 'conforme' AND NOT is_attended;
+UPDATE recette_run SET verdict = 'sans contrôle visuel'
+    WHERE verdict = 'conforme' AND NOT is_attended;
 """,
 )
 """The migration steps of the database of acceptance runs, which lies beside `ihm.file`."""
@@ -126,7 +144,8 @@ def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
             database = on_error.enter_context(closing(_connect_patiently(file)))
             if _missing_steps(database, file, steps):
                 _upgrade(database, file, steps)
-            # Not before: a step that rebuilds a table would cascade.
+            # Enable foreign keys only after the migration: a step that rebuilds a table would
+            # otherwise cascade its deletions.
             database.execute("PRAGMA foreign_keys = ON")
             on_error.pop_all()
     except (OSError, sqlite3.Error) as error:
@@ -153,7 +172,7 @@ def _connect_patiently(file: Path) -> sqlite3.Connection:
 
 def _upgrade(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> None:
     with transaction(database):
-        # Asked again under the lock: another process may be first.
+        # Read the version again under the lock: another process may have migrated the file.
         for step in _missing_steps(database, file, steps):
             for statement in _statements(step):
                 database.execute(statement)

@@ -50,7 +50,7 @@ async def turn(guest: Hashable) -> AsyncIterator[None]:
 
 @asynccontextmanager
 async def resting() -> AsyncIterator[None]:
-    """Pause after the block for about as long as it used the event loop, so that pages get served."""
+    """Pause after the block for about as long as it used the event loop, so that pages can run."""
     began_at = time.thread_time()
     yield
     await asyncio.sleep(_rest_seconds(time.thread_time() - began_at))

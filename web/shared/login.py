@@ -152,10 +152,8 @@ async def enter(request: Request) -> Response:
     """Accept an invitation: exchange its token for a cookie."""
     hub = hub_of(request)
     cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
-    if (
-        cookie is None
-        or (guest := in_force(hub.access.guest(cookie), has_provider(request))) is None
-    ):
+    guest = None if cookie is None else in_force(hub.access.guest(cookie), has_provider(request))
+    if cookie is None or guest is None:
         raise ApiError(
             401, "Cette invitation n'est plus valable.", "This invitation is no longer valid."
         )
@@ -192,7 +190,7 @@ class Login:
         self._config = config
         self._key = secrets.token_bytes(32)
         self._provider = Provider(config.login, config.ihm.address + CALLBACK)
-        # Threads of its own: a provider that hangs must not hold up the other pages.
+        # Use dedicated threads, so that a provider that hangs does not delay the other pages.
         self._threads = ThreadPoolExecutor(THREADS, "hubex-login")
 
     def routes(self) -> list[Route]:
@@ -234,8 +232,8 @@ class Login:
             cookie = self._admit(request, await self._identify(request, attempt))
         except LoginError as error:
             return self._refuse(error)
-        # A page and no redirect: what follows a redirect still counts as coming from the provider's
-        # site.
+        # Answer with a page, not a redirect. After a redirect, the browser would treat the next
+        # request as cross-site, and withhold the strict session cookie.
         link = f'<p><a href="{FIRST_PAGE}">Exploitation</a></p>'
         response = HTMLResponse(
             plain_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"}
@@ -274,7 +272,7 @@ class Login:
         try:
             return await self._ask(lambda: self._provider.identify(code, attempt))
         except LoginError as error:
-            # What any stranger can bring about is not audited: they could fill the disk with it.
+            # Do not audit refusals that any stranger can cause, or strangers could fill the disk.
             if error.refusal in _OF_THE_TOKEN:
                 self._audit_refusal(UNKNOWN, error.refusal)
             raise
@@ -331,8 +329,8 @@ class Login:
         if refusal in _FOR_ADMINISTRATOR:
             french = f"{french} {_TELL_ADMINISTRATOR[0]}"
             english = f"{english} {_TELL_ADMINISTRATOR[1]}"
-        # The whole address: who came by another name of this server has the cookie where the
-        # provider does not return.
+        # Link to the full public address. A browser that came by another host name has its seed
+        # cookie on a host to which the provider does not redirect.
         again = escape(f"{self._config.ihm.address}/login{'?again' * (refusal in _ASK_AGAIN)}")
         content = f"""<h1>Connexion impossible</h1><p role="alert">{escape(french)}</p>
 <p><a href="{again}">Se connecter à nouveau</a></p>

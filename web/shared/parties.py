@@ -108,7 +108,8 @@ class Parties:
                     )
                 self.before_use(version)
                 self._rules = await asyncio.to_thread(rules_of, self.config, version, self.packs)
-                self._version, self._directories = version, version.directories(self.config.hub.id)
+                self._directories = version.directories(self.config.hub.id)
+                self._version = version
                 self.content = version.content
                 self.removed_at = version.removed_at
         except (ClientError, SettingsError) as error:

@@ -182,13 +182,13 @@ class Provider:
         name = _claim(claims, settings.name_claim)
         if None in (groups, name) and metadata.userinfo_endpoint:
             try:
-                told = self._user_info(
+                user_info = self._user_info(
                     metadata.userinfo_endpoint, tokens, metadata.jwks_uri, subject
                 )
-                groups = _claim(told, settings.groups_claim) if groups is None else groups
-                name = name or _claim(told, settings.name_claim)
+                groups = _claim(user_info, settings.groups_claim) if groups is None else groups
+                name = name or _claim(user_info, settings.name_claim)
             except LoginError:
-                if groups is None:  # nobody stays out for want of a name: the subject serves as one
+                if groups is None:  # a missing name alone is fine: the subject replaces it
                     raise
         name = name if name and isinstance(name, str) else subject
         return Identity(
@@ -250,7 +250,7 @@ class Provider:
             "iss": {"value": settings.issuer},
             "sub": {"essential": True},
         }
-        # The request is only a wish, and the person can take it out of the address.
+        # Check the level in the token too, because the person can remove it from the login URL.
         if settings.acr_values:
             wanted["acr"] = {"essential": True, "values": list(settings.acr_values)}
         asked = {
@@ -279,20 +279,20 @@ class Provider:
 
     def _signed(self, what: str, token: str | bytes, keys_url: str) -> jwt.Token:
         """Decode a token that one of the provider's keys has signed."""
-        # Only now: Keycloak makes a key when it first needs it.
+        # Fetch the keys only now, because Keycloak creates a key when it first needs one.
         keys = self._ask(keys_url, _Keys).keys
         # Providers put fields of their own into the header.
         registry = _Signatures(algorithms=ALGORITHMS, strict_check_header=False)
-        faults = set()
-        # Each key by itself: one that is not understood is ignored, and two may share an id (RFC
-        # 7517, 5 and 4.5).
+        errors = set()
+        # Try each key separately: an unknown kind of key must be ignored, and two keys may share an
+        # id (RFC 7517, 5 and 4.5).
         for key in keys:
             try:
                 return jwt.decode(token, KeySet.import_key_set({"keys": [key]}), registry=registry)
             except (JoseError, ValueError, KeyError, TypeError) as error:
-                faults.add(type(error).__name__)
+                errors.add(type(error).__name__)
         raise LoginError(
-            Refusal.SIGNATURE, f"no key of the provider has signed the {what}: {sorted(faults)}"
+            Refusal.SIGNATURE, f"no key of the provider has signed the {what}: {sorted(errors)}"
         )
 
     def _ask(self, url: str, shape: type[_T]) -> _T:

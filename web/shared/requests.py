@@ -39,7 +39,8 @@ def answer(value: Any, status: int = 200) -> Response:
 def plain_page(title: str, content: str) -> str:
     """Return a page without scripts. `content` is HTML."""
     return f"""<!doctype html>
-<html lang="fr"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
+<html lang="fr"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, \
+initial-scale=1">
 <meta name="color-scheme" content="light dark"><title>{title} · hubex</title>
 <link rel="stylesheet" href="/pages/look.css"><link rel="stylesheet" href="/pages/style.css">
 <link rel="icon" href="/pages/icon.svg" type="image/svg+xml"></head>
@@ -60,7 +61,7 @@ def find_guest(request: Request) -> Guest | None:
     Each call reads the database, so a revocation takes effect at once.
     """
     access = hub_of(request).access
-    (scheme, _, token) = request.headers.get("authorization", "").partition(" ")
+    scheme, _, token = request.headers.get("authorization", "").partition(" ")
     found = (
         access.bearer(token.strip())
         if scheme.lower() == "bearer"
@@ -83,9 +84,8 @@ def set_cookie(
     samesite: Literal["strict", "lax"] = "strict",
 ) -> None:
     """Set an HttpOnly cookie, which is also Secure if the pages are served over TLS."""
-    is_secure = request.url.scheme == "https" or hub_of(request).parties.config.ihm.url.startswith(
-        "https:"
-    )
+    public_url = hub_of(request).parties.config.ihm.url
+    is_secure = request.url.scheme == "https" or public_url.startswith("https:")
     response.set_cookie(
         name, value, max_age=seconds, httponly=True, samesite=samesite, secure=is_secure
     )
@@ -138,10 +138,10 @@ async def party_of(request: Request) -> Party:
 
     Raises ApiError (401, 404).
     """
-    # A guest's requests begin one by one, with others' between them.
+    # Start one guest's requests one at a time, so that other guests' requests get in between.
     async with turn((party_of, guest_of(request))):
         party = await hub_of(request).parties.named(request.path_params["client"])
-    # Asked again, because a new version of the directory may have ended the invitation.
+    # Look the guest up again: a new version of the directory may have ended the invitation.
     if party is None or party.client.id not in guest_of(request).clients:
         raise ApiError(
             404,

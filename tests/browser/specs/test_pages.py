@@ -42,11 +42,11 @@ MISSED = """async (searches) => {
   }
   return missed;
 }"""
-"""What the search does not find: words, and the addresses that they must lead to."""
+"""JavaScript that takes queries with their expected URLs, and returns what the search misses."""
 
 
 class Tab:
-    """A page of the site. What the console says, and requests elsewhere, are gathered."""
+    """A browser tab on the site, which collects console messages and requests to other hosts."""
 
     def __init__(self, page: Page, address: str) -> None:
         self.page, self._address = page, address
@@ -65,7 +65,7 @@ class Tab:
             self.complaints.append(request.url)
 
     def open(self, place: str) -> Page:
-        """Anew, as by a link from elsewhere."""
+        """Load a page from scratch, as a link from another site would."""
         self.page.goto("about:blank")
         self.asked.clear()
         self.page.goto(f"{self._address}{place}")
@@ -243,7 +243,7 @@ PLACES = [
 def test_the_specification_pages_have_no_serious_accessibility_violation(
     tab: Tab, scheme: Literal["light", "dark"], width: int
 ) -> None:
-    """The pictures are left in the artefacts' folder, to be looked at."""
+    """The test saves screenshots in the artefacts' folder, for a person to review."""
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
     tab.page.emulate_media(color_scheme=scheme)
     tab.page.set_viewport_size({"width": width, "height": 800})
@@ -266,7 +266,7 @@ def look(page: Page, name: str, width: int) -> None:
 
 @pytest.mark.covers("web/sandbox/specs", "schemas")
 def test_a_printed_specification_has_its_heading_on_each_page(tab: Tab) -> None:
-    """The document is left in the artefacts' folder, to be looked at."""
+    """The test saves the printed document in the artefacts' folder, for a person to review."""
     need(PDF_READER)
     ARTEFACTS.mkdir(parents=True, exist_ok=True)
     file = ARTEFACTS / "specs-RC-EDA.pdf"

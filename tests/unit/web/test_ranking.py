@@ -65,7 +65,7 @@ TAKEN: Final = {
     },
     "typeVecteur": {"SIS.VSAV": "VSAV", "SMUR": "smur"},
 }
-"""By list: the code that Enter takes, or "" for none, and the questions."""
+"""For each code list: the code that Enter must choose ("" for none), and the queries."""
 
 
 def lists_of(pack: str) -> dict[str, list[list[str]]]:

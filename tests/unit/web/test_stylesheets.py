@@ -1,4 +1,4 @@
-"""One scale serves every page, so that none is left out of the dark mode."""
+"""Tests that all pages take their colours from shared variables, so that dark mode works."""
 
 import re
 from importlib.resources import files

@@ -1,4 +1,4 @@
-"""What web/vendor/ has of others is made of their published packages, byte for byte."""
+"""Tests that the third-party files in web/vendor/ match their published packages exactly."""
 
 import subprocess
 from pathlib import Path

@@ -21,7 +21,7 @@ from web.shared.fairness import turn
 from web.shared.requests import answer, guest_of, off_loop, party_of
 
 MOST_FOLDED_BYTES: Final = 4_000_000
-_NOT_BELIEVED: Final = (State.REFUSED, State.FAILED, State.EXPIRED, State.DISCARDED, State.PARKED)
+_NOT_ACCEPTED: Final = (State.REFUSED, State.FAILED, State.EXPIRED, State.DISCARDED, State.PARKED)
 """The states of messages that the recipient did not accept, which a case's state ignores."""
 _CODED_FIELDS: Final = (
     ("priority", "createCaseHealth", "qualification.details.priority"),
@@ -46,8 +46,8 @@ async def case(request: Request) -> Response:
         messages = sandbox.history.case_messages(
             party.vhost, party.client.id, request.path_params["id"]
         )
-        believed = [message for message in messages if message.state not in _NOT_BELIEVED]
-        copies = _copies_of(sandbox.history, party.client.id, believed) if party.playable else []
+        accepted = [message for message in messages if message.state not in _NOT_ACCEPTED]
+        copies = _copies_of(sandbox.history, party.client.id, accepted) if party.playable else []
     packs = dict(sandbox.parties.packs)
     state = await off_loop(request, lambda: _fold(chain.from_iterable(copies), packs))
     return answer(
@@ -55,7 +55,7 @@ async def case(request: Request) -> Response:
             "messages": messages,
             "state": state,
             "labels": _labels(packs[party.vhost]) if copies else {},
-            "unread": len(believed) - len(copies),
+            "unread": len(accepted) - len(copies),
             "is_cut": len(messages) == CASE_ROWS,
         }
     )

@@ -125,29 +125,29 @@ async def messages(request: Request) -> Response:
     before = number_of(request, "before", float("inf"))
     async with turn(guest_of(request)):
         last = history.last_change
-        found = history.messages(party.vhost, party.client.id, words, before)
-    return answer({"last": last, "messages": found})
+        rows = history.messages(party.vhost, party.client.id, words, before)
+    return answer({"last": last, "messages": rows})
 
 
 async def message(request: Request) -> Response:
     """Return one message with its stages, its answers and its content."""
     party = await party_of(request)
     sandbox = sandbox_of(request)
-    found = _found(sandbox, party, request.path_params["id"])
-    status = sandbox.history.status(found, party.client.id)
-    answers = sandbox.history.answers(found, party.client.id)
+    row = _row_or_404(sandbox, party, request.path_params["id"])
+    status = sandbox.history.status(row, party.client.id)
+    answers = sandbox.history.answers(row, party.client.id)
     return answer(
         {
-            "message": found,
+            "message": row,
             "stages": [] if status is None else describe(status).stages,
             # The cause is for the sender: it may name rules of the sharing policy.
             "cause": _cause(sandbox, party, status, answers)
-            if status and found.publisher == party.client.id
+            if status and row.publisher == party.client.id
             else "",
             "notice": _notice(sandbox, party, status, answers),
             "answers": answers,
-            "content": await _content_for(request, party, found) if party.playable else None,
-            "conversion": await _conversion(request, party, found, status),
+            "content": await _content_for(request, party, row) if party.playable else None,
+            "conversion": await _conversion(request, party, row, status),
         }
     )
 
@@ -162,8 +162,8 @@ def _cause(sandbox: Sandbox, party: Party, status: Status, answers: list[Message
     author = sandbox.parties.config.hub.id if status.answer is None else status.answer.client
     is_refused = status.state not in (State.SENT, State.DELIVERED, State.ACKNOWLEDGED)
     for report in reversed(answers if is_refused else ()):
-        # An id may be sent again: an earlier report is about other content. A second allows for two
-        # clocks.
+        # An id may be reused, so an earlier report is about another body. Allow one second for the
+        # difference between two clocks.
         if report.publisher == author and report.at > status.last.at.timestamp() - 1:
             body = sandbox.history.body(report, party.client.id)
             if body and (cause := cause_in(body, sandbox.parties.packs[party.vhost])):
@@ -181,9 +181,8 @@ def _notice(
     if status is None or status.state is not State.DELIVERED or status.delivered_at is None:
         return ""
     for report in answers:
-        is_notice = report.publisher == sandbox.parties.config.hub.id and report.title.startswith(
-            "500 "
-        )
+        is_from_hub = report.publisher == sandbox.parties.config.hub.id
+        is_notice = is_from_hub and report.title.startswith("500 ")
         if is_notice and report.at > status.delivered_at.timestamp():
             return cause_in(
                 sandbox.history.body(report, party.client.id) or b"",
@@ -192,21 +191,21 @@ def _notice(
     return ""
 
 
-def _found(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
-    found = sandbox.history.message(party.vhost, party.client.id, identifier)
-    if found is None:
+def _row_or_404(sandbox: Sandbox, party: Party, identifier: str) -> MessageRow:
+    row = sandbox.history.message(party.vhost, party.client.id, identifier)
+    if row is None:
         raise ApiError(404, "Ce client n'a pas ce message.", "This client has no such message.")
-    return found
+    return row
 
 
-async def _content_for(request: Request, party: Party, found: MessageRow) -> dict[str, Any] | None:
+async def _content_for(request: Request, party: Party, row: MessageRow) -> dict[str, Any] | None:
     """Return a message's content from the client's copy or a robot's; None if there is no copy."""
-    copy = sandbox_of(request).history.copy(found, party.client.id)
+    copy = sandbox_of(request).history.copy(row, party.client.id)
     return next(iter(await _contents(request, [copy] if copy else [])), None)
 
 
 async def _conversion(
-    request: Request, party: Party, found: MessageRow, status: Status | None
+    request: Request, party: Party, row: MessageRow, status: Status | None
 ) -> dict[str, Any] | None:
     """Return a message before and after its conversion to other models, or None if it had none.
 
@@ -219,15 +218,15 @@ async def _conversion(
         return None
     own: list[Copy] = []
     other: list[Copy] = []
-    is_sender = found.publisher == party.client.id
+    is_sender = row.publisher == party.client.id
     if party.playable:
         history = sandbox_of(request).history
-        other_id = found.recipient if is_sender else found.publisher
-        own = history.copies_at(found, party.client.id)
-        other = history.copies_at(found, party.client.id, by_robot=True)
+        other_id = row.recipient if is_sender else row.publisher
+        own = history.copies_at(row, party.client.id)
+        other = history.copies_at(row, party.client.id, by_robot=True)
         # What the other client's page wrote or read is for that client's guests only.
         if not other and other_id in guest_of(request).clients:
-            other = history.copies_at(found, other_id)
+            other = history.copies_at(row, other_id)
     sent, arrived = (own, other) if is_sender else (other, own)
     return {
         "sent": await _contents(request, sent),
@@ -268,12 +267,12 @@ def _content(body: bytes, pack: Pack) -> dict[str, Any]:
             texts[other] = convert_document(pack, judged, other).decode()
         except Unwritable:
             pass  # the page says that there is none
-    verdicts = {lang: verdict(judged, lang) for lang in ("fr", "en")}
+    results = {lang: verdict(judged, lang) for lang in ("fr", "en")}
     return {
         "format": judged.format,
         "model": summary(body).use_case,
         "texts": texts,
-        "verdict": verdicts,
+        "verdict": results,
     }
 
 
@@ -291,19 +290,19 @@ async def stream(request: Request) -> Response:
 
 async def _changes(sandbox: Sandbox, party: Party, number: int) -> AsyncGenerator[bytes, None]:
     """Yield the server-sent events for a party's changes after change `number`, for ever."""
-    told: object = None
+    last_state: object = None
     with sandbox.mailboxes.looked_at(party):
         while True:
             more = sandbox.history.more
             player = sandbox.mailboxes.player(party)
             reading = sandbox.mailboxes.reading(party)
             state = {"player": player, "reading": reading, "hub": sandbox.following.why}
-            if state != told:
-                told = state
+            if state != last_state:
+                last_state = state
                 yield b"event: state\ndata: %b\n\n" % msgspec.json.encode(state)
             async with turn((_changes, party.client.id)):
                 changed = sandbox.history.changed_since(number, party.vhost, party.client.id)
-            # others' changes are passed once.
+            # Skip past other clients' changes too, so that they are not scanned again.
             number = changed[-1].changed if changed else sandbox.history.last_change
             if changed:
                 yield b"event: messages\nid: %d\ndata: %b\n\n" % (
@@ -322,16 +321,16 @@ async def publish(request: Request) -> Response:
     """Publish a body as the client, valid or not, and answer once the broker has confirmed it."""
     party = await playable_of(request)
     body = await request.body()
-    return await _sent(request, party, body, request.query_params.get("kind", ""))
+    return await _send_as_client(request, party, body, request.query_params.get("kind", ""))
 
 
 async def acknowledge(request: Request) -> Response:
     """Send the functional acknowledgement of a received message, with the models' `step`."""
     party = await playable_of(request)
     sandbox = sandbox_of(request)
-    found = _found(sandbox, party, request.path_params["id"])
-    body = sandbox.history.body(found, party.client.id)
-    if body is None or found.recipient != party.client.id:
+    row = _row_or_404(sandbox, party, request.path_params["id"])
+    body = sandbox.history.body(row, party.client.id)
+    if body is None or row.recipient != party.client.id:
         raise ApiError(
             409, "Ce message n'a pas été reçu ici.", "This message was not received here."
         )
@@ -344,10 +343,10 @@ async def acknowledge(request: Request) -> Response:
         _, answered = acknowledgement(
             read, party.client.id, str(uuid4()), datetime.now().astimezone(), step
         )
-    return await _sent(request, party, answered, "")
+    return await _send_as_client(request, party, answered, "")
 
 
-async def _sent(request: Request, party: Party, written: bytes, kind: str) -> Response:
+async def _send_as_client(request: Request, party: Party, written: bytes, kind: str) -> Response:
     """Audit, store and publish a body as the client, and answer with the message's id."""
     sandbox = sandbox_of(request)
     guest = guest_of(request)
@@ -425,7 +424,7 @@ async def draft(request: Request) -> Response:
     pack = sandbox.parties.packs[party.vhost]
     recipient = asked.get("to", "")
     if identifier := asked.get("again", ""):
-        body = old = sandbox.history.body(_found(sandbox, party, identifier), party.client.id)
+        body = old = sandbox.history.body(_row_or_404(sandbox, party, identifier), party.client.id)
         with suppress(ClientError):  # without an envelope it stays as it was sent
             body = await off_loop(
                 request,
@@ -456,7 +455,8 @@ async def sheet(request: Request) -> Response:
     receiving_vhosts = [
         vhost.name for vhost in sandbox.parties.vhosts if party.client.receives_on(vhost.name)
     ]
-    # Not the guest's, whose other pages must not wait for a slow broker.
+    # Use the client's turn and not the guest's, so that the guest's other pages do not wait for a
+    # slow broker.
     async with turn(party.client.id):
         by, readers = await asyncio.to_thread(
             connected_and_reading, sandbox.parties.config, party, receiving_vhosts

@@ -53,7 +53,7 @@ class Mailboxes:
         self._parties = parties
         self._history = history
         self._players = players
-        # All by the party's name.
+        # These dictionaries are keyed by the party's name.
         self._open: dict[str, int] = {}
         self._attendants: dict[str, asyncio.Task[None]] = {}
         self._readers: dict[str, asyncio.Task[None]] = {}
@@ -119,7 +119,7 @@ class Mailboxes:
             if name in self._readers:
                 await cancel_all(self._readers[name])
                 del self._readers[name]
-                self._tell(name, ReaderState())
+                self._set_state(name, ReaderState())
 
     async def _read(self, party: Party) -> None:
         """Consume a party's inboxes into the history until cancelled; reconnect after errors."""
@@ -134,7 +134,7 @@ class Mailboxes:
                         connection, login, await as_in_force(self._parties.config, party.client)
                     ) as inboxes,
                 ):
-                    self._tell(party.name, ReaderState(is_on=True))
+                    self._set_state(party.name, ReaderState(is_on=True))
                     while True:
                         received = await inboxes.next()
                         if self.player(party) == Player.SOFTWARE:  # another process has just set it
@@ -143,11 +143,11 @@ class Mailboxes:
                             self._keep(party, received)
                             await inboxes.done(received)
             except LongSilence:
-                pass  # no fault to show
+                pass  # reconnect without showing an error
             except InboxInUse:
-                self._tell(party.name, ReaderState(is_in_use=True))
+                self._set_state(party.name, ReaderState(is_in_use=True))
             except (ClientError, SettingsError, sqlite3.Error) as error:
-                self._tell(party.name, ReaderState(why=str(error)))
+                self._set_state(party.name, ReaderState(why=str(error)))
             await asyncio.sleep(AGAIN_SECONDS)
 
     def _keep(self, party: Party, received: Received) -> None:
@@ -156,7 +156,7 @@ class Mailboxes:
         )
         self._history.keep_body(message, party.client.id, received.body)
 
-    def _tell(self, name: str, reading: ReaderState) -> None:
+    def _set_state(self, name: str, reading: ReaderState) -> None:
         if self._readings.get(name) != reading:
             self._readings[name] = reading
             self._history.wake()

@@ -40,7 +40,7 @@ def facts(
 
 
 class Step(Struct, frozen=True):
-    """One step of the checklist. `name` is the key of its label, and `what` is the evidence shown."""
+    """One step of the checklist. `name` is the key of its label, and `what` is the evidence."""
 
     name: str
     done: bool

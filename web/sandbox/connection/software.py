@@ -38,18 +38,24 @@ def software_connections(config: Config, client: Client) -> list[Connection] | N
         listed = api.get("connections", columns="name,user,vhost,ssl,client_properties")
     except ManagementError:
         return None
-    found = []
-    for each in listed:
-        said = each.get("client_properties") or {}
-        if each.get("user") in client.users and said.get("connection_name") != PAGE_CONNECTION_NAME:
+    connections = []
+    for connection in listed:
+        properties = connection.get("client_properties") or {}
+        if (
+            connection.get("user") in client.users
+            and properties.get("connection_name") != PAGE_CONNECTION_NAME
+        ):
             words = " ".join(
-                str(said[key])[:80]
+                str(properties[key])[:80]
                 for key in ("connection_name", "product", "version")
-                if said.get(key)
+                if properties.get(key)
             )
-            found.append(
+            connections.append(
                 Connection(
-                    each.get("name", ""), each.get("vhost", ""), words or "?", bool(each.get("ssl"))
+                    connection.get("name", ""),
+                    connection.get("vhost", ""),
+                    words or "?",
+                    bool(connection.get("ssl")),
                 )
             )
-    return found
+    return connections

@@ -27,7 +27,7 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRo
     """Build the list entry for a body. `publisher` is "" for the hub's own reports."""
     read = summary(body)
     text = judge(pack, body).json or b""
-    said, _, about = summary(text).about.rpartition(" ")
+    error_text, _, about = summary(text).about.rpartition(" ")
     return new_message(
         vhost,
         read.distribution_id,
@@ -38,7 +38,7 @@ def message_of(body: bytes, pack: Pack, vhost: str, publisher: str) -> MessageRo
         use_case=read.use_case,
         case_id=first_id(text, CASE_ID),
         about=about,
-        title=title(text, pack) or said[:TITLE_CHARACTERS],
+        title=title(text, pack) or error_text[:TITLE_CHARACTERS],
     )
 
 

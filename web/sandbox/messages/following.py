@@ -37,34 +37,34 @@ class Following:
         while True:
             try:
                 await self._take_next()
-                self._tell("")
+                self._set_error("")
             except (EventsError, ClientError, SettingsError, sqlite3.Error) as error:
-                self._tell(str(error))
+                self._set_error(str(error))
                 await asyncio.sleep(AGAIN_SECONDS)
 
     async def _take_next(self) -> None:
         after = self._history.heard(SOURCE)
-        found = await asyncio.to_thread(self._watch.following, after)
-        if not found.events and found.last == after:
+        batch = await asyncio.to_thread(self._watch.following, after)
+        if not batch.events and batch.last == after:
             return
         wanted = await self._wanted()
-        events = [each.event for each in found.events]
+        events = [each.event for each in batch.events]
         kept = [
             event
             for event in events
             if not wanted.isdisjoint({event.sender, event.recipient, event.client})
         ]
-        self._history.take(kept, SOURCE, found.last)
+        self._history.take(kept, SOURCE, batch.last)
 
     async def _wanted(self) -> set[str]:
-        """Return the ids of the clients whose events are stored: test clients and guests' clients."""
+        """Return the client ids whose events are stored: test clients and guests' clients."""
         clients = {client for guest in self._access.guests() for client in guest.clients}
         for vhost in self._parties.config.ihm.vhosts:
             directory = await self._parties.directory(vhost)
             clients |= {client.id for client in directory.by_id.values() if client.test}
         return clients
 
-    def _tell(self, why: str) -> None:
-        if why != self.why:
-            self.why = why
+    def _set_error(self, reason: str) -> None:
+        if reason != self.why:
+            self.why = reason
             self._history.wake()

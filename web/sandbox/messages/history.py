@@ -71,7 +71,7 @@ _COLUMNS: Final = (
 _SEARCHED: Final = " || ' ' || ".join(
     ("id", *map(_SEEN.__getitem__, ("case_id", "sender", "recipient", "use_case", "title")))
 )
-_HEARD: Final = (
+_SET_FROM_EVENTS: Final = (
     "state = excluded.state, code = excluded.code, reason = excluded.reason, "
     + ", ".join(
         f"{name} = iif(excluded.{name} = '', {name}, excluded.{name})"
@@ -82,7 +82,8 @@ _HEARD: Final = (
 
 A field that came from the body is kept if the events lack it, as they may for a refused message.
 """
-_OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client OR EXISTS (SELECT 1 FROM arrival WHERE {_OWN})
+_OF_CLIENT: Final = f"""vhost = :vhost AND (publisher = :client
+    OR EXISTS (SELECT 1 FROM arrival WHERE {_OWN})
     AND NOT EXISTS (SELECT 1 FROM message AS first JOIN arrival USING (vhost, id, publisher)
     WHERE first.vhost = message.vhost AND first.id = message.id AND first.rowid < message.rowid))"""
 """SQL condition for the messages that a client has published or received.
@@ -167,8 +168,8 @@ class History:
         self._database = open_database(file, IHM_STEPS)
         last: int
         (last,) = self._database.execute("SELECT coalesce(max(changed), 0) FROM message").fetchone()
-        # Never lower than before, whatever was dropped meanwhile: a page that reconnects shows its
-        # last number.
+        # Start from the clock, so that change numbers never go back after rows were deleted. A page
+        # that reconnects sends the last number that it saw.
         self._changed = max(last, int(time.time() * 1000))
         self.more = asyncio.Event()
 
@@ -235,7 +236,8 @@ class History:
                 message.case_id,
                 message.about,
             )
-            # A real sender's guest sees no content.
+            # Never give the sender's row a title from the recipient's copy: the sender may be a
+            # real client, whose guests must see no content.
             title = message.title if client == message.publisher else ""
             if client != message.publisher:
                 self._database.execute(
@@ -278,15 +280,15 @@ class History:
     def _update(self, key: Key, status: Status) -> None:
         self._database.execute(
             "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?)"
-            f" ON CONFLICT DO UPDATE SET {_HEARD}, changed = excluded.changed",
-            (*key, self._next(), status.events[0].at.timestamp(), *_heard(status)),
+            f" ON CONFLICT DO UPDATE SET {_SET_FROM_EVENTS}, changed = excluded.changed",
+            (*key, self._next(), status.events[0].at.timestamp(), *_event_columns(status)),
         )
 
     def _update_arrival(self, status: Status) -> None:
         self._database.executemany(
             "INSERT INTO arrival VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, '', ?, ?, ?)"
-            f" ON CONFLICT DO UPDATE SET {_HEARD}",
-            [(*key, status.subject.recipient, *_heard(status)) for key in _keys(status)],
+            f" ON CONFLICT DO UPDATE SET {_SET_FROM_EVENTS}",
+            [(*key, status.subject.recipient, *_event_columns(status)) for key in _keys(status)],
         )
 
     def _deliveries(self, identifier: str) -> list[Status]:
@@ -563,21 +565,21 @@ def _with_id(event: MessageEvent) -> MessageEvent:
     return replace(event, distribution_id=id_of_digest(event.client, event.body_sha256))
 
 
-def _heard(status: Status) -> tuple[object, ...]:
+def _event_columns(status: Status) -> tuple[object, ...]:
     """Return the values of the columns from `sender` to `reason` that a status provides."""
     subject = status.subject
     last = status.last
     sender = subject.sender or subject.client  # the hub may not have read the envelope
     return (
-        *(
-            sender,
-            subject.recipient,
-            subject.kind,
-            subject.use_case,
-            subject.case_id,
-            subject.references,
-        ),
-        *(status.state, last.status_code, OVERDUE if _is_overdue(status) else last.reason),
+        sender,
+        subject.recipient,
+        subject.kind,
+        subject.use_case,
+        subject.case_id,
+        subject.references,
+        status.state,
+        last.status_code,
+        OVERDUE if _is_overdue(status) else last.reason,
     )
 
 

@@ -18,7 +18,8 @@ Because the limit is per publisher, a client that repeats an id evicts only its 
 
 _DROP_SURPLUS: Final = """
 DELETE FROM recent WHERE rowid IN
-(SELECT rowid FROM recent WHERE id = ? AND client = ? ORDER BY at DESC, checksum DESC LIMIT -1 OFFSET ?)
+(SELECT rowid FROM recent WHERE id = ? AND client = ?
+ ORDER BY at DESC, checksum DESC LIMIT -1 OFFSET ?)
 """
 
 

@@ -131,7 +131,8 @@ def _run(request: Request, party: Party, identifier: str) -> Run:
 
 async def _software(sandbox: Sandbox, party: Party) -> dict[str, str] | None:
     """Return the name of the client's connected software by vhost; None if that is unknown."""
-    # Not the guest's, whose pages must not wait for a slow broker.
+    # Use the client's turn and not the guest's, so that the guest's pages do not wait for a slow
+    # broker.
     async with turn(party.client.id):
         found = await asyncio.to_thread(software_connections, sandbox.parties.config, party.client)
     return None if found is None else {each.vhost: each.software for each in found}
@@ -153,7 +154,8 @@ def _listed(
     book: Shelved, stages: list[Stage], last: dict[tuple[str, int], LastRun], lang: Lang
 ) -> view.View:
     def listed(number: int) -> view.View:
-        where = offer(case := book.case(number), stages)
+        case = book.case(number)
+        where = offer(case, stages)
         words = {name: getattr(case, name) for name in ("category", "label", "description")}
         facts = {
             "number": number,
@@ -181,9 +183,9 @@ async def upload(request: Request, sandbox: Sandbox, party: Party) -> Response:
         )
         if book is None:
             errors = [each for each in findings if each.is_error]
-            said = "\n".join(f"{each.place}: {each.text}" for each in errors[:50])
+            listing = "\n".join(f"{each.place}: {each.text}" for each in errors[:50])
             raise ApiError(
-                422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}"
+                422, f"Ce cahier a des erreurs :\n{listing}", f"This book has errors:\n{listing}"
             )
         signed = replace(book, edition=replace(book.edition, guest=guest.name))
         _runner(request).store.add_book(signed, party.client.id)
@@ -200,7 +202,9 @@ async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
         book = _books(request, party).get(asked.book)
         if book is None or asked.number >= len(book.cases):
             raise ApiError(404, "Ce cahier n'a pas ce cas.", "No such case in this book.")
-        if not (where := offer(case := book.case(asked.number), stages)).partner:
+        case = book.case(asked.number)
+        where = offer(case, stages)
+        if not where.partner:
             raise ApiError(409, *where.why)
         if sandbox.mailboxes.player(party) is not Player.SOFTWARE:
             await sandbox.mailboxes.set_player(party, Player.SOFTWARE)
@@ -210,21 +214,17 @@ async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
             if run.is_attended
         )
         run = Run(
-            *(
-                secrets.token_hex(8),
-                party.client.id,
-                where.partner,
-                where.vhost,
-                where.pack,
-                book.edition,
-            ),
-            *(
-                asked.number,
-                case,
-                [Attempt() for _ in case.steps],
-                time.time(),
-                asked.timeout_seconds,
-            ),
+            id=secrets.token_hex(8),
+            client=party.client.id,
+            partner=where.partner,
+            vhost=where.vhost,
+            pack=where.pack,
+            edition=book.edition,
+            number=asked.number,
+            case=case,
+            attempts=[Attempt() for _ in case.steps],
+            started_at=time.time(),
+            timeout_seconds=asked.timeout_seconds,
             is_attended=asked.is_attended,
             is_closed=asked.is_skipped,
             software=next(earlier, "") if asked.software is None else asked.software,
@@ -254,22 +254,19 @@ async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
     while True:
         async with turn(guest):
             more = runner.more
-            (found, changed_at) = runner.store.last_change(party.client.id, identifier)
-            is_unknown = not found and identifier != "current"
-            if (
-                is_unknown
-                or changed_at > after
-                or why_away != runner.why_away
-                or time.monotonic() >= until
-            ):
+            run_id, changed_at = runner.store.last_change(party.client.id, identifier)
+            is_unknown = not run_id and identifier != "current"
+            has_changed = changed_at > after or why_away != runner.why_away
+            if is_unknown or has_changed or time.monotonic() >= until:
                 guest_of(request, party)  # the invitation may have ended meanwhile
                 if identifier == "current":
                     return (
-                        await _shown(request, sandbox, _run(request, party, found))
-                        if found
+                        await _shown(request, sandbox, _run(request, party, run_id))
+                        if run_id
                         else answer(None)
                     )
-                runner.keep_alive(run := _run(request, party, identifier))
+                run = _run(request, party, identifier)
+                runner.keep_alive(run)
                 return await _shown(request, sandbox, run)
         with suppress(TimeoutError):
             await asyncio.wait_for(more.wait(), until - time.monotonic())
@@ -357,7 +354,7 @@ async def write_report(request: Request, sandbox: Sandbox, party: Party) -> Resp
                 "Un rapport porte sur des passages d'un cahier.",
                 "A report is about runs of one book.",
             )
-        # One easy case, played twenty times, is not the book.
+        # Otherwise one easy case, run twenty times, would look like a whole book.
         if len({run.number for run in runs}) < len(runs):
             raise ApiError(
                 400, "Un rapport a un seul passage par cas.", "A report has one run of each case."

@@ -226,19 +226,21 @@ def read_book(
     for category, raw in raws:
         steps: list[Step] = []
         for number, fields in enumerate(raw.steps, 1):
-            step, found = _read_step(fields, judged)
+            step, problems = _read_step(fields, judged)
             place = f"{category}, {raw.label:.200}, step {fields.get('id', number)!s:.200}"
-            findings += (Finding(place, said, is_error=step is None) for said in found)
+            findings += (Finding(place, problem, is_error=step is None) for problem in problems)
             steps += [] if step is None else [step]
         size_bytes = sum(len(files[step.file]) for step in steps)
-        held = [step.content for step in steps]
+        contents_of_case = [step.content for step in steps]
         if (
             size_bytes > MOST_CASE_BYTES
-            or size_of(held) > MOST_SIZE
-            or len([*leaves(held)]) > MOST_CASE_VALUES
+            or size_of(contents_of_case) > MOST_SIZE
+            or len([*leaves(contents_of_case)]) > MOST_CASE_VALUES
         ):
-            said = f"its files have more than {MOST_CASE_BYTES} bytes or {MOST_CASE_VALUES} values"
-            findings.append(Finding(f"{category}, {raw.label}", said))
+            problem = (
+                f"its files have more than {MOST_CASE_BYTES} bytes or {MOST_CASE_VALUES} values"
+            )
+            findings.append(Finding(f"{category}, {raw.label}", problem))
         cases.append(Case(category, raw.label, raw.description or "", tuple(steps)))
     if any(finding.is_error for finding in findings):
         return None, findings

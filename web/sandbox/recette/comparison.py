@@ -104,10 +104,8 @@ class Comparison:
         The results are in the order of the book's file, and their paths use that file's list
         indexes.
         """
-        self._ignored, self._ignored_received = (
-            select(self._paths, due),
-            select(self._paths, received),
-        )
+        self._ignored = select(self._paths, due)
+        self._ignored_received = select(self._paths, received)
         self._notes = Counter(value for place, value in leaves(due) if family_of(place) == "note")
         return list(self._walk(due, received, (), ()))
 
@@ -175,7 +173,7 @@ class Comparison:
         return is_binding(place, self._fixed) and (received is not None or is_owed)
 
     def _leaf(self, due: Any, received: Any, place: FieldPath) -> Value | None:
-        """Compare one scalar value, learning its id if it is new; None for an accepted date-time."""
+        """Compare one scalar value, and learn any new id; None for an accepted date-time."""
         path = path_of(place)
         if place in self._fixed:
             due = self._fixed[place]
@@ -205,9 +203,9 @@ class Comparison:
             self._keys[family, due] = key
         elif key:
             due = self._ids.get(key, due)
-        is_equal = self._plain(due) == self._plain(received) and isinstance(
-            due, bool
-        ) == isinstance(received, bool)
+        # In Python True == 1, but in JSON a boolean never equals a number.
+        is_same_kind = isinstance(due, bool) == isinstance(received, bool)
+        is_equal = self._plain(due) == self._plain(received) and is_same_kind
         return Value(path, Kind.EQUAL if is_equal else Kind.DIFFERENT, due, received)
 
     def _plain(self, value: Any) -> Any:

@@ -68,26 +68,26 @@ class Remote:
         while True:
             try:
                 with opener().open(request, timeout=ANSWER_SECONDS) as answer:
-                    found: bytes = answer.read()
+                    content: bytes = answer.read()
                 self._has_answered = True
-                return found
+                return content
             except HTTPError as error:
                 with error:
-                    why = _reason(error)
+                    reason = _reason(error)
                 if error.code < 500:
-                    raise Refused(why) from None
+                    raise Refused(reason) from None
             except (OSError, HTTPException) as error:
-                why = (
+                reason = (
                     f"`hubex ihm` does not answer at {self.address} "
                     f"({getattr(error, 'reason', error)})"
                 )
                 if not self._has_answered:
-                    raise Refused(why) from None
+                    raise Refused(reason) from None
             if away_since is None:
                 away_since = time.monotonic()
-                self._tell(f"waiting: {why}")
+                self._tell(f"waiting: {reason}")
             elif time.monotonic() - away_since > AWAY_SECONDS:
-                raise HubAway(why)
+                raise HubAway(reason)
             time.sleep(AGAIN_SECONDS)
 
     def wait_for_software(self, vhost: str, seconds: float) -> bool:
@@ -97,17 +97,17 @@ class Remote:
         tell.
         """
         until = time.monotonic() + seconds
-        is_told = False
+        has_notified = False
         while (
             connected := self.ask("/software")["connected"]
         ) is not None and vhost not in connected:
             if time.monotonic() > until:
                 return False
-            if not is_told:
+            if not has_notified:
                 self._tell(
                     f"your software is not connected to {vhost}: waiting up to {seconds:g} s"
                 )
-                is_told = True
+                has_notified = True
             time.sleep(AGAIN_SECONDS)
         return True
 
@@ -116,12 +116,12 @@ class Remote:
 
         `show` is called for each step once the step is judged, and again if its verdict changes.
         """
-        told: dict[int, str] = {}
+        shown: dict[int, str] = {}
         away_since = None
         while True:
             for at, step in enumerate(run["steps"]):
-                if (at < run["at"] or run["is_closed"]) and told.get(at) != step["verdict"]:
-                    told[at] = step["verdict"]
+                if (at < run["at"] or run["is_closed"]) and shown.get(at) != step["verdict"]:
+                    shown[at] = step["verdict"]
                     show(step)
             if run["is_closed"]:
                 return run

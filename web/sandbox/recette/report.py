@@ -166,12 +166,14 @@ def lines_of(value: View) -> list[str]:
         text for text in (value["path"] if value["path"].startswith("$") else "", sentence) if text
     ]
     if value["path"].startswith("$"):
-        lines += [f"  due       {_marked(value, 'due')}"] * (
-            value["kind"] != "contradiction" or bool(value["due_text"])
-        )
-        lines += [f"  received  {_marked(value, 'received')}"] * (value["kind"] != "shown")
-    lines += [f"  received  {value['received_text']}"] * (value["kind"] == "surplus")
-    lines += [f"  comment   {value['comment']}"] * bool(value["comment"])
+        if value["kind"] != "contradiction" or value["due_text"]:
+            lines.append(f"  due       {_marked(value, 'due')}")
+        if value["kind"] != "shown":
+            lines.append(f"  received  {_marked(value, 'received')}")
+    if value["kind"] == "surplus":
+        lines.append(f"  received  {value['received_text']}")
+    if value["comment"]:
+        lines.append(f"  comment   {value['comment']}")
     return [_plain(line) for line in lines]
 
 

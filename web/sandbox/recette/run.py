@@ -284,7 +284,7 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
     fixed = _fixed(run, at)
     ignored = select(_ignored(run, step), step.content)
     written = dict(leaves(content))
-    found = []
+    shown = []
     for place, due in leaves(step.content):
         if (is_within(place, ignored) and not is_binding(place, fixed)) or moment_of(place, due):
             continue
@@ -296,12 +296,14 @@ def values_to_show(run: Run, at: int, content: dict[str, Any]) -> list[Value]:
             )
             is_technical = family_of(place) not in ("", CASE) or place in REFERENCES.values()
             is_shown = not is_technical and not (place[-1] == "code" and is_label_shown)
-        found += [Value(path_of(place), Kind.SHOWN, written[place])] * is_shown
+        value = Value(path_of(place), Kind.SHOWN, written[place])
+        if is_shown:
+            shown.append(value)
     checks = (
         Value(f"#{number}", Kind.SHOWN, why=(text, text))
         for number, text in enumerate(step.checks, 1)
     )
-    return [*checks, *found]
+    return [*checks, *shown]
 
 
 def _fixed(run: Run, at: int) -> dict[FieldPath, str]:
@@ -326,7 +328,7 @@ def _owners(run: Run, step: Step) -> dict[FieldPath, str]:
     is_overridden = _OWNER in select(first.overridden, first.content)
     if first.type == "send" and not is_overridden:
         return {(step.root, "owner"): run.client}
-    # Else it hands the case over.
+    # If the first owner is not the case's author, the first message hands the case over.
     is_the_robots = is_overridden or case_of(first.content).startswith(f"{owner}.")
     return {(step.root, "owner"): run.partner} if is_the_robots else {}
 
@@ -356,7 +358,8 @@ def begin(run: Run, at: int, now: float) -> dict[str, Any] | None:
 
     Return None if the step has already begun, or if the editor is the sender.
     """
-    run.at, attempt = at, run.attempts[at]
+    run.at = at
+    attempt = run.attempts[at]
     if attempt.began_at:
         return None
     attempt.began_at = now
@@ -389,7 +392,9 @@ def reopen(run: Run, at: int, now: float) -> dict[str, Any]:
     attempt.sent_at = 0.0
     attempt.ended_at = 0.0
     attempt.answer_id = ""
-    attempt.wrong_reference, attempt.supplier, attempt.number = "", "", attempt.number + 1
+    attempt.wrong_reference = ""
+    attempt.supplier = ""
+    attempt.number += 1
     return write(run, at)[0]
 
 
@@ -399,7 +404,8 @@ def confirm(run: Run, at: int, now: float) -> None:
     If the message is an acknowledgement or an error report, the step ends, as no answer will come.
     """
     attempt = run.attempts[at]
-    attempt.unconfirmed, attempt.sent_at = "", attempt.sent_at or now
+    attempt.unconfirmed = ""
+    attempt.sent_at = attempt.sent_at or now
     if run.case.steps[at].is_answer:
         attempt.ended_at = attempt.ended_at or now
 
@@ -459,7 +465,11 @@ def step_that_sent(run: Run, distribution_id: str) -> int | None:
 
 def wants(run: Run, content: dict[str, Any]) -> bool:
     """Return whether the editor's content has the model and the case that the run expects next."""
-    if (at := run.awaited) is None or (step := run.case.steps[at]).root not in content:
+    at = run.awaited
+    if at is None:
+        return False
+    step = run.case.steps[at]
+    if step.root not in content:
         return False
     if step.is_answer:
         is_about_another = step_that_sent(run, reference_in(content)) not in (None, at - 1)
@@ -540,12 +550,14 @@ def _corrected_step(run: Run, content: dict[str, Any]) -> int | None:
     For example, software may send INTEGRE before the CONSULTE that the book expects.
     """
     about = step_that_sent(run, reference_in(content))
-    said = content.get("reference", {}).get("step")
+    reference_step = content.get("reference", {}).get("step")
     if about is None or about + 1 == len(run.attempts):
         return None
-    found = [each for each in run.attempts[about + 1].values if each.kind is Kind.DIFFERENT]
-    is_it = [(each.path, each.due) for each in found] == [("$.reference.step", said)]
-    return about + 1 if is_it and found[0].received != ERROR_STEP else None
+    differences = [each for each in run.attempts[about + 1].values if each.kind is Kind.DIFFERENT]
+    is_correction = [(each.path, each.due) for each in differences] == [
+        ("$.reference.step", reference_step)
+    ]
+    return about + 1 if is_correction and differences[0].received != ERROR_STEP else None
 
 
 def _take_answer(
@@ -567,8 +579,8 @@ def _take_answer(
         or run.attempts[at].answer_id
         and _is_receipt(content)
     ):
-        # A second receipt is right for a second copy, and wrong if it stands for that of the
-        # current step.
+        # A second acknowledgement is correct for a duplicate, but wrong if it was meant for the
+        # current step. Keep its reference, to show it if the current step times out.
         current.wrong_reference = about[:300]
         if at is None and not is_awaited:
             current.remark(
@@ -591,7 +603,9 @@ def _take_answer(
             now, "La réponse est arrivée trop tard.", "The answer came too late.", answer_id
         )
     attempt.supplier = attempt.supplier if attempt.answer_id else supplier
-    attempt.answer_id, attempt.ended_at = attempt.answer_id or answer_id, attempt.ended_at or now
+    attempt.answer_id = attempt.answer_id or answer_id
+    attempt.ended_at = attempt.ended_at or now
+
     refusal = "Votre logiciel a refusé le message.", "Your software has refused the message."
     if supplier == "page":
         refusal = "Le message a été refusé par la page.", "The page has refused the message."
@@ -626,7 +640,7 @@ def _take_stray(
     at = run.awaited
     case_id = case_of(content)[:300] if supplier == "software" else ""
     if case_id and case_id == run.ids.get(CASE):
-        # The step that had this model is the one whose message the partner now sees replaced.
+        # Blame the last step with this model, because the new message replaces that step's.
         replaced = [
             attempt
             for step, attempt in zip(run.case.steps, run.attempts, strict=True)
@@ -698,8 +712,8 @@ def _judge_in_story(
         for step, each in zip(run.case.steps[:at], run.attempts, strict=False)
         if each.content
     ]
-    told = [(each.content, step.type == "send") for step, each in earlier]
-    story = Story(told, [*(step.content for step, _ in earlier), due], pack, now)
+    sent = [(each.content, step.type == "send") for step, each in earlier]
+    story = Story(sent, [*(step.content for step, _ in earlier), due], pack, now)
     faults = story_faults(story, content, comparison.extras)
 
     editors = [time for step, each in earlier if step.type == "send" for time in each.times]
@@ -713,8 +727,8 @@ def _judge_in_story(
             Value(path_of(time.place), Kind.CONTRADICTION, None, comparison.times[time], why)
         )
 
-    # A wrong id also makes a note speak of nobody, and a wrong code disowns its label. One line for
-    # each is enough.
+    # A wrong id also leaves a note without its patient, and a wrong code no longer matches its
+    # label. Report each such mistake only once.
     different = [value for value in attempt.values if value.kind is Kind.DIFFERENT]
     labels = {value.path.removesuffix(".code") + ".label" for value in different}
     named = [value.received for value in different]

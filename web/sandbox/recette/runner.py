@@ -87,7 +87,7 @@ class Runner:
         self.store.trim(run.client)
 
     def go_to(self, run: Run, at: int) -> None:
-        """Move a run to step `at`, and queue the robot's message for it. The caller saves the run."""
+        """Move a run to step `at`, and queue the robot's message. The caller saves the run."""
         if (content := rules.begin(run, at, time.time())) is not None:
             self._enqueue(run, at, content)
 
@@ -120,13 +120,13 @@ class Runner:
         )
 
     def _closing_on_error(self, run: Run) -> AbstractContextManager[None]:
-        """Return a context manager that closes this run as unfinished on an unexpected exception."""
+        """Return a context manager that closes this run as unfinished on an unexpected error."""
 
-        def close(why: str) -> None:
+        def close(error_name: str) -> None:
             if (stored := self.store.run(run.client, run.id)) is not None:
                 texts = (
-                    f"Le hub ne peut pas jouer cette étape ({why}).",
-                    f"The hub cannot play this step ({why}).",
+                    f"Le hub ne peut pas jouer cette étape ({error_name}).",
+                    f"The hub cannot play this step ({error_name}).",
                 )
                 stored.attempts[stored.at].remark(time.time(), *texts)
                 stored.is_closed = True
@@ -186,7 +186,7 @@ class Runner:
             received.publisher, now - LATE_SECONDS, about or read.distribution_id
         ):
             if rules.step_that_sent(run, about or read.distribution_id) is not None:
-                # It may be a refusal after the receipt.
+                # The message may be a refusal that follows the acknowledgement.
                 if about and not run.is_attended and run.awaited is None:
                     rules.take(run, read, envelope, pack, now, supplier)
                     self.save(run)
@@ -198,16 +198,14 @@ class Runner:
         ]
         ended = self.store.ended_in_case(received.publisher, now - LATE_SECONDS, case_of(content))
         ended = [run for run in ended if run.partner == robot.client.id]
-        if (
-            not content
-            or (found := _choose(runs, ended, read.distribution_id, content, now)) is None
-        ):
+        chosen = _choose(runs, ended, read.distribution_id, content, now) if content else None
+        if chosen is None:
             return Claim.NONE
         at = None
-        with self._closing_on_error(found):
-            at = rules.take(found, read, envelope, pack, now, supplier)
-            self.save(found)
-        following = () if at is None else found.case.steps[at + 1 : at + 2]
+        with self._closing_on_error(chosen):
+            at = rules.take(chosen, read, envelope, pack, now, supplier)
+            self.save(chosen)
+        following = () if at is None else chosen.case.steps[at + 1 : at + 2]
         is_refused_next = any(
             (step.type, step.model) == ("receive", "RS-ERROR") for step in following
         )
@@ -223,7 +221,7 @@ class Runner:
                     for at in (
                         at for at, attempt in enumerate(run.attempts) if attempt.unconfirmed
                     ):
-                        # It is sent again, with the same id.
+                        # After a broker error, the next round sends the message with the same id.
                         with suppress(ClientError, SettingsError), self._closing_on_error(run):
                             await self._publish(run, at)
             with suppress(TimeoutError):
@@ -236,9 +234,8 @@ class Runner:
         if (robot := await self._parties.named(f"{run.partner}@{run.vhost}")) is None:
             return
         await self._robots.send(robot, body.encode(), run.case.steps[at].copies)
-        if (stored := self.store.run(run.client, run.id)) is not None and stored.attempts[
-            at
-        ].unconfirmed == body:
+        stored = self.store.run(run.client, run.id)
+        if stored is not None and stored.attempts[at].unconfirmed == body:
             rules.confirm(stored, at, began_at)
             async with resting():  # saving may write the next message, and so on for the whole case
                 self.save(stored)
@@ -257,10 +254,10 @@ class Runner:
         """Fail the overdue steps of these runs, unless the hub or their robot is down."""
         asked_at = time.time()
         health = await asyncio.to_thread(fetch_health, self._parties.config.http)
-        why = next((part.why for part in health.parts if part.health is Health.DOWN), "down")
-        why = why if health.health is Health.DOWN else ""
-        if why != self.why_away:
-            self.why_away = why
+        reason = next((part.why for part in health.parts if part.health is Health.DOWN), "down")
+        reason = reason if health.health is Health.DOWN else ""
+        if reason != self.why_away:
+            self.why_away = reason
             self._wake()
         for old in runs:
             if self.why_waiting(old):

@@ -96,7 +96,8 @@ class Store:
         for old in self._runs(
             _SURPLUS.format("NOT is_closed"), run.client, OPEN_MAX_BYTES, OPEN_MAX_RUNS
         ):
-            old.is_closed, old.changed_at = True, old.changed_at + 0.001
+            old.is_closed = True
+            old.changed_at += 0.001
             self._write(old)
 
     def _write(self, run: Run) -> None:
@@ -120,9 +121,7 @@ class Store:
         self._database.execute(query, (client, CLIENT_MAX_BYTES, CLIENT_MAX_RUNS))
 
     def forget(self, before: dict[str, float]) -> None:
-        """Delete each client's runs, books and reports from before `before[client]` (epoch
-        seconds).
-        """
+        """Delete each client's runs, books and reports from before the time `before[client]`."""
         with transaction(self._database) as database:
             database.executemany(
                 "DELETE FROM recette_run WHERE client = ? AND started_at < ?", before.items()

@@ -166,13 +166,12 @@ def _as_sentence(text: str) -> str:
 
 def _value_at(path: str, value: Any) -> Any:
     for name, index in re.findall(r"\.(\w+)|\[(\d+)\]", path):
-        value = (
-            value[int(index)]
-            if isinstance(value, list)
-            else value.get(name)
-            if isinstance(value, dict)
-            else None
-        )
+        if isinstance(value, list):
+            value = value[int(index)]
+        elif isinstance(value, dict):
+            value = value.get(name)
+        else:
+            value = None
     return value
 
 
@@ -204,13 +203,13 @@ def _contradicting_extras(
     story: Story, content: Content, extras: Sequence[FieldPath]
 ) -> Iterator[Value]:
     """Yield a failed value for each extra field that contradicts an earlier message."""
-    said: dict[FieldPath, list[Any]] = {}
+    earlier_values: dict[FieldPath, list[Any]] = {}
     for earlier, _ in story.told:
         # One message may give a fact several values: a published file gives one id to two notes.
         in_message: dict[FieldPath, list[Any]] = {}
         for fact, _, value in _facts(earlier):
             in_message.setdefault(fact, []).append(value)
-        said |= in_message
+        earlier_values |= in_message
     extra_places = set(extras)
     why = (
         "L'étape ne demande pas ce champ, et il contredit un message précédent.",
@@ -218,8 +217,12 @@ def _contradicting_extras(
     )
     for fact, place, value in _facts(content):
         is_extra = any(place[:length] in extra_places for length in range(len(place) + 1))
-        if is_extra and fact in said and _plain(value) not in map(_plain, said[fact]):
-            yield Value(path_of(place), Kind.CONTRADICTION, said[fact][-1], value, why)
+        if (
+            is_extra
+            and fact in earlier_values
+            and _plain(value) not in map(_plain, earlier_values[fact])
+        ):
+            yield Value(path_of(place), Kind.CONTRADICTION, earlier_values[fact][-1], value, why)
 
 
 def _plain(value: Any) -> Any:

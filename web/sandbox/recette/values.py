@@ -200,7 +200,7 @@ def id_key(place: FieldPath, value: Any, side: str) -> str:
     `side` is the step's type, "send" or "receive", and so says who writes the message.
     """
     family = family_of(place) if isinstance(value, str) else ""
-    # The files of a published story disagree about its case id, so all are one.
+    # The files of a published case disagree about the case id, so all case ids share one key.
     return (
         family if family in ("", CASE) else f"{family} {side if family == 'local' else ''} {value}"
     )
@@ -255,11 +255,11 @@ class Clock(Struct, frozen=True):
 
     def moved(self, place: FieldPath, moment: datetime) -> datetime:
         """Return the time in the run for a date-time of the book."""
-        told = moment.timestamp()
+        in_book = moment.timestamp()
         after = (
-            ceil(came + min((told - then) / 60, _MOST_AHEAD_SECONDS)) - told
-            for then, came in self.sent
-            if told > then and place[-1] not in MAY_LIE_AHEAD
+            ceil(sent_at + min((in_book - earlier_in_book) / 60, _MOST_AHEAD_SECONDS)) - in_book
+            for earlier_in_book, sent_at in self.sent
+            if in_book > earlier_in_book and place[-1] not in MAY_LIE_AHEAD
         )
         return moment + timedelta(seconds=max((round(self.shift_seconds), *after)))
 

@@ -18,13 +18,13 @@ from web.shared.parties import Party
 from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, playable_of
 
 
-class _Wish(Struct, forbid_unknown_fields=True):
+class _BehaviourRequest(Struct, forbid_unknown_fields=True):
     """The body of a request that sets the robots' behaviour."""
 
     behaviour: Behaviour
 
 
-class _Order(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
+class _SendRequest(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
     """The body of a request that makes a robot send a story."""
 
     story: str
@@ -63,24 +63,29 @@ async def describe(request: Request) -> Response:
 async def behave(request: Request) -> Response:
     """Set how the robots treat this client."""
     party = await playable_of(request)
-    _robots(request).behaviours[party.client.id] = (await body_of(request, _Wish)).behaviour
+    _robots(request).behaviours[party.client.id] = (
+        await body_of(request, _BehaviourRequest)
+    ).behaviour
     return await describe(request)
 
 
-async def tell(request: Request) -> Response:
+async def send_story(request: Request) -> Response:
     """Have a robot send a message template ("story") to this client, and wait for the confirm."""
     party = await playable_of(request)
     hub = hub_of(request)
-    order = await body_of(request, _Order)
+    order = await body_of(request, _SendRequest)
     partners = [
         each
         for each in await _robots(request).partners_of(party)
         if order.robot in ("", each.client.id)
     ]
-    told = {robot: await _stories(hub, robot, party) for robot in partners}
-    robot = next((robot for robot, names in told.items() if order.story in names), None)
+    stories_by_robot = {robot: await _stories(hub, robot, party) for robot in partners}
+    robot = next((robot for robot, names in stories_by_robot.items() if order.story in names), None)
     if robot is None:
-        known = ", ".join(dict.fromkeys(name for names in told.values() for name in names)) or "–"
+        known = (
+            ", ".join(dict.fromkeys(name for names in stories_by_robot.values() for name in names))
+            or "–"
+        )
         raise ApiError(
             404,
             f"Ce robot ne peut pas envoyer cette histoire à ce client. Possibles : {known}.",
@@ -123,5 +128,5 @@ async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
 ROUTES: Final = [
     Route("/api/c/{client}/robot", describe),
     Route("/api/c/{client}/robot", behave, methods=["POST"]),
-    Route("/api/c/{client}/robot/send", tell, methods=["POST"]),
+    Route("/api/c/{client}/robot/send", send_story, methods=["POST"]),
 ]

@@ -137,9 +137,8 @@ class Robots:
         playing: dict[Party, asyncio.Task[None]] = {}
         try:
             while self._parties.config.ihm.robots:
-                with suppress(
-                    ClientError, SettingsError
-                ):  # the broker is away: the robots that already run keep reconnecting
+                # While the broker is unreachable, the robots that already run keep reconnecting.
+                with suppress(ClientError, SettingsError):
                     wanted = await self._all()
                     await cancel_all(
                         *(playing.pop(robot) for robot in playing.keys() - set(wanted))
@@ -186,8 +185,8 @@ class Robots:
         read = summary(body)
         self._keep_copy(robot, read.recipient, robot.client.id, body)
         for _ in range(copies):
-            if why := self.trouble_of(robot.name):
-                raise BrokerRefusal(f"the robot {robot.client.id} is not connected: {why}")
+            if reason := self.trouble_of(robot.name):
+                raise BrokerRefusal(f"the robot {robot.client.id} is not connected: {reason}")
             await publish(*self._channels[robot.name], robot.client, kind_of(read), body)
 
     def copies_for(self, client_id: str) -> int:
@@ -199,8 +198,8 @@ class Robots:
 
         See docs/concepts/data-protection.md.
         """
-        # Without real peers the router lets only test clients through, also one that these pages do
-        # not know yet.
+        # If the robot has no real peers, the router lets only test clients write to it. That
+        # includes a new test client that the cached directory does not have yet.
         if not robot.client.real_peers or any(
             each.test and each.id == guest for each in self._parties.content.clients
         ):
@@ -261,10 +260,10 @@ class Robots:
                     try:
                         await self._react(robot, received)
                     except MessageTooLarge:
-                        await self._give_up(robot, received.read)
+                        await self._report_too_large(robot, received.read)
                 await inboxes.done(received)
 
-    async def _give_up(self, robot: Party, read: Summary) -> None:
+    async def _report_too_large(self, robot: Party, read: Summary) -> None:
         """Send an error report in place of an answer that would be too large."""
         limit_bytes = self._parties.config.delivery.max_message_bytes
         await self.send(
@@ -277,7 +276,7 @@ class Robots:
         pack = self._parties.packs[robot.vhost]
         guest = received.publisher
         if received.first_seen_at < self._parties.removed_at.get(guest, 0):
-            return  # its copy and the answers would go to the id's next holder
+            return  # the sender was removed, and its id may now belong to somebody else
         if guest:
             self._keep_copy(robot, guest, guest, received.body)
         text = judge(pack, received.body).json or b"{}"
@@ -344,7 +343,7 @@ class Robots:
                     try:
                         await self.send(robot, body, copies)
                     except MessageTooLarge:
-                        await self._give_up(robot, about)
+                        await self._report_too_large(robot, about)
                         return
                     until = 0
                 await asyncio.sleep(VEHICLE_SECONDS)

@@ -65,8 +65,11 @@ def too_large_to_answer(robot: Client, pack: Pack, read: Summary, limit_bytes: i
             "statusCode": int(Code.INVALID_MESSAGE),
             "statusString": Code.INVALID_MESSAGE.name,
         },
-        "errorCause": f"La réponse du robot dépasserait {limit_bytes} octets : raccourcissez vos identifiants."
-        f" / The robot's answer would exceed {limit_bytes} bytes: shorten your ids.",
+        "errorCause": (
+            f"La réponse du robot dépasserait {limit_bytes} octets : "
+            "raccourcissez vos identifiants."
+            f" / The robot's answer would exceed {limit_bytes} bytes: shorten your ids."
+        ),
         "referencedDistributionID": cut(read.distribution_id),
     }
     return stories.wrap({"error": error}, pack, robot.id, read.sender, "Error", read.status)

@@ -39,14 +39,15 @@ class Turns:
         self._lines.setdefault(received.publisher, deque()).append(received)
         lines = self._lines.values()
         surplus = []
-        while sum(map(_places, lines)) > MOST_WAITING and (
-            long := [line for line in lines if len(line) > 1]
-        ):
-            surplus.append(max(long, key=_places).pop())
+        while sum(map(_places, lines)) > MOST_WAITING:
+            droppable = [line for line in lines if len(line) > 1]
+            if not droppable:
+                break
+            surplus.append(max(droppable, key=_places).pop())
         return surplus
 
     def take(self) -> Received:
-        """Remove and return the next guest's oldest message. At least one message must be waiting."""
+        """Remove and return the next guest's oldest message. Some message must be waiting."""
         guest = next(iter(self._lines))
         line = self._lines.pop(guest)
         if len(line) > 1:

@@ -289,17 +289,17 @@ def _named(schema: Any, name: str) -> Any:
     """
     if not isinstance(schema, dict):
         return schema
-    made = dict(schema)
+    titled = dict(schema)
     if "items" in schema:
-        made["items"] = _named(schema["items"], f"{name}Item")
+        titled["items"] = _named(schema["items"], f"{name}Item")
     if "properties" in schema:
-        made["properties"] = {
+        titled["properties"] = {
             key: _named(each, name + _pascal(key)) for key, each in schema["properties"].items()
         }
     if schema.get("type") == "object" or "enum" in schema:
-        made |= {"x-label": schema["title"]} if "title" in schema else {}
-        made["title"] = name
-    return made
+        titled |= {"x-label": schema["title"]} if "title" in schema else {}
+        titled["title"] = name
+    return titled
 
 
 def _pascal(name: str) -> str:

@@ -6,7 +6,7 @@ from msgspec import Struct
 
 
 class ErrorCode(Struct, frozen=True):
-    """What an error report (RS-ERROR) with this code means and what to do, in French and English."""
+    """What an error report with this code means and what to do, in French and English."""
 
     code: int
     name: str

@@ -47,7 +47,7 @@ def text_for(field: Field) -> str:
         return DATE_TIME
     if field.codes:
         codes = [code for code in field.codes if admit(field.limits, len(code))] or field.codes
-        return next((text for text in _told_of(field) if text in codes), codes[0])
+        return next((text for text in _story_values_of(field) if text in codes), codes[0])
     matches = matcher(field.pattern) if field.pattern else lambda _: True
     fitting = (
         text for text in _texts(field) if text and admit(field.limits, len(text)) and matches(text)
@@ -62,7 +62,7 @@ def _texts(field: Field) -> Iterator[str]:
         yield from (
             moment.replace(year).date().isoformat() for year in range(moment.year, 1900, -1)
         )
-    yield from (text for text in _told_of(field) if isinstance(text, str))
+    yield from (text for text in _story_values_of(field) if isinstance(text, str))
     yield (plain := example_of(field.pattern) if field.pattern else field.french)
     for limit in field.limits:
         length = int(limit.number)
@@ -77,23 +77,25 @@ def _texts(field: Field) -> Iterator[str]:
 
 
 def _group(path: str, inside: dict[str, list[Field]], models: Models) -> dict[str, Any]:
-    made: dict[str, Any] = {} if path in inside else dict(_FREE)
+    example_object: dict[str, Any] = {} if path in inside else dict(_FREE)
     for field in inside.get(path, ()):
         value = (
             _group(field.name, inside, models)
             if field.kind == "group"
             else value_for(field, models)
         )
-        made[field.path[-1]] = [value] * max(1, field.fewest) if field.is_list else value
+        example_object[field.path[-1]] = [value] * max(1, field.fewest) if field.is_list else value
         if field.path[-1] == "label":
             code = next(
                 (each for each in inside[path] if each.path[-1] == "code" and each.nomenclature),
                 None,
             )
-            made["label"] = (
-                models.codes_of(code.nomenclature).get(made["code"], value) if code else value
+            example_object["label"] = (
+                models.codes_of(code.nomenclature).get(example_object["code"], value)
+                if code
+                else value
             )
-    return made
+    return example_object
 
 
 def value_for(field: Field, models: Models) -> Any:
@@ -107,9 +109,9 @@ def value_for(field: Field, models: Models) -> Any:
         text = text_for(field)
         return text if text in listed or not listed else next(iter(listed))
     if field.kind == "boolean":
-        return next((each for each in _told_of(field) if isinstance(each, bool)), False)
-    told = next((each for each in _told_of(field) if type(each) in (int, float)), _NUMBER)
-    return _within(int(told) if field.kind == "integer" else told, field)
+        return next((each for each in _story_values_of(field) if isinstance(each, bool)), False)
+    number = next((each for each in _story_values_of(field) if type(each) in (int, float)), _NUMBER)
+    return _within(int(number) if field.kind == "integer" else number, field)
 
 
 def _within(wanted: float, field: Field) -> float:
@@ -119,12 +121,12 @@ def _within(wanted: float, field: Field) -> float:
     return next((number for number in near if admit(field.limits, number)), wanted)
 
 
-def _told_of(field: Field) -> tuple[Any, ...]:
-    return _told().get(field.path[-2:], ())
+def _story_values_of(field: Field) -> tuple[Any, ...]:
+    return _story_values().get(field.path[-2:], ())
 
 
 @cache
-def _told() -> dict[tuple[str, ...], tuple[Any, ...]]:
+def _story_values() -> dict[tuple[str, ...], tuple[Any, ...]]:
     """Collect the values in all stories, by the last two names of their path and by the last."""
     found: dict[tuple[str, ...], dict[Any, None]] = {}
     for file in sorted(MESSAGES.glob("stories/*.json")):

@@ -52,33 +52,42 @@ _CLIENTS: Final = """\
    ```
 
    Sur Debian et Ubuntu, la première commande demande le paquet `python3-venv`.
-   Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut pas se connecter) et
+   Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut \
+pas se connecter) et
    xmldom {XMLDOM} ; amqp-client {AMQP_CLIENT} et gson {GSON}.
 4. Vous devez lire `envoyé`, puis `acquitté`. Un message refusé donne `non remis`, avec sa cause.
-5. Envoyez vos messages : `.venv/bin/python client.py mon-message.json`. Le client leur donne un identifiant et des
-   dates. `exemples/` en a un de chaque modèle que le hub accepte de vous. S'il manque, vous ne pouvez envoyer
+5. Envoyez vos messages : `.venv/bin/python client.py mon-message.json`. Le client leur donne un \
+identifiant et des
+   dates. `exemples/` en a un de chaque modèle que le hub accepte de vous. S'il manque, vous ne \
+pouvez envoyer
    d'exercice à personne : voyez l'exploitant.
 
 ## Les cinq règles
 
-Les trois clients les tiennent : cherchez « règle » dans leur code. Leur dossier `boite/` tient lieu de base de données.
+Les trois clients les tiennent : cherchez « règle » dans leur code. Leur dossier `boite/` tient \
+lieu de base de données.
 Il garde les messages en clair et ne se vide pas seul.
 
 | règle | ce que fait le client |
 |---|---|
-| 1. Publier avec confirmation | garde le message dans `a-envoyer/`, et le renvoie tel quel après une coupure ou 30 s |
-| 2. Lire les trois files de chaque vhost | ne fait `basic.ack` qu'une fois le message dans `recus/` |
+| 1. Publier avec confirmation | garde le message dans `a-envoyer/`, et le renvoie tel quel \
+après une coupure ou 30 s |
+| 2. Lire les trois files de chaque vhost | ne fait `basic.ack` qu'une fois le message dans \
+`recus/` |
 | 3. Traiter une seule fois | écrit `doublon` pour un message qui est déjà dans `recus/` |
 | 4. Acquitter | répond par un RC-REF, et écrit toutes les 30 s ce qui reste `sans acquittement` |
 | 5. Montrer les erreurs | écrit `non remis`, puis une faute par ligne |
 
-`en retard, téléphonez` n'est pas un refus : le message peut encore arriver, et reste `sans acquittement`.
-Pendant une alarme du broker, le client écrit `envoi suspendu`, lit toujours ses files, et reprend seul.
+`en retard, téléphonez` n'est pas un refus : le message peut encore arriver, et reste `sans \
+acquittement`.
+Pendant une alarme du broker, le client écrit `envoi suspendu`, lit toujours ses files, et \
+reprend seul.
 Si la machine du hub meurt, il écrit `reconnexion` et passe à l'adresse suivante en 20 s environ.
 
 ## Pour aller plus loin
 
-- [Les erreurs du premier jour]({documents}/premier-jour.md) : `ACCESS_REFUSED`, `NOT_ALLOWED`, échec TLS, rien
+- [Les erreurs du premier jour]({documents}/premier-jour.md) : `ACCESS_REFUSED`, `NOT_ALLOWED`, \
+échec TLS, rien
   n'arrive. Cette page donne aussi les réglages qui font changer d'adresse en 20 s.
 - [Un échange, pas à pas]({documents}/echange.md), avec son diagramme et ses messages.
 - [Le protocole]({documents}/protocole.md) et [les codes d'erreur]({documents}/codes-d-erreur.md).
@@ -151,11 +160,11 @@ def robot_for(config: Config, directory: Directory, client: Client) -> str:
 
 def zipped(files: Mapping[str, bytes]) -> bytes:
     """Return a ZIP archive of these files."""
-    held = io.BytesIO()
-    with zipfile.ZipFile(held, "w", zipfile.ZIP_DEFLATED) as archive:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in files.items():
             archive.writestr(name, content)
-    return held.getvalue()
+    return buffer.getvalue()
 
 
 def _identity(client: Client, content: bytes) -> dict[str, bytes]:

@@ -99,7 +99,7 @@ def _story(
 
 
 def _fit_group(
-    told: Mapping[str, Any], path: tuple[str, ...], models: Models, case: UseCase
+    from_story: Mapping[str, Any], path: tuple[str, ...], models: Models, case: UseCase
 ) -> dict[str, Any]:
     """Adapt one object of a story to a model: drop invalid fields, and add required ones."""
     fields = [
@@ -108,11 +108,11 @@ def _fit_group(
         if field.path and field.path[:-1] == path
     ]
     if not fields:  # free content
-        return dict(told)
+        return dict(from_story)
     fitted: dict[str, Any] = {}
     for field in fields:
         name = field.path[-1]
-        value = told.get(name, told.get(_NAMES_IN_STORIES.get(name, name)))
+        value = from_story.get(name, from_story.get(_NAMES_IN_STORIES.get(name, name)))
         items = [
             item
             for item in (value if isinstance(value, list) else [value])

@@ -87,11 +87,11 @@ async def _kit(request: Request) -> Response:
         await sandbox.mailboxes.set_player(party, Player.SOFTWARE)
     guest = guest_of(request)
     note_download(Audit.of(config, guest.person), guest.name, party.client.id, identity)
-    # `revoke` ends the invitation and then reads the log: either it finds this line, or this check
-    # refuses the kit.
+    # Check the invitation again. `revoke` ends the invitation and then reads the audit log, so
+    # either `revoke` finds this download, or this check refuses the kit.
     guest_of(request, party)
-    told = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
-    return Response(content, media_type="application/zip", headers=told)
+    headers = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
+    return Response(content, media_type="application/zip", headers=headers)
 
 
 def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:

@@ -116,7 +116,7 @@ class Site:
     # ---- what the pages read ---------------------------------------------------------------------
 
     def _packs(self) -> list[dict[str, Any]]:
-        """Describe the packs, oldest first. `is_default` marks the pack of the hub's first vhost."""
+        """Describe the packs, oldest first. `is_default` marks the pack of the first vhost."""
         return [
             {
                 "name": name,
@@ -288,9 +288,9 @@ def _csv(make: Callable[[], Iterable[tuple[str, ...]]]) -> bytes:
     return (_BYTE_ORDER_MARK + text.getvalue()).encode()
 
 
-def _zip(made: dict[str, str]) -> bytes:
-    held = io.BytesIO()
-    with zipfile.ZipFile(held, "w", zipfile.ZIP_DEFLATED) as archive:
-        for name, text in made.items():
+def _zip(texts: dict[str, str]) -> bytes:
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, text in texts.items():
             archive.writestr(zipfile.ZipInfo(name, _EPOCH), text, zipfile.ZIP_DEFLATED)
-    return held.getvalue()
+    return buffer.getvalue()

@@ -27,11 +27,11 @@ def shape_of(field: Field) -> str:
 
 def limits(field: Field, lang: Lang) -> str:
     """Describe a field's limits: "≥ 0, < 100" or "length ≥ 1"; "" if it has none."""
-    told = ", ".join(
+    text = ", ".join(
         f"{_SIGNS.get(each.kind.sign, each.kind.sign)} {each.number}" for each in field.limits
     )
     is_length = any(each.keyword in LENGTHS for each in field.limits)
-    return f"{'length' if lang == 'en' else 'longueur'} {told}" if is_length else told
+    return f"{'length' if lang == 'en' else 'longueur'} {text}" if is_length else text
 
 
 def shape(of: str, lang: Lang) -> str:

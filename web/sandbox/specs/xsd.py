@@ -23,7 +23,8 @@ DATE_TIME = r"\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+\-]\d{2}:\d{
     r"\d", "[0-9]"
 )
 SIMPLE = f"""
-<xs:simpleType name="dateTime"><xs:restriction base="xs:dateTime"><xs:pattern value=".*(Z|[+\\-]..:..)"/>
+<xs:simpleType name="dateTime"><xs:restriction base="xs:dateTime"><xs:pattern \
+value=".*(Z|[+\\-]..:..)"/>
 </xs:restriction></xs:simpleType>
 <xs:simpleType name="envelopeTime"><xs:restriction base="xs:token"><xs:pattern value="{DATE_TIME}"/>
 </xs:restriction></xs:simpleType>
@@ -34,7 +35,7 @@ SIMPLE = f"""
 
 
 class _File:
-    """Builds one XSD document. Each class becomes a named type, with a number if its name is taken."""
+    """Builds one XSD document. Each class becomes a named type, numbered if its name is taken."""
 
     def __init__(self, namespace: str, token: bool = False) -> None:
         """Start a schema document. With `token`, its texts are `xs:token`, as in the envelope."""

@@ -1,4 +1,4 @@
-"""The page's figures from counters and from what the management API says."""
+"""Tests how the overview's figures are computed from the watch and the management API."""
 
 import time
 from typing import Any
@@ -23,7 +23,7 @@ CONTENT = Content((Client("fr.health.a", vhosts=(VHOST,)),), vhosts=(Vhost(VHOST
 
 
 class Api(Management):
-    """The management API's answers, without one; counts the questions."""
+    """A fake management API that returns fixed answers and counts its requests."""
 
     def __init__(self, queues: list[dict[str, Any]], away: bool = False) -> None:
         self._answers, self._away, self.asked = {"queues": queues}, away, 0
@@ -74,7 +74,7 @@ def test_the_overview_shows_overdue_figures_as_unknown_when_the_watch_is_not_up_
 
 
 @pytest.mark.parametrize(("pause_seconds", "passing"), [(3, Passing.ALL), (3600, Passing.UNPROVEN)])
-def test_a_message_forwarded_while_nobody_looked_does_not_prove_that_another_router_works(
+def test_the_overview_takes_no_message_from_a_gap_in_its_polling_as_proof_of_another_router(
     monkeypatch: pytest.MonkeyPatch, pause_seconds: int, passing: Passing
 ) -> None:
     now = [time.time()]

@@ -1,5 +1,4 @@
-"""/health follows the national rules, publishes only words, and never calls UP what it does not
-know."""
+"""Tests that /health follows the national rules, and never reports an unknown status as UP."""
 
 from collections.abc import Collection
 from typing import Any
@@ -69,7 +68,7 @@ def health(
 
 
 def words(found: dict[str, Any]) -> str:
-    """Return the status of the whole, 15-15, 15-18, the broker and the routers."""
+    """Return the statuses of the hub, of perimeters 15-15 and 15-18, the broker and the routers."""
     perimeters, technical = found["perimeters"], found["technical"]
     leaves = (
         found,

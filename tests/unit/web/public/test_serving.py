@@ -1,4 +1,4 @@
-"""Strangers share one reading."""
+"""Tests that all public requests share one cached result."""
 
 import asyncio
 

@@ -1,5 +1,4 @@
-"""The stories to write from: one for each model, each accepted by the hub, and those of a group are
-one case."""
+"""Tests the message templates: each model has one, the hub accepts it, a group is one case."""
 
 import re
 import time
@@ -27,7 +26,7 @@ GROUPS = stories.groups()
 CARDS = {card["name"]: card for group in GROUPS for card in group["stories"]}
 DRAWN_ON = ("fait", "lieu", "motif", "risque")
 MADE_ELSEWHERE = {"RC-REF", "RS-ERROR", "RC-DE"}
-"""Acknowledgements, error reports, and the header that all others have."""
+"""The models that need no template: acknowledgements, error reports and the header."""
 
 
 def message(
@@ -43,7 +42,7 @@ def message(
 
 
 def forwarded(name: str, sender: Client, recipient: Client) -> bool:
-    """Whether the hub takes it for a recipient that reads XML."""
+    """Return whether the hub would forward this template to a recipient that reads XML."""
     sent = delivery(message(name, sender=sender, recipient=recipient), sender.publish_keys[0])
     return isinstance(decide(sent, rules(clients=(sender, recipient)), time.time()), Forward)
 
@@ -92,7 +91,7 @@ def test_each_use_of_a_message_template_gets_fresh_ids_and_dates(name: str) -> N
 
 
 def labelled(value: Any) -> Iterator[tuple[str, str]]:
-    """Each code with the label beside it."""
+    """Yield each code in a value, with the label beside it."""
     if isinstance(value, dict):
         if {"code", "label"} <= value.keys():
             yield value["code"], value["label"]

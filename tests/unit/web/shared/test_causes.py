@@ -1,4 +1,4 @@
-"""One cause is one row, and each sender that needs a call has one."""
+"""Tests that the overview shows one row for each root cause and each sender to telephone."""
 
 import re
 from pathlib import Path
@@ -147,7 +147,7 @@ def test_the_overview_lists_a_flooding_sender_until_it_stops_and_reads_its_repor
     assert [(call.reason, call.count) for call in made] == found
 
 
-def test_a_call_about_a_quota_names_the_recipient_and_one_about_answers_only_their_reader() -> None:
+def test_the_overview_names_the_recipient_for_a_quota_problem_but_not_for_unread_answers() -> None:
     other = Client("fr.health.b", vhosts=("v",), phone="16")
     refused = {BY_QUOTA: 7, UNREAD_ANSWERS: 5}
     day = ClientDay(A.id, 0, 0, 0, 0, refused, 0, None, None, 0, 100.0, None, other.id, 99.0)

@@ -1,4 +1,4 @@
-"""The versions of the pages' SQLite files."""
+"""Tests the migrations of the web server's SQLite files."""
 
 import multiprocessing
 import sqlite3
@@ -80,6 +80,10 @@ def test_a_migrated_database_has_the_same_schema_and_version_as_a_new_one(
         open_database(file, FILES[name]).close()
         assert rows(file, "PRAGMA user_version") == [(len(FILES[name]),)]
     old, new = (rows(file, "SELECT name, sql FROM sqlite_master ORDER BY name") for file in files)
+    # SQLite keeps the text of each statement, whose line breaks may change between releases.
+    old, new = (
+        [(table, "".join((sql or "").split())) for table, sql in each] for each in (old, new)
+    )
     assert old == new
 
 

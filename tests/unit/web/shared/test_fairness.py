@@ -1,4 +1,4 @@
-"""A guest's costly work waits for that guest alone."""
+"""Tests that a guest's costly work delays only that guest."""
 
 import asyncio
 

@@ -1,4 +1,7 @@
-"""Habits of providers, and what no honest one shows. tests/browser/ has two real ones."""
+"""Tests login against fake identity providers, both unusual and dishonest.
+
+tests/browser/ has tests with two real providers.
+"""
 
 import time
 from collections.abc import Callable, Iterator
@@ -75,8 +78,10 @@ def unsigned(claims: dict[str, Any]) -> str:
 
 @pytest.fixture(scope="module")
 def identify(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Identify]:
-    """A login at a provider with the given habits. A firewall in front of it refuses Python's
-    name."""
+    """Provide a function that logs in at a fake provider with the given behaviour.
+
+    The provider refuses Python's default User-Agent, as a firewall would.
+    """
     habits: dict[str, Any] = {}
     secret = secret_file(tmp_path_factory.mktemp("login"), "s")
 

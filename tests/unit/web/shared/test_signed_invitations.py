@@ -1,4 +1,4 @@
-"""An operator's invitation holds on each machine of a hub, and a revoked one never comes back."""
+"""Tests that an operator's invitation works on every machine, and stays revoked once revoked."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -25,7 +25,7 @@ def machine(tmp_path: Path) -> Iterator[Machine]:
         yield make
 
 
-def test_a_browser_that_entered_on_one_machine_stays_in_on_another(machine: Machine) -> None:
+def test_an_operator_session_from_one_machine_is_valid_on_another(machine: Machine) -> None:
     first, second, third = machine("1"), machine("2"), machine("3")
     cookie = second.enter(first.invite("Bob", (), is_operator=True))
     assert cookie is not None
@@ -33,7 +33,7 @@ def test_a_browser_that_entered_on_one_machine_stays_in_on_another(machine: Mach
     assert guest is not None and (guest.name, guest.is_operator) == ("Bob", True)
 
 
-def test_a_revocation_holds_on_a_machine_that_never_saw_the_invitation(machine: Machine) -> None:
+def test_revoking_an_invitation_works_on_a_machine_that_never_saw_it(machine: Machine) -> None:
     first, second = machine("1"), machine("2")
     token = first.invite("Bob", (), is_operator=True)
     assert (first.revoke("Bob"), second.revoke("Bob")) == (1, 0)
@@ -41,7 +41,7 @@ def test_a_revocation_holds_on_a_machine_that_never_saw_the_invitation(machine: 
     assert second.enter(first.invite("Bob", (), is_operator=True)) is not None
 
 
-def test_a_replaced_machine_accepts_no_invitation_that_it_might_have_revoked(
+def test_a_replaced_machine_refuses_invitations_older_than_its_database(
     machine: Machine,
 ) -> None:
     token = machine("1").invite("Bob", (), is_operator=True)
@@ -49,7 +49,7 @@ def test_a_replaced_machine_accepts_no_invitation_that_it_might_have_revoked(
     assert machine("replaced").enter(token) is None
 
 
-def test_no_machine_accepts_a_forged_an_expired_or_a_guests_invitation_of_another(
+def test_another_machine_refuses_forged_expired_and_non_operator_invitations(
     machine: Machine,
 ) -> None:
     own, other, foreign = machine("1"), machine("2"), machine("foreign", b"x" * 32)

@@ -1,4 +1,4 @@
-"""What "Écrire" is told about a message before it is sent."""
+"""Tests the compose page's preview of what the hub would do with a message."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""What a partner believes after the messages of a case, and what contradicts."""
+"""Tests the state that is computed from a case's messages, and the warnings about them."""
 
 from datetime import UTC, datetime
 from pathlib import Path
@@ -71,7 +71,7 @@ def answer(word: str) -> Content:
     return {"resourcesResponse": {"caseId": "D1", "requestId": "r1", "response": {"answer": word}}}
 
 
-def test_the_messages_of_a_health_case_fold_into_its_present_state() -> None:
+def test_the_state_of_a_health_case_is_computed_from_its_messages() -> None:
     names = ("case", "request", "answer", "team", "engaged", "arrived", "findings", "update")
     case = fold(*(stories.content(f"chest-{name}", EDITOR, f"{EDITOR}.D1") for name in names))
     (victim,), (vehicle,), (request,) = case.victims, case.vehicles, case.requests
@@ -90,7 +90,7 @@ def test_the_messages_of_a_health_case_fold_into_its_present_state() -> None:
     assert msgspec.json.decode(msgspec.json.encode(case), type=Case) == case
 
 
-def test_the_reason_is_the_health_motive_or_else_the_event_and_never_the_kind_of_place() -> None:
+def test_a_case_takes_its_reason_from_the_health_motive_or_the_event_never_the_place() -> None:
     home, event = {"code": "L01.00.00", "label": "Domicile"}, {"code": "C0", "label": "Chute"}
     reasons = [
         fold({"createCase": {"qualification": {"locationKind": home} | more}}).reason
@@ -99,7 +99,7 @@ def test_the_reason_is_the_health_motive_or_else_the_event_and_never_the_kind_of
     assert [each and each.label for each in reasons] == [ARREST["label"], "Chute", None]
 
 
-def test_the_field_names_of_the_first_pack_are_read() -> None:
+def test_the_case_state_is_also_read_from_the_field_names_of_pack_v1() -> None:
     vehicle = {"resourceId": "v1", "vehiculeType": "VLM", "coord": {"lat": 49.2, "lon": -0.4}}
     case = fold(
         opening(
@@ -123,7 +123,7 @@ def test_a_case_is_closed_by_its_status_and_cancelled_by_its_envelope() -> None:
     assert case.requests[0].is_cancelled and not case.is_cancelled
 
 
-def test_an_update_that_overtakes_its_opening_keeps_its_priority_and_finds_its_patient() -> None:
+def test_an_update_arriving_before_the_case_creation_keeps_its_priority_and_patient() -> None:
     early = update(
         qualification={"details": {"priority": "P0"}},
         medicalNote=[{"patientId": "p1", "freetext": "x"}],
@@ -134,7 +134,7 @@ def test_an_update_that_overtakes_its_opening_keeps_its_priority_and_finds_its_p
     assert (case.priority, len(case.victims[0].notes), found(case)) == ("P0", 1, [])
 
 
-def test_an_opening_that_was_overtaken_does_not_undo_what_its_update_says_of_a_victim() -> None:
+def test_a_late_case_creation_does_not_overwrite_patient_data_from_an_update() -> None:
     early = update(patient=[{"patientId": "p1", "detail": {"careLevel": "R1"}}])
     (victim,) = fold(
         early, opening(patient=[{"patientId": "p1", "detail": {"careLevel": "R4", "age": "P7Y"}}])
@@ -153,7 +153,9 @@ def test_a_position_that_comes_late_does_not_replace_a_newer_one() -> None:
 
 
 @pytest.mark.parametrize(("patient_id", "contradicts"), [("p1", False), ("p2", True)])
-def test_a_vehicle_for_an_absent_patient_contradicts(patient_id: str, contradicts: bool) -> None:
+def test_a_vehicle_for_an_unknown_patient_gets_a_warning(
+    patient_id: str, contradicts: bool
+) -> None:
     vehicles = {"resourcesInfo": {"resource": [{"resourceId": "v1", "patientId": patient_id}]}}
     case = fold(opening(patient=[{"patientId": "p1"}]), vehicles)
     assert (
@@ -162,16 +164,14 @@ def test_a_vehicle_for_an_absent_patient_contradicts(patient_id: str, contradict
     )
 
 
-def test_a_history_that_is_newest_first_may_have_its_statuses_in_an_unusual_order() -> None:
+def test_vehicle_statuses_listed_newest_first_get_no_warning_for_an_unusual_order() -> None:
     assert (
         found(fold(history(state("FINPEC", -60), state("RETOUR", -600), state("DEPART", -900))))
         == []
     )
 
 
-def test_a_sorted_history_contradicts_if_its_new_status_is_older_than_the_one_that_it_follows() -> (
-    None
-):
+def test_a_sorted_status_list_gets_a_warning_if_a_new_status_predates_the_known_one() -> None:
     left = state("DEPART", -60)
     assert found(fold(status("DEPART", -60), history(state("DECISION", -7200), left))) == []
     assert found(fold(status("DEPART", -60), history(state("ARRIVEE", -7200), left))) == [
@@ -180,7 +180,7 @@ def test_a_sorted_history_contradicts_if_its_new_status_is_older_than_the_one_th
 
 
 @pytest.mark.parametrize(("hours", "contradicts"), [(-24, False), (12, False), (48, True)])
-def test_a_date_of_birth_contradicts_if_that_day_has_begun_nowhere(
+def test_a_date_of_birth_gets_a_warning_if_it_is_in_the_future_in_every_time_zone(
     hours: int, contradicts: bool
 ) -> None:
     patient = {
@@ -194,7 +194,7 @@ def test_a_date_of_birth_contradicts_if_that_day_has_begun_nowhere(
 @pytest.mark.parametrize(
     ("lat", "lon"), [(42.7, 9.45), (16.24, -61.53), (4.93, -52.33), (-20.88, 55.45)]
 )
-def test_a_position_in_corsica_or_overseas_contradicts_only_if_it_is_swapped(
+def test_a_position_in_corsica_or_overseas_gets_a_warning_only_if_lat_and_lon_are_swapped(
     lat: float, lon: float
 ) -> None:
     right, swapped = (
@@ -207,7 +207,7 @@ def test_a_position_in_corsica_or_overseas_contradicts_only_if_it_is_swapped(
 
 
 @pytest.mark.parametrize("field", ["medicalNote", "decision"])
-def test_a_note_about_an_absent_patient_contradicts_only_if_the_opening_is_known(
+def test_a_note_about_an_unknown_patient_gets_a_warning_only_if_the_case_creation_is_known(
     field: str,
 ) -> None:
     one, about_two = {"patient": [{"patientId": "p1"}]}, {field: [{"patientId": "p2"}]}
@@ -221,13 +221,13 @@ def test_a_note_about_an_absent_patient_contradicts_only_if_the_opening_is_known
     assert found(fold(update(**one, **about_two))) == []
 
 
-def test_a_status_older_than_the_previous_one_contradicts_and_is_not_believed() -> None:
+def test_a_vehicle_status_older_than_the_previous_one_gets_a_warning_and_is_ignored() -> None:
     case = fold(status("DEPART", -60), status("ARRIVEE", -7200))
     assert found(case) == [("m1", "stale_status", "resourcesStatus.state.datetime")]
     assert case.vehicles[0].status == "DEPART"
 
 
-def test_a_history_of_statuses_may_be_repeated_or_newest_first_but_not_backwards_in_time() -> None:
+def test_a_status_list_may_be_repeated_or_newest_first_but_not_go_backwards_in_time() -> None:
     left, arrived = state("DEPART", -600), state("ARRIVEE", -60)
     case = fold(history(arrived, left), status("PEC", 0), history(left, arrived))
     assert (found(case), case.vehicles[0].status) == ([], "PEC")
@@ -236,9 +236,7 @@ def test_a_history_of_statuses_may_be_repeated_or_newest_first_but_not_backwards
     ]
 
 
-def test_an_answer_contradicts_only_if_it_reverses_the_same_clients_answer_to_an_unchanged_request() -> (
-    None
-):
+def test_only_a_client_reversing_its_answer_to_an_unchanged_request_gets_a_warning() -> None:
     assert found(fold(answer("ACCEPTEE"), answer("REFUSEE"))) == [
         ("m1", "reversed_answer", "resourcesResponse.response.answer")
     ]
@@ -249,7 +247,7 @@ def test_an_answer_contradicts_only_if_it_reverses_the_same_clients_answer_to_an
     assert found(fold_case(others, NOW, PACKS)) == []
 
 
-def test_a_second_copy_of_a_message_changes_nothing() -> None:
+def test_a_duplicate_message_does_not_change_the_case_state() -> None:
     message = envelope_of("m", answer("ACCEPTEE"))
     assert fold_case([message, message], NOW, PACKS) == fold_case([message], NOW, PACKS)
 
@@ -263,7 +261,7 @@ def test_a_second_copy_of_a_message_changes_nothing() -> None:
         ("Détresse vitale", False),
     ],
 )
-def test_a_label_contradicts_only_if_it_belongs_to_an_unrelated_code(
+def test_a_label_gets_a_warning_only_if_it_belongs_to_an_unrelated_code(
     label: str, contradicts: bool
 ) -> None:
     case = fold(opening(qualification={"healthMotive": ARREST | {"label": label}}))
@@ -271,7 +269,7 @@ def test_a_label_contradicts_only_if_it_belongs_to_an_unrelated_code(
     assert found(case) == [("m0", "label_of_another_code", path)] * contradicts
 
 
-def test_a_past_event_dated_in_the_future_contradicts_but_an_appointment_does_not() -> None:
+def test_a_future_date_gets_a_warning_for_a_past_event_but_not_for_an_appointment() -> None:
     assert found(fold(opening(creation=at(3600)))) == [
         ("m0", "future_time", "createCaseHealth.creation")
     ]
@@ -289,7 +287,7 @@ def test_a_past_event_dated_in_the_future_contradicts_but_an_appointment_does_no
         (-12.8, 45.2, False),
     ],
 )
-def test_a_position_off_the_globe_unset_or_swapped_contradicts(
+def test_an_out_of_range_zero_or_swapped_position_gets_a_warning(
     lat: float, lon: float, contradicts: bool
 ) -> None:
     case = fold(opening(location={"geometry": {"point": {"coord": {"lat": lat, "lon": lon}}}}))
@@ -313,7 +311,7 @@ def test_a_position_off_the_globe_unset_or_swapped_contradicts(
         ({"sentAt": at(-2), "status": "System", "sender": {"URI": f"sge:{EDITOR}"}}, []),
     ],
 )
-def test_a_header_that_disagrees_with_its_envelope_contradicts(
+def test_a_header_that_disagrees_with_its_envelope_gets_a_warning(
     changes: Content, paths: list[str]
 ) -> None:
     message = envelope_of("m", opening())
@@ -325,7 +323,7 @@ def test_a_header_that_disagrees_with_its_envelope_contradicts(
 
 @settings(max_examples=200, deadline=None)
 @given(st.sampled_from(sorted(stories.cards())), st.data())
-def test_the_fold_never_raises_whatever_a_value_is_replaced_by(
+def test_computing_the_case_state_never_raises_on_a_malformed_value(
     name: str, data: st.DataObject
 ) -> None:
     message = envelope_of("m", stories.content(name, EDITOR))

@@ -1,4 +1,4 @@
-"""The checklist of the page Démarrer."""
+"""Tests the checklist of first steps on the getting-started page."""
 
 import pytest
 

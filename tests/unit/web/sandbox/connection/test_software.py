@@ -1,4 +1,4 @@
-"""Which of the broker's connections are a client's own software."""
+"""Tests which of the broker's connections count as a client's own software."""
 
 from unittest.mock import Mock
 

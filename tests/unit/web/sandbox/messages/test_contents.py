@@ -1,4 +1,4 @@
-"""The title that a body gives its case."""
+"""Tests the title that a case gets from a message's body."""
 
 from typing import Any
 
@@ -32,5 +32,5 @@ def test_a_case_is_titled_by_its_reason_and_never_by_its_kind_of_place(
 @pytest.mark.parametrize(
     "text", [b"", b"[]", b'{"content": 5}', b'{"createCase": {"qualification": []}}']
 )
-def test_a_body_that_is_no_case_has_no_title(text: bytes) -> None:
+def test_a_message_that_describes_no_case_gets_an_empty_title(text: bytes) -> None:
     assert title(text, pack()) == ""

@@ -1,4 +1,4 @@
-"""What the test interface remembers of messages."""
+"""Tests the sandbox's message history, and what each client may see of it."""
 
 import sqlite3
 from collections.abc import Iterator
@@ -42,7 +42,7 @@ def written(identifier: str, at: float, publisher: str = SENDER) -> MessageRow:
 def line(
     identifier: str, action: str, client: str = SENDER, at: float = 1.0, **more: Any
 ) -> MessageEvent:
-    """What the hub tells; its `sender` is what the body says."""
+    """Build one of the hub's events. Its `sender` is the sender that the body claims."""
     facts = {
         "vhost": "v",
         "distribution_id": identifier,
@@ -75,7 +75,7 @@ def test_history_pagination_skips_no_message_with_an_equal_timestamp(
 def test_reusing_the_message_id_of_another_client_reveals_nothing_in_the_history(
     history: History,
 ) -> None:
-    """He sees his own attempt alone, and its owner sees no change."""
+    """The client that reuses the id sees only its own attempt; the id's owner sees no change."""
     stolen, answer = f"{SENDER}_1", f"{RECIPIENT}_ack"
     history.keep_body(written(stolen, 1.0), SENDER, b"the owner's")
     back = {"sender": RECIPIENT, "recipient": SENDER, "kind": "Ack", "references": stolen}
@@ -225,7 +225,7 @@ def test_the_history_keeps_messages_for_seven_days(history: History) -> None:
 def test_the_history_deletes_its_oldest_messages_above_its_size_limit(
     history: History, monkeypatch: pytest.MonkeyPatch, with_bodies: bool
 ) -> None:
-    """Also where there are states alone, of clients with software of their own."""
+    """The rule also applies to clients with their own software, of which only states are stored."""
     monkeypatch.setattr(history_module, "MAX_BYTES", 600_000)
     ids = [f"{SENDER}_{number}" for number in range(1000)]
     history.take(
@@ -337,7 +337,7 @@ def test_purging_the_history_deletes_only_the_older_contents_of_the_given_client
         assert found == [("new", b"{}"), old]
 
 
-def test_the_history_shows_a_sender_no_title_of_what_only_its_recipient_has_read(
+def test_the_history_does_not_show_the_sender_a_title_taken_from_the_recipients_copy(
     history: History,
 ) -> None:
     for _ in range(2):  # a new row, then a known one
@@ -391,7 +391,7 @@ def test_the_history_lists_a_message_that_a_conversion_has_split_only_once(
         (STRANGER, b"second", None),  # the row stays that of the first recipient
     ],
 )
-def test_a_reused_id_shows_a_sent_copy_only_if_the_row_is_about_that_body(
+def test_the_history_shows_the_sent_body_of_a_reused_id_only_if_its_digest_matches(
     history: History, recipient: str, copied: bytes, shown: Copy | None
 ) -> None:
     message = written(f"{SENDER}_1", 1.0)

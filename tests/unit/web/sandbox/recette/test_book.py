@@ -1,5 +1,4 @@
-"""`hubex recette import` names all that is wrong with a book, and our own book has what it
-promises."""
+"""Tests that importing an acceptance book reports all errors, and checks hubex's own book."""
 
 import json
 from hashlib import sha256

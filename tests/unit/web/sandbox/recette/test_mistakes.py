@@ -1,8 +1,8 @@
-"""Right software passes each book, however it writes, and one seeded mistake is found at its step.
+"""Tests that correct software passes each book, and that a mistake fails the right step.
 
-The software here reads the book and the robot's messages, never what the hub says that it awaits.
-The published book is not ours to ship: HUBEX_PUBLISHED_BOOK names its `test_cases.json`, with the
-examples anywhere below its folder.
+The simulated software reads the book and the robot's messages, never what the hub says that it
+expects. The published book cannot be shipped with hubex: HUBEX_PUBLISHED_BOOK names its
+`test_cases.json`, with the examples anywhere below its folder.
 """
 
 import os
@@ -72,7 +72,7 @@ STEP_SECONDS: Final = 90
 
 Content = dict[str, Any]
 Mistake = Callable[[Step, Content, set[str]], Iterator[Content]]
-"""Yields each way to get a right message wrong. The set has the ids of the earlier steps."""
+"""A function that yields wrong variants of a correct message, given the ids of earlier steps."""
 
 
 @cache
@@ -153,8 +153,7 @@ def times_in(content: Content) -> dict[FieldPath, float]:
 
 
 def dated(content: Content, at: int, known: dict[str, str]) -> Content:
-    """Date with the real time whatever the software learns in this step. What it knew keeps its
-    time."""
+    """Give the real time to each date that is new in this step; known dates keep their value."""
     values, times = dict(leaves(content)), times_in(content)
     newest_first = sorted(times, key=times.__getitem__, reverse=True)
     news = {
@@ -274,8 +273,7 @@ def drop_an_element(step: Step, content: Content, known: set[str]) -> Iterator[C
 
 @cache
 def all_of(book: str, mistake: Mistake) -> list[tuple[int, int, Content]]:
-    """Return each such mistake that the models let through, with the indexes of its case and its
-    step."""
+    """Return each variant of a mistake that the schemas accept, with its case and step indexes."""
     return [
         (number, at, wrong)
         for number, case in enumerate(cases_of(book))
@@ -287,8 +285,10 @@ def all_of(book: str, mistake: Mistake) -> list[tuple[int, int, Content]]:
 
 
 def wrong_times(book: str) -> Iterator[tuple[int, int, Content]]:
-    """Date each time tomorrow. Date each step's newest time two hours before the run, if it is the
-    story's newest."""
+    """Yield messages with one wrong time: tomorrow, or two hours before the run.
+
+    The second kind is used only for a step's newest time, if that is also the case's newest so far.
+    """
     for number, at, right in sent_steps(book):
         steps = cases_of(book)[number].steps
         times = times_in(steps[at].content)
@@ -392,7 +392,7 @@ def test_client_software_that_copies_its_dates_passes_every_acceptance_step(
 
 @pytest.mark.parametrize("mistakes", [wrong_times, extra_fields])
 @pytest.mark.parametrize("book", BOOKS)
-def test_an_injected_mistake_against_the_story_fails_exactly_its_acceptance_step(
+def test_an_injected_contradiction_of_earlier_messages_fails_exactly_its_acceptance_step(
     book: str,
     mistakes: Callable[[str], Iterator[tuple[int, int, Content]]],
     scale: Callable[[int, int], int],

@@ -27,7 +27,7 @@ def acknowledged(*, is_attended: bool = False) -> Run:
     return run
 
 
-def test_a_run_that_nobody_looked_at_gets_its_own_verdict_and_lists_the_checks_not_made() -> None:
+def test_an_unattended_acceptance_run_gets_a_distinct_verdict_and_lists_skipped_checks() -> None:
     unseen, seen = acknowledged(), acknowledged(is_attended=True)
     assert [report_of(*runs)["verdict"] for runs in ([unseen], [seen], [seen, unseen])] == [
         "sans contrôle visuel",
@@ -58,7 +58,7 @@ def test_the_html_report_has_the_date_the_hub_and_its_id_and_only_the_values_tha
     )
 
 
-def test_a_report_keeps_its_id_until_one_of_its_runs_is_judged_otherwise() -> None:
+def test_an_acceptance_report_keeps_its_id_until_the_result_of_a_run_changes() -> None:
     run = acknowledged()
     before = report_of(run)["id"]
     assert report_of(replace(run, changed_at=NOW + 5, is_closed=True))["id"] == before

@@ -1,4 +1,4 @@
-"""A run's steps end on evidence, and its verdict is the same in every report."""
+"""Tests that acceptance steps end only on evidence, and that all reports give one verdict."""
 
 from copy import deepcopy
 from typing import Any

@@ -1,4 +1,4 @@
-"""What the runner makes of a message that the robot has received, and of time."""
+"""Tests how the acceptance runner handles received messages and timeouts."""
 
 import asyncio
 import time

@@ -1,5 +1,4 @@
-"""A run is judged as a story: times keep their order, and surplus messages and contradicting fields
-count."""
+"""Tests the checks across a run's messages: time order, surplus messages and contradictions."""
 
 from datetime import UTC, datetime
 from typing import Any
@@ -108,7 +107,7 @@ def answered(seconds: float = 0, *, is_attended: bool = False) -> tuple[Run, Con
     return run, request
 
 
-def test_refusing_a_request_after_accepting_it_fails_the_step_of_the_answer() -> None:
+def test_refusing_a_request_after_accepting_it_fails_the_acceptance_step() -> None:
     run, request = answered()
     assert rules.verdict_of(run) is Verdict.UNSEEN
     for _copy in range(2):
@@ -127,7 +126,7 @@ def test_a_tester_can_accept_a_surplus_message_with_a_reason() -> None:
     assert rules.verdict_of_step(run.attempts[1], True) is Verdict.CLOSE
 
 
-def test_a_message_that_comes_before_the_opening_of_its_case_counts_as_surplus() -> None:
+def test_an_acceptance_run_counts_a_message_before_the_case_creation_as_surplus() -> None:
     run = run_of(("send", opening(BOOK)))
     take(run, "elsewhere", status("fr.health.other", "DEPART", 0))
     take(run, "early", status(EDITOR, "DEPART", 0))
@@ -204,7 +203,7 @@ def test_a_note_dated_hours_before_the_case_in_the_same_message_fails_its_step(
         ({"owner": EDITOR, "senderCaseId": "D1"}, []),
     ],
 )
-def test_an_extra_field_fails_its_step_only_if_it_contradicts_the_story(
+def test_an_extra_field_fails_its_acceptance_step_only_if_it_contradicts_earlier_messages(
     extra: Content, wrong: list[str]
 ) -> None:
     facts = {
@@ -217,7 +216,7 @@ def test_an_extra_field_fails_its_step_only_if_it_contradicts_the_story(
     assert wrong_paths(run) == [(1, f"$.createCaseHealthUpdate.{path}") for path in wrong]
 
 
-def test_an_extra_status_that_takes_a_vehicle_back_fails_its_step() -> None:
+def test_an_extra_status_that_reverts_the_progress_of_a_vehicle_fails_its_acceptance_step() -> None:
     def vehicles(who: str, **more: Any) -> Content:
         return {
             "resourcesInfo": {

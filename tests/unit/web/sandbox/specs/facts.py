@@ -16,7 +16,7 @@ def rows(name: str, table: str) -> list[dict[str, str]]:
 
 @cache
 def facts(name: str) -> dict[str, Facts]:
-    """Root element -> path -> what the tables say of the field there; "" is the model itself."""
+    """Return the reference tables' facts by root element and field path; "" is the model itself."""
     codes: dict[str, list[str]] = {}
     for row in rows(name, "codes.csv"):
         codes.setdefault(row["list"], []).append(row["code"])

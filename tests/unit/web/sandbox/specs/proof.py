@@ -1,5 +1,4 @@
-"""Bodies made from a change: they differ in one field from a body that a pack takes, each in
-another way."""
+"""Generates bodies that prove a schema change: each differs from a valid body in one field."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -18,7 +17,7 @@ Change = Callable[[dict[str, Any], str], None]
 
 
 def smallest(node: Node, way: tuple[str, ...] = ()) -> Any:
-    """A value with the required fields alone, and with the groups on the way."""
+    """Return a minimal value: only the required fields, and the groups along the path `way`."""
     match node:
         case Object():
             names = [name for name in node.fields if name in node.required or name in way[:1]]
@@ -37,8 +36,10 @@ def smallest(node: Node, way: tuple[str, ...] = ()) -> Any:
 
 
 def bodies(pack: Pack, root: str, field: str) -> Iterator[Any]:
-    """Of the model with this root element: the field there, absent, of many values, repeated, with
-    an unknown field."""
+    """Yield variants of a model's body in which one field changes.
+
+    The field is present, absent, set to many values, repeated, or given an unknown inner field.
+    """
     way = tuple(field.split(".")) if field else ()
     case = _classes(pack)[root]
     yield smallest(case, way)
@@ -65,8 +66,9 @@ def _classes(pack: Pack) -> dict[str, Object]:
 
 
 def faults(pack: Pack, root: str, body: Any) -> set[tuple[str, str]]:
-    """Place in the body, without indices, and rule of all that the pack finds wrong. The header is
-    judged in a whole message.
+    """Return the path, without indices, and the rule of each validation error in a body.
+
+    The header is validated inside a whole message.
     """
     if root == pack.manifest.header.root:
         whole = envelope_of({**body, "reference": {"distributionID": "fr.health.a_1"}})

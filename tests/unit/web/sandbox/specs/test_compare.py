@@ -1,5 +1,4 @@
-"""What differs between packs, and whom it breaks: each judgement against messages that the packs
-themselves judge."""
+"""Tests the diff between packs, checking each breaking change against real validation."""
 
 from functools import cache
 
@@ -30,7 +29,7 @@ RULES = {
     "fields_opened": {"unknown"},
     "fields_closed": {"unknown"},
 }
-"""What the refusing pack says of a message that proves the change."""
+"""The validation rules by which a pack refuses a message that proves each kind of change."""
 PAIRS = [("v1", "v2"), ("v2", "v3"), ("v1", "v3")]
 
 
@@ -51,7 +50,7 @@ def root_of(name: str, model: str) -> str | None:
 
 
 def refusals(taking: str, refusing: str, root: str, field: str) -> set[str]:
-    """The rules by which `refusing` refuses, at this field, bodies that `taking` takes."""
+    """Return the rules by which pack `refusing` rejects bodies that are valid in pack `taking`."""
     places = (field, f"{field}.unheardOf".removeprefix("."))
     return {
         rule
@@ -147,7 +146,7 @@ ASPECTS = {
 
 
 def differences(old: str, new: str) -> set[tuple[str, str, str]]:
-    """Root element, path and aspect of all that differs between the tables."""
+    """Return the root element, path and aspect of each difference between two reference tables."""
     found = set()
     before, after = facts(old), facts(new)
     for root in before.keys() & after.keys():

@@ -1,5 +1,4 @@
-"""The files for editors: JSON Schema and XSD judge the same, and the AsyncAPI document says what
-the hub does."""
+"""Tests the downloads for editors: JSON Schema and XSD agree, and AsyncAPI matches the hub."""
 
 import copy
 from collections.abc import Iterator
@@ -35,8 +34,7 @@ def models(name: str) -> Models:
 
 
 def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
-    """The sample, then the same with one change in both formats: an element is gone, or has another
-    text."""
+    """Yield the sample in both formats, then variants with one element removed or changed."""
     yield body, xml
     way: list[str]
     for number, element in enumerate(xml.iter("*")):
@@ -62,7 +60,7 @@ def variants(body: Any, xml: Any) -> Iterator[tuple[Any, Any]]:
 def test_the_downloadable_json_schema_and_xsd_accept_the_same_samples(
     config: Config, name: str
 ) -> None:
-    """The files as an editor downloads them."""
+    """The test uses the files exactly as an editor downloads them."""
     site, refused = Site(config, VHOSTS), 0
     for case in models(name).manifest.use_cases:
         file = f"data/{name}/{case.model}"
@@ -81,7 +79,7 @@ def test_the_downloadable_json_schema_and_xsd_accept_the_same_samples(
 
 
 def test_downloadable_csv_files_have_a_byte_order_mark_and_semicolons(config: Config) -> None:
-    """By its byte-order mark and its semicolons."""
+    """A French spreadsheet needs both to open the file correctly."""
     site = Site(config, VHOSTS)
     assert site.read("data/v3/RC-EDA.csv").decode().startswith("\ufeffchamp;libellé;")
     assert "\r\nHubSante.lieu;L01.00.00;Domicile\r\n" in site.read("data/v3/codes.csv").decode()
@@ -149,7 +147,7 @@ def test_every_hub_error_code_is_documented_in_the_specifications() -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_different_asyncapi_schemas_never_share_a_title(config: Config, name: str) -> None:
-    """A generator would make one class of them."""
+    """A code generator would merge schemas with the same title into one class."""
 
     def classes(value: Any) -> Iterator[dict[str, Any]]:
         if isinstance(value, dict):

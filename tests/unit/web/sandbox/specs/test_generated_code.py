@@ -42,7 +42,8 @@ public class Read {
             .disable(DeserializationFeature.ADJUST_DATES_TO_CONTEXT_TIME_ZONE);
         for (String each : classes) {
             String name = each.split("=")[0];
-            Object read = json.readValue(new File(name + ".json"), Class.forName("hub." + each.split("=")[1]));
+            Object read = json.readValue(new File(name + ".json"),
+                Class.forName("hub." + each.split("=")[1]));
             json.writeValue(new File(name + ".again.json"), read);
         }
     }
@@ -91,7 +92,8 @@ def test_java_classes_generated_from_asyncapi_round_trip_each_example(
         if "examples" in each
     }
     classes = [
-        f"{model}={messages[model if model in ('RC-REF', 'RS-ERROR') else 'any']['payload']['title']}"
+        f"{model}="
+        + messages[model if model in ("RC-REF", "RS-ERROR") else "any"]["payload"]["title"]
         for model in examples
     ]
     for title, content in {"asyncapi": api, **examples}.items():

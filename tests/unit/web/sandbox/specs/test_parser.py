@@ -38,8 +38,7 @@ const { readFileSync } = require('fs');
 def test_the_official_asyncapi_parser_accepts_every_generated_document(
     config: Config, tmp_path: Path
 ) -> None:
-    """Those of every pack, of one that is imported with another code and field, and of a client
-    that reads XML."""
+    """This covers every pack, an imported pack with an extra code and field, and an XML client."""
     changed = (
         json.dumps(published(PACK_FOLDER))
         .replace('"RECU"', '"ARRIVE"')

@@ -29,7 +29,7 @@ def received(guest: str, body: bytes, tag: int = 0) -> Received:
 
 
 class Inbox:
-    """One queue with the robot's prefetch. The connection is lost when it is empty."""
+    """A fake inbox with the robot's prefetch, which loses the connection when it is empty."""
 
     def __init__(self, messages: list[Received]) -> None:
         self.ready, self.unsettled = deque(messages), set[int]()
@@ -49,7 +49,7 @@ class Inbox:
 
 
 def answers_to(messages: list[Received], monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
-    """Return all that the robot publishes about these messages. It must settle each."""
+    """Return what the robot publishes for these messages, all of which it must acknowledge."""
     sent: list[bytes] = []
 
     async def publish(*arguments: Any) -> None:
