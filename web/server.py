@@ -1,5 +1,8 @@
-"""`hubex ihm`: the web server of the operators' pages, of the test interface, and of the annuaire
-and /health."""
+"""The web server that `hubex ihm` runs.
+
+This module puts together the pages of three audiences: the hub's operators (`operators/`), software
+editors who test their clients (`sandbox/`), and the public (`public/`).
+"""
 
 import asyncio
 import sqlite3
@@ -31,20 +34,23 @@ from router.core.directory.version import ChangeKind, Version
 from router.settings.config import Config
 from router.settings.pack_folders import pack_folders
 from router.settings.packs import Packs
+from web.operators import operations
 from web.operators.overview import Overview
 from web.public.serving import Public, is_public
-from web.sandbox import api, robot_api
-from web.sandbox.following import Following
-from web.sandbox.history import History
-from web.sandbox.mailboxes import Mailboxes
-from web.sandbox.players import Players
+from web.sandbox.api import client as client_api
+from web.sandbox.connection.mailboxes import Mailboxes
+from web.sandbox.connection.players import Players
+from web.sandbox.messages.following import Following
+from web.sandbox.messages.history import History
+from web.sandbox.messages.sent_copies import SentCopies
 from web.sandbox.recette import api as recette_api
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import Store
+from web.sandbox.robot import api as robot_api
 from web.sandbox.robot.partner import Robots
-from web.sandbox.sent_copies import SentCopies
 from web.sandbox.specs import serving
 from web.sandbox.specs.site import Site
+from web.sandbox.state import Sandbox
 from web.shared.access import Access
 from web.shared.body_limit import BodyLimit
 from web.shared.fairness import SWITCH_SECONDS
@@ -73,12 +79,12 @@ class SecurityMiddleware:
     """Middleware that adds security headers and refuses cross-site requests."""
 
     def __init__(self, app: ASGIApp, address: str) -> None:
-        # As a browser writes it: in lower case, and without the scheme's own port.
         self._app = app
+        # Normalise the address as a browser does: lower case, and without the default port.
         self._origin = str(URL(address))
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        async def guarded(message: Message) -> None:
+        async def send_with_headers(message: Message) -> None:
             if message["type"] == "http.response.start":
                 own = dict(message["headers"])  # a report has a policy of its own
                 message["headers"] = [
@@ -88,36 +94,49 @@ class SecurityMiddleware:
             await send(message)
 
         if scope["type"] == "http" and _is_foreign(Request(scope), self._origin):
-            await Response("This page belongs to another site.\n", 403)(scope, receive, guarded)
+            await Response("This page belongs to another site.\n", 403)(
+                scope, receive, send_with_headers
+            )
         else:
-            await self._app(scope, receive, guarded)
+            await self._app(scope, receive, send_with_headers)
 
 
 def _is_foreign(request: Request, own_origin: str) -> bool:
-    """Return whether the request's Origin is another site. Browsers omit that header only for
-    reads."""
-    # It comes from the identity provider's site; its state protects it.
+    """Return whether a page of another site made the request, going by its Origin header.
+
+    A request without that header is allowed, because browsers omit the header only for reads.
+    """
+    # The login callback comes from the identity provider's site. Its `state` protects it.
     if request.scope["path"] == CALLBACK:
         return False
     if is_public(request.scope["path"]):
         return False
     origin = request.headers.get("origin")
-    # A proxy may put its upstream's address into Host.
-    return origin not in (None, own_origin) and urlsplit(origin).netloc != request.headers.get(
-        "host"
-    )
+    if origin in (None, own_origin):
+        return False
+    # Host is only the second choice, because a proxy may put its upstream's address there.
+    return urlsplit(origin).netloc != request.headers.get("host")
 
 
-async def _wrong(request: Request, error: Exception) -> Response:
+async def _error_response(request: Request, error: Exception) -> Response:
+    """Answer an HTTP error with JSON that has a French and an English text."""
     assert isinstance(error, HTTPException)
     known = isinstance(error, ApiError)
     text = error.detail if known else '{"fr": "Rien ici.", "en": "Nothing here."}'
     return Response(f'{{"error": {text}}}', error.status_code, media_type="application/json")
 
 
-async def _broker_away(request: Request, error: Exception) -> Response:
+async def _broker_unavailable(request: Request, error: Exception) -> Response:
+    """Answer 503 when a handler could not use the broker."""
     french = "Le broker ne répond pas, ou refuse ces pages. Réessayez dans un instant."
-    return await _wrong(request, ApiError(503, french, f"The broker cannot be used: {error}"))
+    return await _error_response(
+        request, ApiError(503, french, f"The broker cannot be used: {error}")
+    )
+
+
+async def _alive(_: Request) -> Response:
+    """Answer the liveness probe."""
+    return Response("ok\n")
 
 
 async def _page(request: Request) -> Response:
@@ -126,8 +145,10 @@ async def _page(request: Request) -> Response:
 
 
 def application(config: Config) -> Starlette:
-    """Build the web application. Raises SettingsError if the configuration, its packs or its file
-    are unusable."""
+    """Build the web application with all its routes and background tasks.
+
+    Raises SettingsError if the configuration, its packs or its database file are unusable.
+    """
     access = Access(config.ihm.file, signing_key(config))
     history = History(config.ihm.file)
     parties = Parties(config)
@@ -139,10 +160,10 @@ def application(config: Config) -> Starlette:
     parties.before_use = partial(_forget_former_holders, config, access, history, recette.store)
     packs = Packs(config.packs.folder)
     folders = pack_folders(config.packs.folder)
-    by_name = {name: packs.load(name)[1] for name in folders}
+    packs_by_name = {name: packs.load(name)[1] for name in folders}
 
     @asynccontextmanager
-    async def living(_: Starlette) -> AsyncIterator[None]:
+    async def lifespan(_: Starlette) -> AsyncIterator[None]:
         jobs = (
             following.run(),
             SentCopies(parties, history).run(),
@@ -163,7 +184,9 @@ def application(config: Config) -> Starlette:
 
     app = Starlette(
         routes=[
-            *api.ROUTES,
+            Route("/livez", _alive),
+            *client_api.ROUTES,
+            *operations.ROUTES,
             *robot_api.ROUTES,
             *Login(config).routes(),
             *Public(parties).routes(),
@@ -183,29 +206,29 @@ def application(config: Config) -> Starlette:
             Middleware(BodyLimit, config.delivery.max_message_bytes),
             Middleware(GZipMiddleware, minimum_size=1000),
         ],
-        exception_handlers={HTTPException: _wrong, ClientError: _broker_away},
-        lifespan=living,
+        exception_handlers={HTTPException: _error_response, ClientError: _broker_unavailable},
+        lifespan=lifespan,
     )
+
+    # Each folder's handlers find their own state here, so no folder imports another audience.
+    app.state.hub = Hub(parties, access)
+    app.state.overview = Overview(config, monitor_of(config))
+    app.state.sandbox = Sandbox(parties, history, mailboxes, robots, following, packs_by_name)
+    app.state.robots = robots
     app.state.recette = recette
     app.state.specifications = Site(config, parties.vhosts)
-    app.state.hub = Hub(
-        parties,
-        history,
-        access,
-        mailboxes,
-        robots,
-        following,
-        Overview(config, monitor_of(config)),
-        by_name,
-    )
     return app
 
 
 def _forget_former_holders(
     config: Config, access: Access, history: History, store: Store, version: Version
 ) -> None:
-    """Drop the guests and contents of each id's former holder, and the contents of clients outside
-    the sandbox."""
+    """Delete the stored data that a new version of the directory makes private.
+
+    A removed client's id may be given to another organisation, so the invitations, acceptance runs
+    and message bodies of the id's former holder are deleted. So are the bodies of every client that
+    is not a test client of the sandbox.
+    """
     access.withdraw(removed_at := version.removed_at)
     ended = {
         change.name: change.at.timestamp()
@@ -222,11 +245,12 @@ def _forget_former_holders(
 
 
 async def _trim_often(history: History) -> None:
+    """Delete old messages from the history every minute, until cancelled."""
     while True:
         try:
             history.trim(time.time())
         except sqlite3.Error:
-            pass  # busy, or a full disk: whoever sends is told
+            pass  # busy, or a full disk: a guest who sends a message will see the error
         await asyncio.sleep(TRIM_SECONDS)
 
 

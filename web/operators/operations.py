@@ -1,13 +1,13 @@
-"""The API of the pages about the whole hub: overview and search. Neither shows a message's
-content."""
+"""The API of the operators' overview and search pages. Neither shows a message's content."""
 
 import asyncio
 import time
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 from starlette.requests import Request
 from starlette.responses import Response
+from starlette.routing import Route
 
 from admin.trace.search import MOST_EVENTS, by_filters, by_id
 from admin.trace.story import TracedMessage as Traced
@@ -15,6 +15,7 @@ from router.settings.config import Config
 from watch.api import EventsError, Query
 from watch.index import is_named, listed_ids
 from watch.state import State
+from web.operators.overview import Overview
 from web.shared.requests import ApiError, answer, guest_of, hub_of, number_of
 
 
@@ -26,17 +27,17 @@ def _require_operator(request: Request) -> None:
 async def overview(request: Request) -> Response:
     """Return the figures of the whole hub, to operators only."""
     _require_operator(request)
-    hub = hub_of(request)
-    return answer(await asyncio.to_thread(hub.overview.figures, await hub.parties.newest_content()))
+    source: Overview = request.app.state.overview
+    directory = await hub_of(request).parties.newest_content()
+    return answer(await asyncio.to_thread(source.figures, directory))
 
 
 async def operations(request: Request) -> Response:
-    """Search the messages of all clients as `hubex trace` does, for operators only. `notes` say
-    what is missing.
+    """Search the messages of all clients as `hubex trace` does, for operators only.
 
-    `id` is a message's id, or else a client on either side. `from`, `to`, `model` and `state`
-    filter the `since` seconds before `until` (epoch seconds), of which the newest `most` events are
-    read.
+    The parameter `id` is a message's id, or else a sender or recipient. `from`, `to`, `model` and
+    `state` filter the `since` seconds before `until` (epoch seconds). Only the newest `most` events
+    of that period are read. In the answer, `notes` say what the search could not cover.
     """
     _require_operator(request)
     asked = request.query_params
@@ -97,3 +98,6 @@ def _with_command(message: Traced) -> dict[str, Any]:
     which = f"show {message.distribution_id}" if message.distribution_id else "list"
     command = {"command": f"hubex parked {which}"} if message.outcome is State.PARKED else {}
     return {**msgspec.to_builtins(message), **command}
+
+
+ROUTES: Final = [Route("/api/operations", operations), Route("/api/overview", overview)]

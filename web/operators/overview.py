@@ -1,8 +1,7 @@
-"""The figures of the operators' first page, from a router's health, the watch, and the broker's
-queues.
+"""Collects the figures of the operators' overview page.
 
-They are cached for 2 s, however many pages are open. A broker that answers slowly is asked less
-often.
+The figures come from a router's health report, the watch, and the broker's queues. They are cached
+for 2 s, however many pages are open. A broker that answers slowly is queried less often.
 """
 
 import threading
@@ -37,20 +36,27 @@ from web.shared.causes import (
 KEPT_SECONDS: Final = 2.0
 WATCH_TIMEOUT_SECONDS: Final = 3.0
 REST_FACTOR: Final = 10
-"""The broker is asked again after so many times as long as its last answer took: an open page must
-not load it."""
+"""The pause between two queries to the broker, as a multiple of the last query's duration.
+
+The pause keeps an open page from loading the broker.
+"""
 PROOF_SECONDS: Final = 60.0
-"""While this machine's router is down, a forwarded message proves for so long that another router
-works."""
+"""How long a forwarded message counts as proof that a router on another machine works."""
 UNOBSERVED_SECONDS: Final = 10.0
-"""After a longer pause between two collections, this machine's router may have worked and gone down
-again."""
+"""The longest gap between two collections in which this machine's router is assumed to stay down.
+
+During a longer gap, the router may have worked and gone down again.
+"""
 MOST_QUEUES: Final = 12
-"""The longest ones: what a page can show."""
+"""How many queues the page lists. The longest queues are chosen."""
 
 
 class ClientRow(Struct, frozen=True):
-    """A client of the directory. Without verdicts, or with None: not known."""
+    """One client on the overview page.
+
+    `verdicts` are the client's statuses from the watch, and `day` its counts of the last day. They
+    are empty and None when they are not known.
+    """
 
     id: str
     phone: str
@@ -68,8 +74,10 @@ class WaitingQueue(Struct, frozen=True):
 
 
 class Figures(Struct, frozen=True):
-    """The answer of /api/overview. Times are epoch seconds. What is None is not known, and `causes`
-    say why."""
+    """The answer of /api/overview. Times are epoch seconds.
+
+    A field is None if its value is not known, and `causes` then give the reason.
+    """
 
     at: float
     passing: Passing
@@ -100,7 +108,7 @@ class Overview:
         self._router_down_at: float | None = None
 
     def figures(self, content: Content) -> Figures:
-        """Return figures that are at most two seconds old. Blocks while it asks."""
+        """Return figures that are at most two seconds old. Blocks while it collects new figures."""
         with self._lock:
             if self._kept is None or time.monotonic() - self._asked_at >= KEPT_SECONDS:
                 self._kept = self._collect(content)
@@ -116,6 +124,7 @@ class Overview:
             self._broker_due_at = began + (
                 0 if self._broker.error else REST_FACTOR * (time.monotonic() - began)
             )
+
         try:
             summary = self._watch.summary()
             watch_error = "" if summary.hears else NOT_HEARING
@@ -123,16 +132,17 @@ class Overview:
             summary = None
             watch_error = str(error)
         broker = self._broker
-        verdicts = summary.verdicts if summary and summary.hears else None
+        statuses = summary.verdicts if summary and summary.hears else None
         down = {
-            (v, each.client)
-            for each in verdicts or ()
-            if each.reason is Reason.LINK_DOWN
-            for v in each.vhosts
+            (vhost, link_status.client)
+            for link_status in statuses or ()
+            if link_status.reason is Reason.LINK_DOWN
+            for vhost in link_status.vhosts
         }
         called_links = {
             link.name for link in content.links if link.sends and (link.vhost, link.client) in down
         }
+
         report = fetch_health(self._http)
         others_forward = self._others_forward(
             report, summary.last_forwarded_at if summary else None
@@ -143,37 +153,44 @@ class Overview:
         is_broker_down = any(cause.kind == BROKER for cause in causes)
         is_known = not (broker.error or is_broker_down)
         if is_broker_down:
-            verdicts = None  # the watch may not have noticed yet
+            statuses = None  # the watch may not have noticed yet
         of_client = defaultdict[str, list[ClientStatus]](list)
-        for verdict in verdicts or ():
-            of_client[verdict.client].append(verdict)
+        for client_status in statuses or ():
+            of_client[client_status.client].append(client_status)
         days = {day.client: day for day in summary.clients} if summary else {}
+
+        calls = None
+        overdue = None
+        if statuses is not None:
+            calls = [status for status in statuses if status.reason is not Reason.SERVED]
+            overdue = sum(status.overdue for status in statuses)
+        parked = sum(queue.messages for queue in broker.queues if queue.name == PARKED)
+
         return Figures(
-            time.time(),
-            passing,
-            causes,
-            None
-            if verdicts is None
-            else [each for each in verdicts if each.reason is not Reason.SERVED],
-            find_sender_calls(content, broker, days, time.time()),
-            sum(day.unreported for day in days.values()) if summary else None,
-            None if verdicts is None else sum(each.overdue for each in verdicts),
-            sum(queue.messages for queue in broker.queues if queue.name == PARKED)
-            if is_known
-            else None,
-            summary.last_forwarded_at if summary else None,
-            summary.minutes if summary else None,
-            [
-                ClientRow(each.id, each.phone, of_client[each.id], days.get(each.id))
-                for each in content.clients
+            at=time.time(),
+            passing=passing,
+            causes=causes,
+            calls=calls,
+            sender_calls=find_sender_calls(content, broker, days, time.time()),
+            unreported=sum(day.unreported for day in days.values()) if summary else None,
+            overdue=overdue,
+            parked=parked if is_known else None,
+            last_forwarded_at=summary.last_forwarded_at if summary else None,
+            minutes=summary.minutes if summary else None,
+            clients=[
+                ClientRow(client.id, client.phone, of_client[client.id], days.get(client.id))
+                for client in content.clients
             ],
-            summary.latency if summary else None,
-            waiting(broker.queues) if is_known else None,
+            latency=summary.latency if summary else None,
+            queues=waiting(broker.queues) if is_known else None,
         )
 
     def _others_forward(self, report: HealthReport, last_forwarded_at: float | None) -> bool:
-        """Note since when this machine's router is down. Return whether a message was forwarded
-        since, and lately."""
+        """Return whether another machine's router forwards while this machine's router is down.
+
+        The proof is a recent message, forwarded after the local router was first seen down. This
+        method also keeps track of that time.
+        """
         if not is_router_down(report):
             self._router_down_at = None
             return False
@@ -194,12 +211,12 @@ class Overview:
 
 
 def waiting(queues: Iterable[QueueDepth]) -> tuple[WaitingQueue, ...]:
-    """Return the longest queues in which anything waits, longest first."""
-    found = [
+    """Return the queues that have the most waiting messages, longest first."""
+    non_empty = [
         WaitingQueue(queue.name, queue.vhost, queue.messages, queue.consumers)
         for queue in queues
-        # Probes expire after a second, and streams and copies wait for nobody.
+        # Leave out the hub's internal probes, streams and copies, where nothing awaits delivery.
         if queue.messages
         and queue.name not in (PROBE, DIRECTORY, DIRECTORY_COPY, CASES, CASES_COPY, SANDBOX)
     ]
-    return tuple(sorted(found, key=lambda queue: (-queue.messages, queue.name))[:MOST_QUEUES])
+    return tuple(sorted(non_empty, key=lambda queue: (-queue.messages, queue.name))[:MOST_QUEUES])

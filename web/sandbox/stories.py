@@ -1,8 +1,10 @@
-"""Makes messages of `examples/messages/stories/`. `index.json` lists their cards; each group tells
-one case.
+"""Builds fresh messages from the templates ("stories") in `examples/messages/stories/`.
 
-A story's file is the valid body of its use case. When it becomes a message, its times are shifted
-from 15:00 on 12 January 2026 to now, and the ids in `_MARKS` are replaced.
+A story's file is the valid body of one use case. `index.json` has a descriptive "card" for each
+story, in groups; the stories of one group belong to the same emergency case.
+
+When a story becomes a message, its times are shifted from 15:00 on 12 January 2026 to now, and the
+ids in `_PLACEHOLDERS` are replaced.
 """
 
 import re
@@ -22,22 +24,23 @@ from validators import Pack
 _FOLDER: Final = MESSAGES / "stories"
 _SENT_AT: Final = datetime.fromisoformat("2026-01-12T15:00:00+01:00")
 KIND_OF_ROOT: Final = {"reference": "Ack", "error": "Error"}
-_CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE = _MARKS = (
-    "fr.exemple.dossier.EX0",
-    "fr.exemple.dossier",  # who opened the case
-    "fr.exemple.auteur",  # who sends this message
-    "EX0",  # the case's number
-    "00000000-0000-4000-8000-000000000000",  # of this message alone
-)
-_MADE_NEW: Final = re.compile(
-    rf"{'|'.join(map(re.escape, _MARKS))}|\d{{4}}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d"
+_CASE: Final = "fr.exemple.dossier.EX0"
+_OWNER: Final = "fr.exemple.dossier"  # who opened the case
+_AUTHOR: Final = "fr.exemple.auteur"  # who sends this message
+_NUMBER: Final = "EX0"  # the case's number
+_UNIQUE: Final = "00000000-0000-4000-8000-000000000000"  # an id that is new in each message
+_PLACEHOLDERS: Final = (_CASE, _OWNER, _AUTHOR, _NUMBER, _UNIQUE)
+_REPLACED: Final = re.compile(
+    rf"{'|'.join(map(re.escape, _PLACEHOLDERS))}|\d{{4}}-\d\d-\d\dT\d\d:\d\d:\d\d[+-]\d\d:\d\d"
 )
 
 
 @cache
 def groups() -> list[dict[str, Any]]:
-    """Return the story cards in groups, with titles in both languages. `health_only` ones may not
-    leave the force."""
+    """Return the groups of story cards from `index.json`, with titles in both languages.
+
+    Each card also gets its `model`, and `health_only` if only health clients may exchange it.
+    """
     found: list[dict[str, Any]] = orjson.loads((_FOLDER / "index.json").read_bytes())
     for card in (card for group in found for card in group["stories"]):
         card["model"] = USE_CASES[next(iter(orjson.loads(_text(card["name"]))))]
@@ -57,8 +60,10 @@ def kind_of(name: str) -> str:
 
 
 def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "") -> bytes | None:
-    """Build a new message from a story, in a new case or in `case_id`; return None for an unknown
-    name."""
+    """Build a new message from a story, or return None if no story has this name.
+
+    The message continues the case `case_id`, or belongs to a new case if `case_id` is "".
+    """
     return (
         wrap(content(name, sender, case_id), pack, sender, recipient, kind_of(name))
         if name in cards()
@@ -67,20 +72,24 @@ def message(name: str, pack: Pack, sender: str, recipient: str, case_id: str = "
 
 
 def content(name: str, sender: str, case_id: str = "") -> dict[str, Any]:
-    """Return a story's use case under its root, with new ids and times, in a new case or in
-    `case_id`."""
+    """Return a story's content as `{root element: body}`, with new ids and times.
+
+    The content continues the case `case_id`, or belongs to a new case if `case_id` is "".
+    """
     unique = str(uuid4())
     case_id = case_id or f"{sender}.EX{unique[:8]}"
     owner, _, number = case_id.rpartition(".")
-    made = {
+    replacements = {
         _CASE: case_id,
         _OWNER: owner or sender,
         _AUTHOR: sender,
         _NUMBER: number,
         _UNIQUE: unique,
     }
-    found: dict[str, Any] = orjson.loads(_renewed(_text(name), made, datetime.now().astimezone()))
-    return found
+    parsed: dict[str, Any] = orjson.loads(
+        _renewed(_text(name), replacements, datetime.now().astimezone())
+    )
+    return parsed
 
 
 def empty(root: str, pack: Pack, sender: str, recipient: str) -> bytes:
@@ -102,13 +111,13 @@ def wrap(
     return new_message(fresh, recipient, kind, status, use_case, has_header=has_header)
 
 
-def _renewed(text: str, made: Mapping[str, str], now: datetime) -> str:
+def _renewed(text: str, replacements: Mapping[str, str], now: datetime) -> str:
     def new(old: re.Match[str]) -> str:
-        if old[0] in made:
-            return orjson.dumps(made[old[0]]).decode()[1:-1]
+        if old[0] in replacements:
+            return orjson.dumps(replacements[old[0]]).decode()[1:-1]
         return date_time(now + (datetime.fromisoformat(old[0]) - _SENT_AT))
 
-    return _MADE_NEW.sub(new, text)
+    return _REPLACED.sub(new, text)
 
 
 def _text(name: str) -> str:

@@ -1,8 +1,9 @@
-"""The tables of the pages' two SQLite files, and their upgrade.
+"""The tables of the web server's two SQLite files, and their migrations.
 
-These files are no caches. A file's version (`PRAGMA user_version`) is the number of steps that it
-has had. To change a table, add a step; never edit one. The first step says IF NOT EXISTS, because
-1.0.0 made its tables without a version.
+These files are not caches, so an upgrade must keep their data. A file's version (`PRAGMA
+user_version`) is the number of migration steps applied to it. To change a table, add a step; never
+edit a step. The first step says IF NOT EXISTS, because release 1.0.0 created its tables without a
+version.
 """
 
 import sqlite3
@@ -18,18 +19,24 @@ from watch.database import BUSY_SECONDS, connect, transaction
 IHM_STEPS: Final = (
     """
 CREATE TABLE IF NOT EXISTS invitation (
-    token TEXT NOT NULL UNIQUE, name TEXT NOT NULL, clients TEXT NOT NULL, is_operator INTEGER NOT NULL,
+    token TEXT NOT NULL UNIQUE, name TEXT NOT NULL, clients TEXT NOT NULL,
+    is_operator INTEGER NOT NULL,
     ends_at REAL NOT NULL
 );
 CREATE TABLE IF NOT EXISTS session (
     cookie TEXT PRIMARY KEY, token TEXT NOT NULL REFERENCES invitation (token) ON DELETE CASCADE
 ) WITHOUT ROWID;
-CREATE TABLE IF NOT EXISTS login (cookie TEXT PRIMARY KEY, name TEXT NOT NULL, ends_at REAL NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS login (
+    cookie TEXT PRIMARY KEY, name TEXT NOT NULL, ends_at REAL NOT NULL
+) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS player (client TEXT PRIMARY KEY, player TEXT NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS message (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, changed INTEGER NOT NULL, at REAL NOT NULL,
-    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
-    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, changed INTEGER NOT NULL,
+    at REAL NOT NULL,
+    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL,
+    case_id TEXT NOT NULL,
+    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL,
+    reason TEXT NOT NULL,
     PRIMARY KEY (vhost, id, publisher)
 );
 CREATE UNIQUE INDEX IF NOT EXISTS message_changed ON message (changed);
@@ -37,14 +44,17 @@ CREATE INDEX IF NOT EXISTS message_id ON message (id);
 CREATE INDEX IF NOT EXISTS message_at ON message (at);
 CREATE INDEX IF NOT EXISTS message_about ON message (about) WHERE about != '';
 CREATE TABLE IF NOT EXISTS body (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL,
     content BLOB NOT NULL, PRIMARY KEY (vhost, id, publisher, client)
 );
 CREATE INDEX IF NOT EXISTS body_at ON body (at);
 CREATE TABLE IF NOT EXISTS arrival (
     vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
-    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL, case_id TEXT NOT NULL,
-    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL, reason TEXT NOT NULL,
+    sender TEXT NOT NULL, recipient TEXT NOT NULL, kind TEXT NOT NULL, use_case TEXT NOT NULL,
+    case_id TEXT NOT NULL,
+    about TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, code INTEGER NOT NULL,
+    reason TEXT NOT NULL,
     PRIMARY KEY (vhost, id, publisher, client)
 ) WITHOUT ROWID;
 CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
@@ -52,13 +62,15 @@ CREATE TRIGGER IF NOT EXISTS message_dropped AFTER DELETE ON message BEGIN
 END;
 CREATE TABLE IF NOT EXISTS heard (source TEXT PRIMARY KEY, number INTEGER NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS recent (
-    id TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, checksum INTEGER NOT NULL, line BLOB NOT NULL
+    id TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, checksum INTEGER NOT NULL,
+    line BLOB NOT NULL
 );
 CREATE UNIQUE INDEX IF NOT EXISTS recent_id ON recent (id, client, at, checksum);
 """,
     """
 CREATE TABLE robot_copy (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL,
     title TEXT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (id, publisher, client)
 );
 CREATE INDEX robot_copy_at ON robot_copy (at);
@@ -71,47 +83,58 @@ INSERT INTO revocations_known VALUES ((julianday('now') - julianday('1970-01-01'
 """,
     """
 CREATE TABLE sent_copy (
-    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL,
+    vhost TEXT NOT NULL, id TEXT NOT NULL, publisher TEXT NOT NULL, client TEXT NOT NULL,
+    at REAL NOT NULL,
     title TEXT NOT NULL, content BLOB NOT NULL, PRIMARY KEY (id, publisher, client)
 );
 CREATE INDEX sent_copy_at ON sent_copy (at);
 """,
 )
-"""Of `ihm.file`. `body`: as one client's page wrote or read it. `arrival`: it has reached this
-client's inbox. It has the row as this recipient sees it, because the sender may use the id for
-other bodies that never arrive. `recent.id` is the message that the event is about: the event's own
-id, or the one that it answers. `robot_copy`: as a robot, in its own vhost, read it from this client
-or wrote it to this client. `sent_copy`: as the router got it from this client. `revocations_known`
-has one row: when this file began to note revoked names.
+"""The migration steps of the main database, which the setting `ihm.file` names.
+
+- `body` has a message's body as one client's page wrote or read it.
+- `arrival` has a row for each message that reached a client's inbox, as that recipient sees it.
+  `message` cannot serve, because the sender may reuse the id for bodies that never arrive.
+- `recent` has the hub's events. `recent.id` is the message that an event is about: the event's own
+  id, or the id that it answers.
+- `robot_copy` has a body as a robot, in its own vhost, read it from a client or wrote it to one.
+- `sent_copy` has a body as the router received it from a client.
+- `revocations_known` has one row: the time since which this file stores revoked names.
 """
 
 RECETTE_STEPS: Final = (
     """
 CREATE TABLE IF NOT EXISTS recette_book (
-    key TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, book BLOB NOT NULL, PRIMARY KEY (client, key)
+    key TEXT NOT NULL, client TEXT NOT NULL, at REAL NOT NULL, book BLOB NOT NULL,
+    PRIMARY KEY (client, key)
 );
 CREATE TABLE IF NOT EXISTS recette_run (
-    id TEXT PRIMARY KEY, client TEXT NOT NULL, book TEXT NOT NULL, number INTEGER NOT NULL, pack TEXT NOT NULL,
-    verdict TEXT NOT NULL, is_attended INTEGER NOT NULL, is_closed INTEGER NOT NULL, started_at REAL NOT NULL,
+    id TEXT PRIMARY KEY, client TEXT NOT NULL, book TEXT NOT NULL, number INTEGER NOT NULL,
+    pack TEXT NOT NULL,
+    verdict TEXT NOT NULL, is_attended INTEGER NOT NULL, is_closed INTEGER NOT NULL,
+    started_at REAL NOT NULL,
     changed_at REAL NOT NULL, run BLOB NOT NULL
 );
 CREATE INDEX IF NOT EXISTS recette_run_client ON recette_run (client, started_at);
 CREATE INDEX IF NOT EXISTS recette_run_open ON recette_run (changed_at) WHERE NOT is_closed;
 """,
     """
-CREATE TABLE recette_report (id TEXT PRIMARY KEY, client TEXT NOT NULL, at REAL NOT NULL, report BLOB NOT NULL);
+CREATE TABLE recette_report (
+    id TEXT PRIMARY KEY, client TEXT NOT NULL, at REAL NOT NULL, report BLOB NOT NULL
+);
 CREATE INDEX recette_report_client ON recette_report (client, at);
-UPDATE recette_run SET verdict = 'sans contrôle visuel' WHERE verdict = 'conforme' AND NOT is_attended;
+UPDATE recette_run SET verdict = 'sans contrôle visuel'
+    WHERE verdict = 'conforme' AND NOT is_attended;
 """,
 )
-"""Of the file of acceptance runs, beside `ihm.file`."""
+"""The migration steps of the database of acceptance runs, which lies beside `ihm.file`."""
 
 
 def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
-    """Open a file for one thread, and give it the steps that it lacks: all of them, or none.
+    """Open a database for use by one thread, and apply its missing steps in one transaction.
 
-    Raises SettingsError if it is no database, cannot be written, or is of a newer release; then it
-    stays as it is.
+    Raises SettingsError, and leaves the file unchanged, if the file is not a database, cannot be
+    written, or comes from a newer release.
     """
     try:
         if file.exists():  # look first: `connect` may write to it
@@ -121,7 +144,8 @@ def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
             database = on_error.enter_context(closing(_connect_patiently(file)))
             if _missing_steps(database, file, steps):
                 _upgrade(database, file, steps)
-            # Not before: a step that rebuilds a table would cascade.
+            # Enable foreign keys only after the migration: a step that rebuilds a table would
+            # otherwise cascade its deletions.
             database.execute("PRAGMA foreign_keys = ON")
             on_error.pop_all()
     except (OSError, sqlite3.Error) as error:
@@ -132,8 +156,10 @@ def open_database(file: Path, steps: Sequence[str]) -> sqlite3.Connection:
 
 
 def _connect_patiently(file: Path) -> sqlite3.Connection:
-    """Connect. SQLite does not wait by itself when two processes turn on a new file's write-ahead
-    log at once."""
+    """Connect to the database, and retry while it is locked.
+
+    SQLite does not wait by itself when two processes turn on a new file's write-ahead log at once.
+    """
     ends_at = time.monotonic() + BUSY_SECONDS
     while True:
         try:
@@ -146,7 +172,7 @@ def _connect_patiently(file: Path) -> sqlite3.Connection:
 
 def _upgrade(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> None:
     with transaction(database):
-        # Asked again under the lock: another process may be first.
+        # Read the version again under the lock: another process may have migrated the file.
         for step in _missing_steps(database, file, steps):
             for statement in _statements(step):
                 database.execute(statement)
@@ -154,7 +180,7 @@ def _upgrade(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> 
 
 
 def _missing_steps(database: sqlite3.Connection, file: Path, steps: Sequence[str]) -> Sequence[str]:
-    """Return the steps that a file has not had. Raises SettingsError if it has had others."""
+    """Return the migration steps still to apply. Raises SettingsError for a newer file."""
     (version,) = database.execute("PRAGMA user_version").fetchone()
     if not 0 <= version <= len(steps):
         problem = (
@@ -168,7 +194,7 @@ def _missing_steps(database: sqlite3.Connection, file: Path, steps: Sequence[str
 
 
 def _statements(script: str) -> Iterator[str]:
-    """Split a script, because `executescript` would end the transaction."""
+    """Split an SQL script into statements, because `executescript` would end the transaction."""
     statement = ""
     for piece in script.split(";"):
         statement += f"{piece};"

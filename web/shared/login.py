@@ -1,9 +1,10 @@
-"""The ways in and out: an invitation, or for operators the team's identity provider
-(docs/login.md).
+"""The HTTP handlers for logging in and out (docs/login.md).
 
-The server keeps nothing for a login that has only begun, so strangers cannot fill it up. The
-browser holds a random seed in a cookie, and state, nonce and PKCE verifier follow from that seed
-and a key of this process.
+A person enters by an invitation or, as an operator, through the team's identity provider.
+
+The server stores nothing for a login that has only begun, so strangers cannot fill its memory. The
+browser keeps a random seed in a cookie. The state, the nonce and the PKCE verifier are derived from
+that seed and from a key of this process.
 """
 
 import asyncio
@@ -137,24 +138,22 @@ _FOR_ADMINISTRATOR: Final = (
     Refusal.NOT_RECORDED,
 )
 _ASK_AGAIN: Final = Refusal.LEVEL, Refusal.NO_GROUPS_CLAIM, Refusal.GROUP
-"""Another account, or another way to log in, may help."""
+"""Refusals after which the provider should prompt again, because another account may work."""
 _STATUS: Final = {
     Refusal.UNREACHABLE: 502,
     Refusal.SETTINGS: 502,
     Refusal.CLIENT: 502,
     Refusal.NOT_RECORDED: 503,
 }
-"""Faults of the installation. All other refusals are 403."""
+"""The HTTP status of refusals that the installation causes. All other refusals are 403."""
 
 
 async def enter(request: Request) -> Response:
     """Accept an invitation: exchange its token for a cookie."""
     hub = hub_of(request)
     cookie = hub.access.enter((await request.body()).decode("ascii", "replace"))
-    if (
-        cookie is None
-        or (guest := in_force(hub.access.guest(cookie), has_provider(request))) is None
-    ):
+    guest = None if cookie is None else in_force(hub.access.guest(cookie), has_provider(request))
+    if cookie is None or guest is None:
         raise ApiError(
             401, "Cette invitation n'est plus valable.", "This invitation is no longer valid."
         )
@@ -167,7 +166,7 @@ async def enter(request: Request) -> Response:
 
 
 async def leave(request: Request) -> Response:
-    """End the browser's session, even if that cannot be audited."""
+    """End the browser's session, even if the audit log cannot be written."""
     hub = hub_of(request)
     cookie = request.cookies.get(COOKIE, "")
     if (guest := hub.access.guest(cookie)) is not None:
@@ -180,16 +179,18 @@ async def leave(request: Request) -> Response:
 
 
 class Login:
-    """The pages of the login. Belongs to the event loop's thread."""
+    """Serves the login and logout routes. Use it only on the event loop's thread."""
 
     def __init__(self, config: Config) -> None:
-        """Raise SettingsError if the client's secret cannot be read. The provider need not be there
-        yet."""
+        """Prepare the login without contacting the identity provider.
+
+        Raises SettingsError if the OpenID Connect client secret cannot be read.
+        """
         config.login.secret()
         self._config = config
         self._key = secrets.token_bytes(32)
         self._provider = Provider(config.login, config.ihm.address + CALLBACK)
-        # Threads of its own: a provider that hangs must not hold up the other pages.
+        # Use dedicated threads, so that a provider that hangs does not delay the other pages.
         self._threads = ThreadPoolExecutor(THREADS, "hubex-login")
 
     def routes(self) -> list[Route]:
@@ -205,12 +206,13 @@ class Login:
         return [Route("/api/login", self._state), *posts, *pages]
 
     async def _state(self, request: Request) -> Response:
-        """Tell the pages whether to offer a login, and who is logged in."""
+        """Return whether the pages should offer a login, and who is logged in."""
         guest = find_guest(request)
         name = guest.name if guest is not None and guest.source is NameOrigin.PROVIDER else None
         return answer({"is_offered": has_provider(request), "name": name})
 
     async def _begin(self, request: Request) -> Response:
+        """Redirect the browser to the identity provider."""
         seed = f"{int(time.time())}.{secrets.token_urlsafe(24)}"
         attempt = self._attempt(seed)
         ask_again = "again" in request.query_params
@@ -224,13 +226,14 @@ class Login:
         return response
 
     async def _finish(self, request: Request) -> Response:
+        """Handle the browser's return from the provider, and start the operator's session."""
         try:
             attempt = self._attempt_of(request)
             cookie = self._admit(request, await self._identify(request, attempt))
         except LoginError as error:
             return self._refuse(error)
-        # A page and no redirect: what follows a redirect still counts as coming from the provider's
-        # site.
+        # Answer with a page, not a redirect. After a redirect, the browser would treat the next
+        # request as cross-site, and withhold the strict session cookie.
         link = f'<p><a href="{FIRST_PAGE}">Exploitation</a></p>'
         response = HTMLResponse(
             plain_page("Exploitation", link), headers={"Refresh": f"0; url={FIRST_PAGE}"}
@@ -240,6 +243,7 @@ class Login:
         return response
 
     def _attempt(self, seed: str) -> Attempt:
+        """Derive the state, nonce and PKCE verifier of a login from the browser's seed."""
         digests = (
             hmac.digest(self._key, f"{use} {seed}".encode(), "sha256")
             for use in Attempt.__struct_fields__
@@ -247,8 +251,10 @@ class Login:
         return Attempt(*(digest.hex() for digest in digests))
 
     def _attempt_of(self, request: Request) -> Attempt:
-        """Return the attempt that this browser began. Raises LoginError if the answer is to another
-        one."""
+        """Return the login attempt that this browser began.
+
+        Raises LoginError if the provider's answer belongs to another attempt, or comes too late.
+        """
         seed = request.cookies.get(SEED_COOKIE, "")
         attempt = self._attempt(seed)
         is_ours = hmac.compare_digest(
@@ -266,7 +272,7 @@ class Login:
         try:
             return await self._ask(lambda: self._provider.identify(code, attempt))
         except LoginError as error:
-            # What any stranger can bring about is not audited: they could fill the disk with it.
+            # Do not audit refusals that any stranger can cause, or strangers could fill the disk.
             if error.refusal in _OF_THE_TOKEN:
                 self._audit_refusal(UNKNOWN, error.refusal)
             raise
@@ -304,6 +310,7 @@ class Login:
             )
 
     async def _ask(self, question: Callable[[], _T]) -> _T:
+        """Call the provider in a thread. Raises LoginError, also after `PROVIDER_SECONDS`."""
         asked = asyncio.get_running_loop().run_in_executor(self._threads, question)
         try:
             return await asyncio.wait_for(asked, PROVIDER_SECONDS)
@@ -311,8 +318,10 @@ class Login:
             raise LoginError(Refusal.UNREACHABLE, "the provider is too slow") from None
 
     def _refuse(self, error: LoginError) -> Response:
-        """Return the page that says why, in French and in English. The details go to the server's
-        log."""
+        """Return the page that explains a refused login, in French and in English.
+
+        The technical details go to the server's log only.
+        """
         refusal = error.refusal
         if error.detail:
             complain_on_stderr(f"login refused ({refusal.name.lower()}): {error.detail}")
@@ -320,8 +329,8 @@ class Login:
         if refusal in _FOR_ADMINISTRATOR:
             french = f"{french} {_TELL_ADMINISTRATOR[0]}"
             english = f"{english} {_TELL_ADMINISTRATOR[1]}"
-        # The whole address: who came by another name of this server has the cookie where the
-        # provider does not return.
+        # Link to the full public address. A browser that came by another host name has its seed
+        # cookie on a host to which the provider does not redirect.
         again = escape(f"{self._config.ihm.address}/login{'?again' * (refusal in _ASK_AGAIN)}")
         content = f"""<h1>Connexion impossible</h1><p role="alert">{escape(french)}</p>
 <p><a href="{again}">Se connecter à nouveau</a></p>

@@ -1,9 +1,11 @@
-"""The API of the acceptance book, for its page and for `hubex recette`
+"""The HTTP API of acceptance tests, for their page and for `hubex recette`.
+
+Every path begins with a client, and gives access only to that client's runs. The exception is the
+confirmation of a report, which is open to anybody who has the report's id
 (docs/reference/acceptance-book.md#the-api).
 
-Every path begins with a client, and reaches only that client's runs. The exception is the
-confirmation of a report, for whoever has its id. Books and runs may be large, so they are read only
-in the guest's turn, and put into words in a thread (`web.shared.fairness`).
+Books and runs may be large. They are therefore read only in the guest's turn, and rendered in a
+thread (`web.shared.fairness`).
 """
 
 import asyncio
@@ -27,7 +29,8 @@ from router.observe.audit import Audit
 from router.settings.pack_folders import pack_folder
 from router.settings.strict import SettingsError
 from validators import Lang
-from web.sandbox.players import Player
+from web.sandbox.connection.players import Player
+from web.sandbox.connection.software import software_connections
 from web.sandbox.recette import report, view
 from web.sandbox.recette import run as rules
 from web.sandbox.recette.book import Shelved, own_book, read_book, shelved
@@ -37,16 +40,14 @@ from web.sandbox.recette.run import Attempt, Run
 from web.sandbox.recette.runner import Runner
 from web.sandbox.recette.store import LastRun
 from web.sandbox.recette.values import Kind, Mark
-from web.sandbox.software import software_connections
+from web.sandbox.state import Sandbox, sandbox_of
 from web.shared.fairness import turn
-from web.shared.hub import Hub
 from web.shared.parties import Party
 from web.shared.requests import (
     ApiError,
     answer,
     body_of,
     guest_of,
-    hub_of,
     number_of,
     off_loop,
     playable_of,
@@ -55,19 +56,18 @@ from web.shared.requests import (
 WAIT_SECONDS: Final = 10.0
 MOST_RUNS: Final = 500
 MOST_REPORT_BYTES: Final = 5_000_000
-"""Of the runs of one report, as they are stored. In words they take some ten times as much
-memory."""
+"""The most stored bytes of runs in one report. Rendering needs about ten times as much memory."""
 
 _ACCEPTABLE: Final = (Kind.DIFFERENT, Kind.CONTRADICTION, Kind.SURPLUS)
-"""What a person may accept, with a reason."""
+"""The kinds of failed values that a tester may accept by giving a reason."""
 _Line = Annotated[str, Meta(max_length=200)]
-_Handler = Callable[[Request, Hub, Party], Awaitable[Response]]
+_Handler = Callable[[Request, Sandbox, Party], Awaitable[Response]]
 
 
 class _Upload(Struct):
     name: _Line
     book: bytes
-    """In base64, as the next ones, so that the SHA-256 is that of the editor's file."""
+    """The book's file. It travels in base64, like `files`, so that its SHA-256 is preserved."""
     files: dict[str, bytes]
 
 
@@ -76,17 +76,17 @@ class _Start(Struct, forbid_unknown_fields=True):
     number: Annotated[int, Meta(ge=0)]
     is_attended: bool = True
     is_skipped: bool = False
-    """Record the case as not done."""
+    """Whether to store the case as not done, instead of running it."""
     timeout_seconds: Annotated[float, Meta(gt=0, le=3600)] = 60.0
     software: _Line | None = None
-    """By default that of the client's last run with a person."""
+    """The name of the tested software; by default the name in the last run, if it was attended."""
 
 
 class _Action(Struct, forbid_unknown_fields=True):
     action: Literal["go", "redo", "resend", "mark", "rest", "software", "close"]
     step: Annotated[int, Meta(ge=0)] = 0
     attempt: int = 0
-    """The `number` of the step that the person sees. Marks for an older one are refused."""
+    """The attempt `number` that the tester sees. Marking values of another attempt is refused."""
     path: str = ""
     mark: Mark = Mark.NONE
     text: Annotated[str, Meta(max_length=1000)] = ""
@@ -102,22 +102,25 @@ def _runner(request: Request) -> Runner:
 
 
 def _books(request: Request, party: Party) -> dict[str, Shelved]:
-    """Return the client's books by key. A guest's copy of one of the hub's is that book."""
-    own = own_book(hub_of(request).packs["v3"])
+    """Return the books offered to a client, by key.
+
+    If a guest has uploaded a copy of one of the hub's books, only the hub's book is listed.
+    """
+    own = own_book(sandbox_of(request).packs["v3"])
     books = {own.edition.key: shelved(msgspec.json.encode(own), "hubex")} if own else {}
     for book in _runner(request).store.books(party.client.id):
         books.setdefault(book.edition.key, book)
     return books
 
 
-def _described(request: Request, hub: Hub, run: Run) -> view.View:
-    models = view.models_in(pack_folder(run.pack, hub.parties.config.packs.folder))
+def _described(request: Request, sandbox: Sandbox, run: Run) -> view.View:
+    models = view.models_in(pack_folder(run.pack, sandbox.parties.config.packs.folder))
     return view.describe(run, models, _lang(request))
 
 
-async def _shown(request: Request, hub: Hub, run: Run) -> Response:
+async def _shown(request: Request, sandbox: Sandbox, run: Run) -> Response:
     more = {"hub_away": _runner(request).why_waiting(run)}
-    return await run_in_threadpool(lambda: answer(_described(request, hub, run) | more))
+    return await run_in_threadpool(lambda: answer(_described(request, sandbox, run) | more))
 
 
 def _run(request: Request, party: Party, identifier: str) -> Run:
@@ -126,18 +129,18 @@ def _run(request: Request, party: Party, identifier: str) -> Run:
     return run
 
 
-async def _software(hub: Hub, party: Party) -> dict[str, str] | None:
-    """Return how the client's software names itself, by vhost; None if the broker cannot be
-    asked."""
-    # Not the guest's, whose pages must not wait for a slow broker.
+async def _software(sandbox: Sandbox, party: Party) -> dict[str, str] | None:
+    """Return the name of the client's connected software by vhost; None if that is unknown."""
+    # Use the client's turn and not the guest's, so that the guest's pages do not wait for a slow
+    # broker.
     async with turn(party.client.id):
-        found = await asyncio.to_thread(software_connections, hub.parties.config, party.client)
+        found = await asyncio.to_thread(software_connections, sandbox.parties.config, party.client)
     return None if found is None else {each.vhost: each.software for each in found}
 
 
-async def cases(request: Request, hub: Hub, party: Party) -> Response:
-    """List the books, with where each case is played and how it ended last."""
-    stages = await stages_of(party, hub.parties, hub.robots)
+async def cases(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    """List the books, with where each test case can run and the result of its last run."""
+    stages = await stages_of(party, sandbox.parties, sandbox.robots)
     lang = _lang(request)
     async with turn(guest_of(request)):
         books = _books(request, party).values()
@@ -151,7 +154,8 @@ def _listed(
     book: Shelved, stages: list[Stage], last: dict[tuple[str, int], LastRun], lang: Lang
 ) -> view.View:
     def listed(number: int) -> view.View:
-        where = offer(case := book.case(number), stages)
+        case = book.case(number)
+        where = offer(case, stages)
         words = {name: getattr(case, name) for name in ("category", "label", "description")}
         facts = {
             "number": number,
@@ -165,63 +169,62 @@ def _listed(
     }
 
 
-async def software(request: Request, hub: Hub, party: Party) -> Response:
-    return answer({"connected": await _software(hub, party)})
+async def software(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    """Return which software of the client is connected to each vhost."""
+    return answer({"connected": await _software(sandbox, party)})
 
 
-async def upload(request: Request, hub: Hub, party: Party) -> Response:
-    """Check a book, and offer it to this client alone."""
+async def upload(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    """Validate an uploaded book, and offer it to this client alone."""
     async with turn(guest := guest_of(request)):
         sent = await body_of(request, _Upload)
         book, findings = await run_in_threadpool(
-            read_book, sent.name, sent.book, sent.files, [*hub.packs.values()]
+            read_book, sent.name, sent.book, sent.files, [*sandbox.packs.values()]
         )
         if book is None:
             errors = [each for each in findings if each.is_error]
-            said = "\n".join(f"{each.place}: {each.text}" for each in errors[:50])
+            listing = "\n".join(f"{each.place}: {each.text}" for each in errors[:50])
             raise ApiError(
-                422, f"Ce cahier a des erreurs :\n{said}", f"This book has errors:\n{said}"
+                422, f"Ce cahier a des erreurs :\n{listing}", f"This book has errors:\n{listing}"
             )
         signed = replace(book, edition=replace(book.edition, guest=guest.name))
         _runner(request).store.add_book(signed, party.client.id)
     return answer({"key": book.edition.key})
 
 
-async def start(request: Request, hub: Hub, party: Party) -> Response:
-    """Begin a run of a case. From now on software plays the client."""
+async def start(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    """Start a run of a test case, and leave the client's inboxes to its software from now on."""
     asked = await body_of(request, _Start)
     guest = guest_of(request)
-    stages = await stages_of(party, hub.parties, hub.robots)
-    connected = await _software(hub, party) or {}
+    stages = await stages_of(party, sandbox.parties, sandbox.robots)
+    connected = await _software(sandbox, party) or {}
     async with turn(guest):
         book = _books(request, party).get(asked.book)
         if book is None or asked.number >= len(book.cases):
             raise ApiError(404, "Ce cahier n'a pas ce cas.", "No such case in this book.")
-        if not (where := offer(case := book.case(asked.number), stages)).partner:
+        case = book.case(asked.number)
+        where = offer(case, stages)
+        if not where.partner:
             raise ApiError(409, *where.why)
-        if hub.mailboxes.player(party) is not Player.SOFTWARE:
-            await hub.mailboxes.set_player(party, Player.SOFTWARE)
+        if sandbox.mailboxes.player(party) is not Player.SOFTWARE:
+            await sandbox.mailboxes.set_player(party, Player.SOFTWARE)
         earlier = (
             run.software
             for run in _runner(request).store.latest(party.client.id, 1)
             if run.is_attended
         )
         run = Run(
-            *(
-                secrets.token_hex(8),
-                party.client.id,
-                where.partner,
-                where.vhost,
-                where.pack,
-                book.edition,
-            ),
-            *(
-                asked.number,
-                case,
-                [Attempt() for _ in case.steps],
-                time.time(),
-                asked.timeout_seconds,
-            ),
+            id=secrets.token_hex(8),
+            client=party.client.id,
+            partner=where.partner,
+            vhost=where.vhost,
+            pack=where.pack,
+            edition=book.edition,
+            number=asked.number,
+            case=case,
+            attempts=[Attempt() for _ in case.steps],
+            started_at=time.time(),
+            timeout_seconds=asked.timeout_seconds,
             is_attended=asked.is_attended,
             is_closed=asked.is_skipped,
             software=next(earlier, "") if asked.software is None else asked.software,
@@ -229,17 +232,19 @@ async def start(request: Request, hub: Hub, party: Party) -> Response:
             people=[guest.name],
             health_side=where.health_side,
         )
-        Audit.of(hub.parties.config, guest.person).note(
+        Audit.of(sandbox.parties.config, guest.person).note(
             "ihm recette", guest=guest.name, client=run.client, id=run.id
         )
         _runner(request).start(run)
-        return await _shown(request, hub, run)
+        return await _shown(request, sandbox, run)
 
 
-async def follow(request: Request, hub: Hub, party: Party) -> Response:
-    """Return a run, or as `current` the open one that changed last (null: none).
+async def follow(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    """Return a run, optionally waiting for its next change (long polling).
 
-    With `after`, wait up to 10 s for a `changed_at` that is later."""
+    The id `current` means the open run that changed last; the answer is null if no run is open.
+    With the parameter `after`, wait up to 10 s for the run's `changed_at` to exceed that value.
+    """
     identifier = request.path_params["run"]
     after = number_of(request, "after", -1.0)
     runner = _runner(request)
@@ -249,44 +254,42 @@ async def follow(request: Request, hub: Hub, party: Party) -> Response:
     while True:
         async with turn(guest):
             more = runner.more
-            (found, changed_at) = runner.store.last_change(party.client.id, identifier)
-            is_unknown = not found and identifier != "current"
-            if (
-                is_unknown
-                or changed_at > after
-                or why_away != runner.why_away
-                or time.monotonic() >= until
-            ):
+            run_id, changed_at = runner.store.last_change(party.client.id, identifier)
+            is_unknown = not run_id and identifier != "current"
+            has_changed = changed_at > after or why_away != runner.why_away
+            if is_unknown or has_changed or time.monotonic() >= until:
                 guest_of(request, party)  # the invitation may have ended meanwhile
                 if identifier == "current":
                     return (
-                        await _shown(request, hub, _run(request, party, found))
-                        if found
+                        await _shown(request, sandbox, _run(request, party, run_id))
+                        if run_id
                         else answer(None)
                     )
-                runner.keep_alive(run := _run(request, party, identifier))
-                return await _shown(request, hub, run)
+                run = _run(request, party, identifier)
+                runner.keep_alive(run)
+                return await _shown(request, sandbox, run)
         with suppress(TimeoutError):
             await asyncio.wait_for(more.wait(), until - time.monotonic())
 
 
-async def act(request: Request, hub: Hub, party: Party) -> Response:
-    """Change a run as a person asks."""
+async def act(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    """Apply a tester's action to a run, and return the run."""
     asked = await body_of(request, _Action)
     guest = guest_of(request)
     identifier = request.path_params["run"]
     async with turn(guest):
         is_unknown = asked.action == "go" and not _run(request, party, identifier).connected_as
-        connected = (await _software(hub, party) if is_unknown else None) or {}
+        connected = (await _software(sandbox, party) if is_unknown else None) or {}
         run = _run(request, party, identifier)
         _change(_runner(request), run, asked, guest.name)
         run.connected_as = run.connected_as or connected.get(run.vhost, "")
         run.people = list(dict.fromkeys((*run.people, guest.name)))
         _runner(request).save(run)
-        return await _shown(request, hub, run)
+        return await _shown(request, sandbox, run)
 
 
 def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
+    """Apply a tester's action to a run in memory. Raises ApiError (404, 409)."""
     if asked.action != "close" and (run.is_closed or not run.is_attended):
         raise ApiError(
             409, "Ce passage ne peut plus être modifié.", "This run can no longer be changed."
@@ -310,6 +313,7 @@ def _change(runner: Runner, run: Run, asked: _Action, name: str) -> None:
 
 
 def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
+    """Store a tester's mark on one value, or with "rest" pass all unmarked shown values."""
     if asked.action == "rest":
         chosen = [value for value in attempt.values if value.kind is Kind.SHOWN and not value.mark]
     else:
@@ -327,8 +331,8 @@ def _mark(attempt: Attempt, asked: _Action, name: str) -> None:
         value.comment = asked.text if value.mark in (Mark.CLOSE, Mark.WRONG) else ""
 
 
-async def write_report(request: Request, hub: Hub, party: Party) -> Response:
-    """Return the report of the runs that `run` names, as `html`, `json` or JUnit `xml`."""
+async def write_report(request: Request, sandbox: Sandbox, party: Party) -> Response:
+    """Return the report of the runs in the parameter `run`, as `html`, `json` or JUnit `xml`."""
     names = dict.fromkeys(
         name for each in request.query_params.getlist("run") for name in each.split(",")
     )
@@ -350,23 +354,25 @@ async def write_report(request: Request, hub: Hub, party: Party) -> Response:
                 "Un rapport porte sur des passages d'un cahier.",
                 "A report is about runs of one book.",
             )
-        # One easy case, played twenty times, is not the book.
+        # Otherwise one easy case, run twenty times, would look like a whole book.
         if len({run.number for run in runs}) < len(runs):
             raise ApiError(
                 400, "Un rapport a un seul passage par cas.", "A report has one run of each case."
             )
         book = _books(request, party).get(runs[0].edition.key)
         facts = confirmation_of(
-            runs, len(book.cases) if book else None, hub.parties.config.hub.id, time.time()
+            runs, len(book.cases) if book else None, sandbox.parties.config.hub.id, time.time()
         )
         return await run_in_threadpool(
-            _report, request, hub, runs, _runner(request).store.issue(facts)
+            _report, request, sandbox, runs, _runner(request).store.issue(facts)
         )
 
 
-def _report(request: Request, hub: Hub, runs: list[Run], issued: Confirmation) -> Response:
+def _report(request: Request, sandbox: Sandbox, runs: list[Run], issued: Confirmation) -> Response:
     summary = view.summarise(
-        [_described(request, hub, run) for run in runs], issued, hub.parties.config.ihm.address
+        [_described(request, sandbox, run) for run in runs],
+        issued,
+        sandbox.parties.config.ihm.address,
     )
     match request.path_params["form"]:
         case "json":
@@ -380,8 +386,10 @@ def _report(request: Request, hub: Hub, runs: list[Run], issued: Confirmation) -
 
 
 async def confirm_report(request: Request) -> Response:
-    """Say whether this hub has issued the report with an id, and what that report said. No
-    invitation is needed."""
+    """Show whether this hub issued the report with a given id, and what that report said.
+
+    No invitation is needed.
+    """
     store = _runner(request).store
     try:
         issued = store.confirmation(request.path_params["id"].strip().upper())
@@ -397,9 +405,11 @@ async def confirm_report(request: Request) -> Response:
 
 
 def _route(path: str, handler: _Handler, method: str = "GET") -> Route:
+    """Build a route under a client's path, for guests who may act as that client."""
+
     async def handle(request: Request) -> Response:
         try:
-            return await handler(request, hub_of(request), await playable_of(request))
+            return await handler(request, sandbox_of(request), await playable_of(request))
         except (ClientError, SettingsError, sqlite3.Error) as error:
             raise ApiError(
                 503, f"Le hub est indisponible : {error}", f"The hub is not available: {error}"

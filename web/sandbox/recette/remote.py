@@ -1,5 +1,4 @@
-"""The client of the acceptance book's API, and the loop of `hubex recette run`. Every call
-blocks."""
+"""The blocking HTTP client of the acceptance API, with the loop of `hubex recette run`."""
 
 import time
 from collections.abc import Callable
@@ -17,20 +16,23 @@ from web.sandbox.recette.view import View
 
 ANSWER_SECONDS: Final = 40.0
 AWAY_SECONDS: Final = 300.0
-"""For how long a hub may be away before a command gives up."""
+"""How long a command keeps retrying while the hub is unavailable."""
 AGAIN_SECONDS: Final = 1.0
 
 
 class Refused(Exception):
-    """The test interface refuses a request, or has never answered. The text is for the user."""
+    """The web server refused a request, or has never answered. The text is for the user."""
 
 
 class HubAway(Exception):
-    """The hub has answered before, and has been away for `AWAY_SECONDS`."""
+    """The hub answered earlier, but has now been unavailable for `AWAY_SECONDS`."""
 
 
 class Remote:
-    """The API for one client, by an invitation's link. `tell` gets a line when the hub is away."""
+    """Calls the acceptance API for one client, authenticated by an invitation's link.
+
+    `tell` is called with a line of text for the user whenever a call has to wait.
+    """
 
     def __init__(self, link: str, client: str, tell: Callable[[str], None]) -> None:
         parts = urlsplit(link.strip())
@@ -57,7 +59,7 @@ class Remote:
         return self._call(f"/recette{path}", None if body is None else msgspec.json.encode(body))
 
     def take_from_page(self) -> None:
-        """Have the page leave the client's inboxes to software."""
+        """Make the client's web page stop consuming, so that software can read the inboxes."""
         self._call("/player", b"software")
 
     def _call(self, path: str, data: bytes | None) -> bytes:
@@ -66,58 +68,60 @@ class Remote:
         while True:
             try:
                 with opener().open(request, timeout=ANSWER_SECONDS) as answer:
-                    found: bytes = answer.read()
+                    content: bytes = answer.read()
                 self._has_answered = True
-                return found
+                return content
             except HTTPError as error:
                 with error:
-                    why = _reason(error)
+                    reason = _reason(error)
                 if error.code < 500:
-                    raise Refused(why) from None
+                    raise Refused(reason) from None
             except (OSError, HTTPException) as error:
-                why = (
+                reason = (
                     f"`hubex ihm` does not answer at {self.address} "
                     f"({getattr(error, 'reason', error)})"
                 )
                 if not self._has_answered:
-                    raise Refused(why) from None
+                    raise Refused(reason) from None
             if away_since is None:
                 away_since = time.monotonic()
-                self._tell(f"waiting: {why}")
+                self._tell(f"waiting: {reason}")
             elif time.monotonic() - away_since > AWAY_SECONDS:
-                raise HubAway(why)
+                raise HubAway(reason)
             time.sleep(AGAIN_SECONDS)
 
     def wait_for_software(self, vhost: str, seconds: float) -> bool:
-        """Return whether the client's software is connected, or may be. If not, say so and wait for
-        it."""
+        """Wait up to `seconds` for the client's software to connect to a vhost.
+
+        Return False on timeout. Return True if the software is connected, or if the hub cannot
+        tell.
+        """
         until = time.monotonic() + seconds
-        is_told = False
+        has_notified = False
         while (
             connected := self.ask("/software")["connected"]
         ) is not None and vhost not in connected:
             if time.monotonic() > until:
                 return False
-            if not is_told:
+            if not has_notified:
                 self._tell(
                     f"your software is not connected to {vhost}: waiting up to {seconds:g} s"
                 )
-                is_told = True
+                has_notified = True
             time.sleep(AGAIN_SECONDS)
         return True
 
     def follow(self, run: View, show: Callable[[View], None]) -> View:
-        """Show each step when it is judged, and again if its verdict changes. Return the run as it
-        ended.
+        """Poll a run until it ends, and return its final state. Raises Refused or HubAway.
 
-        Raises Refused, HubAway.
+        `show` is called for each step once the step is judged, and again if its verdict changes.
         """
-        told: dict[int, str] = {}
+        shown: dict[int, str] = {}
         away_since = None
         while True:
             for at, step in enumerate(run["steps"]):
-                if (at < run["at"] or run["is_closed"]) and told.get(at) != step["verdict"]:
-                    told[at] = step["verdict"]
+                if (at < run["at"] or run["is_closed"]) and shown.get(at) != step["verdict"]:
+                    shown[at] = step["verdict"]
                     show(step)
             if run["is_closed"]:
                 return run

@@ -1,5 +1,7 @@
-"""All that an editor needs for the first morning, as files: certificates, samples, three clients
-that run, the order of steps, and the French documents.
+"""Builds a client's starter kit: the files that an editor needs to connect for the first time.
+
+A kit has certificates, sample messages, three example programs, a README with the steps to follow,
+and the French documents.
 """
 
 import io
@@ -29,7 +31,7 @@ from web.sandbox.specs.fields import Models
 from web.sandbox.specs.samples import sample_message
 
 SECRET: Final = ("cle.pem", "certificat.p12")
-"""Files that only their owner may read."""
+"""The files of a kit that contain the private key, and that only their owner may read."""
 COMMANDS: Final = {
     "Python": (
         "python3 -I -m venv .venv && .venv/bin/pip install pika && .venv/bin/python client.py"
@@ -38,7 +40,7 @@ COMMANDS: Final = {
     "Java": "mvn -q dependency:copy-dependencies -DoutputDirectory=lib"
     ' && java -Dfile.encoding=UTF-8 -cp "lib/*" Client.java',
 }
-"""What runs each client, in the kit's folder."""
+"""The shell command that runs each example program from the kit's folder."""
 _FIRST: Final = ("RC-EDA", "RS-EDA")
 _SAMPLES: Final = "exemples"
 _DOCUMENTS: Final = "documentation"
@@ -50,33 +52,42 @@ _CLIENTS: Final = """\
    ```
 
    Sur Debian et Ubuntu, la première commande demande le paquet `python3-venv`.
-   Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut pas se connecter) et
+   Les plus anciennes versions éprouvées : pika {PIKA} ; amqplib {AMQPLIB} (la 0.10.5 ne peut \
+pas se connecter) et
    xmldom {XMLDOM} ; amqp-client {AMQP_CLIENT} et gson {GSON}.
 4. Vous devez lire `envoyé`, puis `acquitté`. Un message refusé donne `non remis`, avec sa cause.
-5. Envoyez vos messages : `.venv/bin/python client.py mon-message.json`. Le client leur donne un identifiant et des
-   dates. `exemples/` en a un de chaque modèle que le hub accepte de vous. S'il manque, vous ne pouvez envoyer
+5. Envoyez vos messages : `.venv/bin/python client.py mon-message.json`. Le client leur donne un \
+identifiant et des
+   dates. `exemples/` en a un de chaque modèle que le hub accepte de vous. S'il manque, vous ne \
+pouvez envoyer
    d'exercice à personne : voyez l'exploitant.
 
 ## Les cinq règles
 
-Les trois clients les tiennent : cherchez « règle » dans leur code. Leur dossier `boite/` tient lieu de base de données.
+Les trois clients les tiennent : cherchez « règle » dans leur code. Leur dossier `boite/` tient \
+lieu de base de données.
 Il garde les messages en clair et ne se vide pas seul.
 
 | règle | ce que fait le client |
 |---|---|
-| 1. Publier avec confirmation | garde le message dans `a-envoyer/`, et le renvoie tel quel après une coupure ou 30 s |
-| 2. Lire les trois files de chaque vhost | ne fait `basic.ack` qu'une fois le message dans `recus/` |
+| 1. Publier avec confirmation | garde le message dans `a-envoyer/`, et le renvoie tel quel \
+après une coupure ou 30 s |
+| 2. Lire les trois files de chaque vhost | ne fait `basic.ack` qu'une fois le message dans \
+`recus/` |
 | 3. Traiter une seule fois | écrit `doublon` pour un message qui est déjà dans `recus/` |
 | 4. Acquitter | répond par un RC-REF, et écrit toutes les 30 s ce qui reste `sans acquittement` |
 | 5. Montrer les erreurs | écrit `non remis`, puis une faute par ligne |
 
-`en retard, téléphonez` n'est pas un refus : le message peut encore arriver, et reste `sans acquittement`.
-Pendant une alarme du broker, le client écrit `envoi suspendu`, lit toujours ses files, et reprend seul.
+`en retard, téléphonez` n'est pas un refus : le message peut encore arriver, et reste `sans \
+acquittement`.
+Pendant une alarme du broker, le client écrit `envoi suspendu`, lit toujours ses files, et \
+reprend seul.
 Si la machine du hub meurt, il écrit `reconnexion` et passe à l'adresse suivante en 20 s environ.
 
 ## Pour aller plus loin
 
-- [Les erreurs du premier jour]({documents}/premier-jour.md) : `ACCESS_REFUSED`, `NOT_ALLOWED`, échec TLS, rien
+- [Les erreurs du premier jour]({documents}/premier-jour.md) : `ACCESS_REFUSED`, `NOT_ALLOWED`, \
+échec TLS, rien
   n'arrive. Cette page donne aussi les réglages qui font changer d'adresse en 20 s.
 - [Un échange, pas à pas]({documents}/echange.md), avec son diagramme et ses messages.
 - [Le protocole]({documents}/protocole.md) et [les codes d'erreur]({documents}/codes-d-erreur.md).
@@ -86,12 +97,13 @@ Si la machine du hub meurt, il écrit `reconnexion` et passe à l'adresse suivan
 def kit(
     config: Config, all_rules: Mapping[str, Rules], vhost: str, client: Client, identity: bytes
 ) -> dict[str, bytes]:
-    """Return the files of a client's kit by name. Raises PkiError, or OSError if the authorities
-    are unreadable.
+    """Return the files of a client's kit by name.
 
-    The kit's clients send on `vhost`, and also read each other vhost of `all_rules` on which the
+    The example programs send on `vhost`, and also read each other vhost of `all_rules` on which the
     client receives. `identity` is the client's certificate and key in PEM, or b"" if another
     authority issues them.
+
+    Raises PkiError, or OSError if the file of certificate authorities cannot be read.
     """
     rules = all_rules[vhost]
     directory = all_rules[vhost].directory
@@ -131,8 +143,10 @@ def kit(
 
 
 def robot_for(config: Config, directory: Directory, client: Client) -> str:
-    """Return the robot to which a client should write first, or "". It is a SAMU, to which every
-    model may go; one on the client's own vhost is preferred.
+    """Return the id of the robot to which a client should write first, or "" if there is none.
+
+    The robot is a health client, because such a client may receive every model. A robot on the
+    client's own vhost is preferred.
     """
     routes = filter(None, map(directory.route, config.ihm.robots))
     played = (route for route in routes if route.reader.test and route.vhost in config.ihm.vhosts)
@@ -145,11 +159,12 @@ def robot_for(config: Config, directory: Directory, client: Client) -> str:
 
 
 def zipped(files: Mapping[str, bytes]) -> bytes:
-    held = io.BytesIO()
-    with zipfile.ZipFile(held, "w", zipfile.ZIP_DEFLATED) as archive:
+    """Return a ZIP archive of these files."""
+    buffer = io.BytesIO()
+    with zipfile.ZipFile(buffer, "w", zipfile.ZIP_DEFLATED) as archive:
         for name, content in files.items():
             archive.writestr(name, content)
-    return held.getvalue()
+    return buffer.getvalue()
 
 
 def _identity(client: Client, content: bytes) -> dict[str, bytes]:
@@ -164,10 +179,10 @@ def _identity(client: Client, content: bytes) -> dict[str, bytes]:
 def _samples(
     rules: Rules, client: Client, robot: str, models: Models
 ) -> Iterator[tuple[str, bytes]]:
-    """Yield each model that the hub would deliver for the client, with a sample.
+    """Yield the name of each model that the hub would deliver for the client, with a sample.
 
-    It goes to the robot; failing that, to the client itself, or from another force to a health
-    client.
+    A sample is addressed to the robot if possible. Otherwise a health client writes to itself, and
+    a client of another force writes to a health client.
     """
     directory = rules.directory
     now = datetime.now().astimezone()
@@ -205,8 +220,10 @@ def _readme_lines(
     has_identity: bool,
     has_authorities: bool,
 ) -> Iterator[str]:
-    """Yield LISEZMOI.md. `others` has the pack's name for each vhost that the clients read besides
-    their own."""
+    """Yield the lines of the kit's French README, LISEZMOI.md.
+
+    `others` has the pack's name for each further vhost that the example programs read.
+    """
     common_name = " ou ".join(f"`{login}`" for login in client.users)
     yield f"# Raccorder {client.id}\n"
     yield "| | |\n|---|---|"

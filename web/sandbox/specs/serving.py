@@ -1,5 +1,4 @@
-"""The specifications within `hubex ihm`: their pages for everybody, and a client's kit for whoever
-is invited as it."""
+"""The routes of the public specification pages, and of a client's starter kit for its guests."""
 
 import asyncio
 from collections.abc import Sequence
@@ -16,13 +15,14 @@ from router.core.directory.clients import Client, clients_of_login
 from router.observe.audit import Audit
 from router.settings.config import Config
 from router.settings.tls import PkiError, certificate_file
-from web.sandbox.downloads import note_download
-from web.sandbox.players import Player
+from web.sandbox.connection.downloads import note_download
+from web.sandbox.connection.players import Player
 from web.sandbox.specs.kit import kit, zipped
 from web.sandbox.specs.site import Site
+from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
 from web.shared.parties import Party
-from web.shared.requests import ApiError, find_guest, guest_of, hub_of, off_loop, party_of
+from web.shared.requests import ApiError, find_guest, guest_of, off_loop, party_of
 
 
 async def _to_folder(_: Request) -> Response:
@@ -31,14 +31,18 @@ async def _to_folder(_: Request) -> Response:
 
 
 async def _file(request: Request) -> Response:
-    """Serve a file of the site, in turns of their own: some files take a second to make, once."""
+    """Serve a file of the specifications.
+
+    These requests wait in a separate turn from the guest's others, because some files take a second
+    to generate the first time.
+    """
     async with turn((_file, find_guest(request))):
         return await run_in_threadpool(_read, request)
 
 
 def _read(request: Request) -> Response:
     site: Site = request.app.state.specifications
-    parties = hub_of(request).parties
+    parties = sandbox_of(request).parties
     if site.vhosts != parties.vhosts:
         site = request.app.state.specifications = Site(parties.config, parties.vhosts)
     name = request.path_params["name"] or "index.html"
@@ -52,20 +56,24 @@ def _read(request: Request) -> Response:
 
 
 async def _kit(request: Request) -> Response:
-    """Serve the kit of `hubex clients add --kit` as a ZIP. From then on, software plays the
-    client."""
+    """Serve the starter kit of `hubex clients add --kit` as a ZIP file.
+
+    From then on, the page leaves a test client's inboxes to the editor's software.
+    """
     party = await party_of(request)
-    hub = hub_of(request)
-    config = hub.parties.config
+    sandbox = sandbox_of(request)
+    config = sandbox.parties.config
     all_rules = {
         name: rules
-        for name in await hub.parties.directories()
-        if (rules := await hub.parties.rules(name))
+        for name in await sandbox.parties.directories()
+        if (rules := await sandbox.parties.rules(name))
     }
     if party.vhost not in all_rules:
         raise HTTPException(404)
     try:
-        identity = await asyncio.to_thread(_identity, config, party, hub.parties.content.clients)
+        identity = await asyncio.to_thread(
+            _identity, config, party, sandbox.parties.content.clients
+        )
         content = await off_loop(
             request, lambda: zipped(kit(config, all_rules, party.vhost, party.client, identity))
         )
@@ -76,20 +84,21 @@ async def _kit(request: Request) -> Response:
             f"A certificate cannot be read: {error}",
         ) from None
     if party.playable:
-        await hub.mailboxes.set_player(party, Player.SOFTWARE)
+        await sandbox.mailboxes.set_player(party, Player.SOFTWARE)
     guest = guest_of(request)
     note_download(Audit.of(config, guest.person), guest.name, party.client.id, identity)
-    # `revoke` ends the invitation and then reads the log: either it finds this line, or this check
-    # refuses the kit.
+    # Check the invitation again. `revoke` ends the invitation and then reads the audit log, so
+    # either `revoke` finds this download, or this check refuses the kit.
     guest_of(request, party)
-    told = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
-    return Response(content, media_type="application/zip", headers=told)
+    headers = {"Content-Disposition": f'attachment; filename="{party.client.id}.zip"'}
+    return Response(content, media_type="application/zip", headers=headers)
 
 
 def _identity(config: Config, party: Party, clients: Sequence[Client]) -> bytes:
-    """Return the certificate and key of a test client, whose guest may act as it anyway; else b"".
+    """Return a test client's certificate and key in PEM, or b"" if they must not be given out.
 
-    The key of a shared login is never given: it would open the inboxes of the others.
+    A test client's guest may already act as that client, so the key grants nothing new. The key of
+    a shared login is never returned, because it would open other clients' inboxes.
     """
     folder = config.directory.clients_certificates
     own = (

@@ -1,4 +1,4 @@
-"""The versions of the pages' SQLite files."""
+"""Tests the migrations of the web server's SQLite files."""
 
 import multiprocessing
 import sqlite3
@@ -13,8 +13,8 @@ import pytest
 from router.settings.strict import SettingsError
 from tests.support.recette import PACK, report_of
 from watch.state import State
-from web.sandbox.history import History
-from web.sandbox.players import Player, Players
+from web.sandbox.connection.players import Player, Players
+from web.sandbox.messages.history import History
 from web.sandbox.recette import report
 from web.sandbox.recette.store import Store
 from web.shared.access import Access
@@ -80,6 +80,10 @@ def test_a_migrated_database_has_the_same_schema_and_version_as_a_new_one(
         open_database(file, FILES[name]).close()
         assert rows(file, "PRAGMA user_version") == [(len(FILES[name]),)]
     old, new = (rows(file, "SELECT name, sql FROM sqlite_master ORDER BY name") for file in files)
+    # SQLite keeps the text of each statement, whose line breaks may change between releases.
+    old, new = (
+        [(table, "".join((sql or "").split())) for table, sql in each] for each in (old, new)
+    )
     assert old == new
 
 

@@ -1,5 +1,4 @@
-"""The API of one case: its messages as a client sees them, and what `fold_case` makes of their
-contents."""
+"""The API of one emergency case: its messages, and the state that their contents add up to."""
 
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -16,13 +15,14 @@ from validators.documents import judge
 from validators.model import Text, find_node
 from watch.state import State
 from web.sandbox.case import Case, fold_case
-from web.sandbox.history import CASE_ROWS, Copy, History, MessageRow
+from web.sandbox.messages.history import CASE_ROWS, Copy, History, MessageRow
+from web.sandbox.state import sandbox_of
 from web.shared.fairness import turn
-from web.shared.requests import answer, guest_of, hub_of, off_loop, party_of
+from web.shared.requests import answer, guest_of, off_loop, party_of
 
 MOST_FOLDED_BYTES: Final = 4_000_000
-_NOT_BELIEVED: Final = (State.REFUSED, State.FAILED, State.EXPIRED, State.DISCARDED, State.PARKED)
-"""The recipient has not taken in a message in one of these states."""
+_NOT_ACCEPTED: Final = (State.REFUSED, State.FAILED, State.EXPIRED, State.DISCARDED, State.PARKED)
+"""The states of messages that the recipient did not accept, which a case's state ignores."""
 _CODED_FIELDS: Final = (
     ("priority", "createCaseHealth", "qualification.details.priority"),
     ("sex", "createCaseHealth", "patient.identity.strictFeatures.sex"),
@@ -31,39 +31,38 @@ _CODED_FIELDS: Final = (
     ("status", "resourcesInfo", "resource.state.status"),
     ("status", "resourcesInfo", "mobilizedResource.state.status"),
 )
-"""The fields of a `Case` that the page shows by their label, each with its place in the models."""
+"""The coded fields of a `Case` that the page shows by label: (name, root element, path)."""
 
 
 async def case(request: Request) -> Response:
     """Return a case's `messages`, oldest first, its `state`, and the `labels` of the state's codes.
 
-    `unread` counts the messages that the state lacks, because the page does not have their
-    contents. `is_cut` says that older messages are left out.
+    `unread` counts the messages that the state ignores because their bodies are not available.
+    `is_cut` says that older messages are left out.
     """
     party = await party_of(request)
-    hub = hub_of(request)
+    sandbox = sandbox_of(request)
     async with turn(guest_of(request)):
-        messages = hub.history.case_messages(
+        messages = sandbox.history.case_messages(
             party.vhost, party.client.id, request.path_params["id"]
         )
-        believed = [message for message in messages if message.state not in _NOT_BELIEVED]
-        copies = _copies_of(hub.history, party.client.id, believed) if party.playable else []
-    packs = dict(hub.parties.packs)
+        accepted = [message for message in messages if message.state not in _NOT_ACCEPTED]
+        copies = _copies_of(sandbox.history, party.client.id, accepted) if party.playable else []
+    packs = dict(sandbox.parties.packs)
     state = await off_loop(request, lambda: _fold(chain.from_iterable(copies), packs))
     return answer(
         {
             "messages": messages,
             "state": state,
             "labels": _labels(packs[party.vhost]) if copies else {},
-            "unread": len(believed) - len(copies),
+            "unread": len(accepted) - len(copies),
             "is_cut": len(messages) == CASE_ROWS,
         }
     )
 
 
 def _copies_of(history: History, client: str, messages: Sequence[MessageRow]) -> list[list[Copy]]:
-    """Return the known bodies of the newest messages that fit into `MOST_FOLDED_BYTES`, oldest
-    first.
+    """Return the stored bodies of the newest messages, up to `MOST_FOLDED_BYTES`, oldest first.
 
     A message has several bodies if a conversion has split it. A message without a known body is
     left out.
@@ -83,7 +82,7 @@ def _copies_of(history: History, client: str, messages: Sequence[MessageRow]) ->
 
 
 def _fold(copies: Iterable[Copy], packs: Mapping[str, Pack]) -> Case:
-    """`packs` is by vhost."""
+    """Compute a case's state from its bodies. `packs` has the pack of each vhost, by name."""
     envelopes = []
     for copy in copies:
         # The body is unreadable, or its vhost is gone.

@@ -1,4 +1,4 @@
-"""What "Écrire" is told about a message before it is sent."""
+"""Tests the compose page's preview of what the hub would do with a message."""
 
 import json
 
@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from tests.support.decisions import RULES
 from tests.support.messages import encoded, message
-from web.sandbox.preview import preview_of
+from web.sandbox.api.preview import preview_of
 from web.shared.requests import answer
 
 

@@ -1,7 +1,7 @@
-"""Copies the hub's events into the history.
+"""Copies the hub's events from `hubex watch` into the history.
 
-`hubex watch` numbers the events of all replicas; the history keeps the last number that it took. So
-what happened while this program was away is read first, nothing is missed and nothing taken twice.
+The watch numbers the events of all routers, and the history stores the last number copied. After a
+restart, copying continues from that number, so no event is missed or copied twice.
 """
 
 import asyncio
@@ -11,7 +11,7 @@ from typing import Final
 from clientlib.connect import ClientError
 from router.settings.strict import SettingsError
 from watch.api import EventsError, WatchClient
-from web.sandbox.history import History
+from web.sandbox.messages.history import History
 from web.shared.access import Access
 from web.shared.parties import Parties
 
@@ -20,8 +20,10 @@ SOURCE: Final = "watch"
 
 
 class Following:
-    """Follows the watch, on the event loop's thread. `why` is the last error, or "" while events
-    arrive."""
+    """Polls the watch for new events. Use it only on the event loop's thread.
+
+    `why` is the text of the last error, or "" while events arrive.
+    """
 
     def __init__(self, parties: Parties, history: History, access: Access) -> None:
         self._parties = parties
@@ -35,35 +37,34 @@ class Following:
         while True:
             try:
                 await self._take_next()
-                self._tell("")
+                self._set_error("")
             except (EventsError, ClientError, SettingsError, sqlite3.Error) as error:
-                self._tell(str(error))
+                self._set_error(str(error))
                 await asyncio.sleep(AGAIN_SECONDS)
 
     async def _take_next(self) -> None:
         after = self._history.heard(SOURCE)
-        found = await asyncio.to_thread(self._watch.following, after)
-        if not found.events and found.last == after:
+        batch = await asyncio.to_thread(self._watch.following, after)
+        if not batch.events and batch.last == after:
             return
         wanted = await self._wanted()
-        events = [each.event for each in found.events]
+        events = [each.event for each in batch.events]
         kept = [
             event
             for event in events
             if not wanted.isdisjoint({event.sender, event.recipient, event.client})
         ]
-        self._history.take(kept, SOURCE, found.last)
+        self._history.take(kept, SOURCE, batch.last)
 
     async def _wanted(self) -> set[str]:
-        """Return the clients whose messages can be shown: test clients, and those that guests are
-        invited for."""
+        """Return the client ids whose events are stored: test clients and guests' clients."""
         clients = {client for guest in self._access.guests() for client in guest.clients}
         for vhost in self._parties.config.ihm.vhosts:
             directory = await self._parties.directory(vhost)
             clients |= {client.id for client in directory.by_id.values() if client.test}
         return clients
 
-    def _tell(self, why: str) -> None:
-        if why != self.why:
-            self.why = why
+    def _set_error(self, reason: str) -> None:
+        if reason != self.why:
+            self.why = reason
             self._history.wake()

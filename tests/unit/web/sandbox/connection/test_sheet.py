@@ -1,9 +1,9 @@
-"""The checklist of the page Démarrer."""
+"""Tests the checklist of first steps on the getting-started page."""
 
 import pytest
 
-from web.sandbox.history import Software
-from web.sandbox.sheet import checklist
+from web.sandbox.connection.sheet import checklist
+from web.sandbox.messages.history import Software
 
 
 @pytest.mark.parametrize(

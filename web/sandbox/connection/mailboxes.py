@@ -1,8 +1,8 @@
-"""Reads the inboxes of the clients that the page plays.
+"""Consumes the inboxes of the test clients that are operated from a web page.
 
-Law: the inboxes of a client that software plays are never read. Those of the others are read while
-one of the client's pages is open, and a minute longer. A message is stored first and then
-acknowledged to the broker.
+Invariant: this module never reads the inboxes of a client whose player is the editor's software
+(see `players`). It reads another test client's inboxes while one of that client's pages is open,
+and for a minute longer. A message is stored before it is acknowledged to the broker.
 """
 
 import asyncio
@@ -18,22 +18,24 @@ from clientlib.connect import ClientError, as_in_force, client_login, connected
 from clientlib.inboxes import Inboxes, InboxInUse, LongSilence, Received
 from router.broker.connection import cancel_all
 from router.settings.strict import SettingsError
-from web.sandbox.contents import message_of
-from web.sandbox.history import History
-from web.sandbox.players import Player, Players
-from web.sandbox.software import PAGE_CONNECTION_NAME
+from web.sandbox.connection.players import Player, Players
+from web.sandbox.connection.software import PAGE_CONNECTION_NAME
+from web.sandbox.messages.contents import message_of
+from web.sandbox.messages.history import History
 from web.shared.fairness import resting
 from web.shared.parties import Parties, Party
 
 LINGER_SECONDS: Final = 60.0
 AGAIN_SECONDS: Final = 3.0
 CHECK_SECONDS: Final = 0.5
-"""How soon a player that another process has set is obeyed."""
+"""How often the player is read from the database, where another process may change it."""
 
 
 class ReaderState(Struct, frozen=True):
-    """Whether the page reads a client's inboxes now. If it should and cannot, they have another
-    consumer (`is_in_use`), or `why` says what stands in the way.
+    """Whether the page is consuming a client's inboxes now.
+
+    If the page should consume and cannot, either the inboxes have another consumer (`is_in_use`),
+    or `why` has the error.
     """
 
     is_on: bool = False
@@ -42,14 +44,16 @@ class ReaderState(Struct, frozen=True):
 
 
 class Mailboxes:
-    """The readers of the viewed clients' inboxes. Use it on the event loop's thread, and `close` it
-    at the end."""
+    """Runs a consumer for each test client whose page is open.
+
+    Use it only on the event loop's thread, and call `close` at the end.
+    """
 
     def __init__(self, parties: Parties, history: History, players: Players) -> None:
         self._parties = parties
         self._history = history
         self._players = players
-        # All by the party's name.
+        # These dictionaries are keyed by the party's name.
         self._open: dict[str, int] = {}
         self._attendants: dict[str, asyncio.Task[None]] = {}
         self._readers: dict[str, asyncio.Task[None]] = {}
@@ -57,13 +61,14 @@ class Mailboxes:
         self._stopping = asyncio.Lock()
 
     def player(self, party: Party) -> Player:
+        """Return who reads a party's inboxes. For a real client, that is always its software."""
         return self._players.get(party.client.id) if party.playable else Player.SOFTWARE
 
     async def set_player(self, party: Party, player: Player) -> None:
-        """Store who plays a client, on all its vhosts. Raises sqlite3.Error.
+        """Store whether the page or the software reads a client's inboxes, on all its vhosts.
 
-        For software, return once the page has left the inboxes: what it held unread is back in
-        them.
+        When the software takes over, return only after the page's consumers have stopped, so that
+        their unacknowledged messages are back in the inboxes. Raises sqlite3.Error.
         """
         self._players.set(party.client.id, player)
         self._history.wake()
@@ -74,6 +79,7 @@ class Mailboxes:
                 await self._stop_reading(name)
 
     def reading(self, party: Party) -> ReaderState:
+        """Return the state of the page's consumer for a party."""
         return self._readings.get(party.name, ReaderState())
 
     @contextmanager
@@ -92,7 +98,7 @@ class Mailboxes:
         await cancel_all(*self._attendants.values(), *self._readers.values())
 
     async def _attend(self, party: Party) -> None:
-        """Start and stop a party's reader, as its player and its open pages change."""
+        """Start and stop a party's consumer as its player changes and its pages open or close."""
         name = party.name
         seen_at = time.monotonic()
         while True:
@@ -113,9 +119,10 @@ class Mailboxes:
             if name in self._readers:
                 await cancel_all(self._readers[name])
                 del self._readers[name]
-                self._tell(name, ReaderState())
+                self._set_state(name, ReaderState())
 
     async def _read(self, party: Party) -> None:
+        """Consume a party's inboxes into the history until cancelled; reconnect after errors."""
         while True:
             try:
                 login = client_login(
@@ -127,7 +134,7 @@ class Mailboxes:
                         connection, login, await as_in_force(self._parties.config, party.client)
                     ) as inboxes,
                 ):
-                    self._tell(party.name, ReaderState(is_on=True))
+                    self._set_state(party.name, ReaderState(is_on=True))
                     while True:
                         received = await inboxes.next()
                         if self.player(party) == Player.SOFTWARE:  # another process has just set it
@@ -136,11 +143,11 @@ class Mailboxes:
                             self._keep(party, received)
                             await inboxes.done(received)
             except LongSilence:
-                pass  # no fault to show
+                pass  # reconnect without showing an error
             except InboxInUse:
-                self._tell(party.name, ReaderState(is_in_use=True))
+                self._set_state(party.name, ReaderState(is_in_use=True))
             except (ClientError, SettingsError, sqlite3.Error) as error:
-                self._tell(party.name, ReaderState(why=str(error)))
+                self._set_state(party.name, ReaderState(why=str(error)))
             await asyncio.sleep(AGAIN_SECONDS)
 
     def _keep(self, party: Party, received: Received) -> None:
@@ -149,7 +156,7 @@ class Mailboxes:
         )
         self._history.keep_body(message, party.client.id, received.body)
 
-    def _tell(self, name: str, reading: ReaderState) -> None:
+    def _set_state(self, name: str, reading: ReaderState) -> None:
         if self._readings.get(name) != reading:
             self._readings[name] = reading
             self._history.wake()

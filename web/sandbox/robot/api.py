@@ -12,41 +12,49 @@ from clientlib.connect import ClientError
 from clientlib.messages import summary, use_case_of
 from router.observe.audit import Audit
 from web.sandbox import stories
-from web.sandbox.robot.partner import Behaviour
+from web.sandbox.robot.partner import Behaviour, Robots
 from web.shared.hub import Hub
 from web.shared.parties import Party
 from web.shared.requests import ApiError, answer, body_of, guest_of, hub_of, playable_of
 
 
-class _Wish(Struct, forbid_unknown_fields=True):
+class _BehaviourRequest(Struct, forbid_unknown_fields=True):
+    """The body of a request that sets the robots' behaviour."""
+
     behaviour: Behaviour
 
 
-class _Order(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
+class _SendRequest(Struct, forbid_unknown_fields=True, rename={"robot": "from"}):
+    """The body of a request that makes a robot send a story."""
+
     story: str
     robot: str = ""
-    """By default the first that can tell the story."""
+    """The id of the robot that sends; by default the first robot that can send this story."""
     case: str = ""
     """The id of the case that the story continues; by default a new one."""
 
 
+def _robots(request: Request) -> Robots:
+    robots: Robots = request.app.state.robots
+    return robots
+
+
 async def describe(request: Request) -> Response:
-    """Return how the robots treat this client, and each robot with the stories that it can tell
-    it."""
+    """Return the robots' behaviour towards this client, and the stories that each can send."""
     party = await playable_of(request)
     hub = hub_of(request)
     robots = [
         {
             "id": robot.client.id,
             "is_health": robot.client.is_health,
-            "trouble": hub.robots.trouble_of(robot.name),
+            "trouble": _robots(request).trouble_of(robot.name),
             "stories": await _stories(hub, robot, party),
         }
-        for robot in await hub.robots.partners_of(party)
+        for robot in await _robots(request).partners_of(party)
     ]
     return answer(
         {
-            "behaviour": hub.robots.behaviours.get(party.client.id, Behaviour.ANSWERS),
+            "behaviour": _robots(request).behaviours.get(party.client.id, Behaviour.ANSWERS),
             "robots": robots,
         }
     )
@@ -55,22 +63,29 @@ async def describe(request: Request) -> Response:
 async def behave(request: Request) -> Response:
     """Set how the robots treat this client."""
     party = await playable_of(request)
-    hub_of(request).robots.behaviours[party.client.id] = (await body_of(request, _Wish)).behaviour
+    _robots(request).behaviours[party.client.id] = (
+        await body_of(request, _BehaviourRequest)
+    ).behaviour
     return await describe(request)
 
 
-async def tell(request: Request) -> Response:
-    """Have a robot send a story to this client, and answer once the broker has confirmed it."""
+async def send_story(request: Request) -> Response:
+    """Have a robot send a message template ("story") to this client, and wait for the confirm."""
     party = await playable_of(request)
     hub = hub_of(request)
-    order = await body_of(request, _Order)
+    order = await body_of(request, _SendRequest)
     partners = [
-        each for each in await hub.robots.partners_of(party) if order.robot in ("", each.client.id)
+        each
+        for each in await _robots(request).partners_of(party)
+        if order.robot in ("", each.client.id)
     ]
-    told = {robot: await _stories(hub, robot, party) for robot in partners}
-    robot = next((robot for robot, names in told.items() if order.story in names), None)
+    stories_by_robot = {robot: await _stories(hub, robot, party) for robot in partners}
+    robot = next((robot for robot, names in stories_by_robot.items() if order.story in names), None)
     if robot is None:
-        known = ", ".join(dict.fromkeys(name for names in told.values() for name in names)) or "–"
+        known = (
+            ", ".join(dict.fromkeys(name for names in stories_by_robot.values() for name in names))
+            or "–"
+        )
         raise ApiError(
             404,
             f"Ce robot ne peut pas envoyer cette histoire à ce client. Possibles : {known}.",
@@ -88,7 +103,7 @@ async def tell(request: Request) -> Response:
         "ihm robot", guest=guest.name, client=party.client.id, id=identifier
     )
     try:
-        await hub.robots.send(robot, body, hub.robots.copies_for(party.client.id))
+        await _robots(request).send(robot, body, _robots(request).copies_for(party.client.id))
     except ClientError as error:
         raise ApiError(502, f"Pas envoyé : {error}", f"Not sent: {error}") from None
     content: dict[str, Any] = next(iter(use_case_of(orjson.loads(body)).values()))
@@ -98,6 +113,7 @@ async def tell(request: Request) -> Response:
 
 
 async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
+    """Return the names of the stories that this robot may send to this client."""
     perimeter = (await hub.parties.directory(party.vhost)).perimeter
     both_health = robot.client.is_health and party.client.is_health
     return [
@@ -112,5 +128,5 @@ async def _stories(hub: Hub, robot: Party, party: Party) -> list[str]:
 ROUTES: Final = [
     Route("/api/c/{client}/robot", describe),
     Route("/api/c/{client}/robot", behave, methods=["POST"]),
-    Route("/api/c/{client}/robot/send", tell, methods=["POST"]),
+    Route("/api/c/{client}/robot/send", send_story, methods=["POST"]),
 ]
