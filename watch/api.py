@@ -1,6 +1,6 @@
 """The HTTP API of `hubex watch` (`/events`, `/summary`), and its client.
 
-Other programs read these pages: add fields, never rename them. They send
+Other programs read these responses: add fields, never rename them. Each request must carry
 `Authorization: Bearer <watch.token>`.
 """
 
@@ -23,16 +23,16 @@ TIMEOUT_SECONDS: Final = 5.0
 WAIT_SECONDS_MAX: Final = 20.0
 MOST_EVENTS: Final = 10_000
 IDS_AT_ONCE: Final = 50
-"""A request line holds 64 KiB, and an id up to 768 bytes when it is escaped."""
+"""The most ids in one request: a request line holds 64 KiB, an escaped id up to 768 bytes."""
 IDS_MAX: Final = 500
-"""The most messages that a query by state finds."""
+"""The most messages that a query with the parameter `state` returns."""
 OVERDUE: Final = "overdue"
 
 _T = TypeVar("_T")
 
 
 class EventsError(Exception):
-    """Events cannot be read, from the watch or from a log file. The text is one line."""
+    """Events cannot be read from the watch or from a log file. The error text is one line."""
 
 
 class Query(
@@ -42,17 +42,18 @@ class Query(
     forbid_unknown_fields=True,
     rename={"sender": "from", "recipient": "to"},
 ):
-    """The parameters of `/events`. There are four ways to ask:
+    """The parameters of `/events`. There are four kinds of query.
 
-    - `id`: every event that has or references one of these ids, oldest first.
-    - `after`: the events after this number, oldest first. The answer waits up to `wait` seconds for
-      one.
-    - Otherwise the newest first, filtered by `sender` (or publisher), `recipient`, `client` (either
-      side), `use_case`, `outcome` (an action), `since` and `until` (seconds ago) and `before` (a
-      number). A party is given by its id, or by its name as the pages show it ("SDIS 50"). The
-      outcome `unreported` finds every recorded report.
-    - `state`, with the filters of parties, use case and time: every event of the newest 500
-      messages in this state.
+    - `id` returns every event that has or references one of these ids, oldest first.
+    - `after` returns the events after this number, oldest first. The request waits up to `wait`
+      seconds for the first event.
+    - `state` returns every event of the newest 500 messages in this state. The filters by party,
+      use case and time apply.
+    - Any other query returns the newest events first, filtered by `sender` (or publisher),
+      `recipient`, `client` (either side), `use_case`, `outcome` (an action), `since` and `until`
+      (seconds ago) and `before` (an event number). A party is given by its id, or by its name as
+      the pages show it ("SDIS 50"). The outcome `unreported` finds every report that was logged as
+      undeliverable.
     """
 
     id: list[str] = []
@@ -71,15 +72,17 @@ class Query(
 
 
 class IndexedEvent(Struct, frozen=True):
-    """An event with its number. Numbers are consecutive across all replicas."""
+    """An event with its number in the watch's index, consecutive across the events of all routers."""
 
     number: int
     event: MessageEvent
 
 
 class Events(Struct, frozen=True):
-    """An answer of `/events`. Ask with `after=last` for what follows. `oldest` is the first number
-    that is still kept: if it is above `after` + 1, the reader has missed events.
+    """The response of `/events`.
+
+    To get the events that follow, ask again with `after=last`. `oldest` is the lowest number that
+    the watch still keeps: if it is above `after` + 1, the caller has missed events.
     """
 
     oldest: int
@@ -88,17 +91,21 @@ class Events(Struct, frozen=True):
 
 
 class ClientDay(Struct, frozen=True):
-    """A client's last day. It was connected for `connected_seconds` of the `observed_seconds` in
-    which the watch knew.
+    """One client's statistics for the last 24 hours.
+
+    The watch could see the client's connections for `observed_seconds`, of which the client was
+    connected for `connected_seconds`.
 
     `sent` and `received` count deliveries, without acknowledgements and error reports. `refused`
-    counts what it sent, by cause, and as `unread_answers` the answers to it that were refused
-    because it did not read them. The percentiles are of the times that it took for its
-    `acknowledged` messages. `unreported` counts the reports that it did not get.
+    counts the client's refused messages by cause; the cause `unread_answers` instead counts answers
+    to this client that were refused because it does not read them. The percentiles describe how
+    long the client took to acknowledge its `acknowledged` messages. `unreported` counts the reports
+    that could not be delivered to the client.
 
-    The times are epoch seconds. At `over_quota_at` its last message was refused for quota, which
-    was for the client `over_quota_recipient`. At `unread_answers_at` the last answer to it was. At
-    `not_listening_at` a report last found its `info` inbox full.
+    The fields that end in `_at` are epoch seconds. `over_quota_at` is when a message from the
+    client was last refused for quota, and `over_quota_recipient` is the client that it was for.
+    `unread_answers_at` is when an answer to the client was last refused for quota.
+    `not_listening_at` is when a report last found the client's `info` inbox full.
     """
 
     client: str
@@ -118,8 +125,7 @@ class ClientDay(Struct, frozen=True):
 
 
 class Minute(Struct, frozen=True, array_like=True):
-    """The deliveries and refusals of the whole hub in the minute that begins `at` (epoch
-    seconds)."""
+    """The deliveries and refusals of the whole hub in the minute from `at` (epoch seconds)."""
 
     at: int
     forwarded: int
@@ -127,13 +133,13 @@ class Minute(Struct, frozen=True, array_like=True):
 
 
 class ClientStatus(Struct, frozen=True):
-    """Whether a client is served on `vhosts`, or why not, and what waits for it there
-    (docs/delivery.md#the-verdict).
+    """Whether a client is served on `vhosts` or why not, and how many messages wait for it.
 
-    `messages` lie in its inboxes for messages (None: not known). It has not acknowledged `cases`
-    cases, and `overdue` messages are late. The reason has held at least `since` then, in epoch
-    seconds; None while it is served. `earlier` of the late messages are from before it was served
-    again, and no longer count against it.
+    `messages` is the length of the client's `message` inboxes, or None if it is unknown. `cases`
+    counts the cases that the client has not acknowledged, and `overdue` the late messages.
+    `earlier` counts the late messages that date from before the client recovered; they no longer
+    count against it. `reason` has applied at least since the epoch time `since`, which is None
+    while the client is served. See docs/delivery.md#the-verdict.
     """
 
     client: str
@@ -158,12 +164,14 @@ class ClientStatus(Struct, frozen=True):
 
 
 class Summary(Struct, frozen=True):
-    """The answer of `/summary`: the last day, and what waits now. Unless the watch `hears`, it has
-    no verdicts.
+    """The response of `/summary`: the statistics of the last day, and each client's status now.
 
-    Each client has one verdict, or one for each reason if messages wait for several. The most
-    urgent comes first. `latency` counts the messages by the next bound, in seconds, of their time
-    in the hub; the fastest first.
+    `verdicts` holds the client statuses, the most urgent first. A client has one status, or one for
+    each reason if messages wait for several reasons. The list is empty unless `hears` is true,
+    which means that the watch has recently processed new events.
+
+    `latency` is a histogram of the time that messages spent in the hub: pairs of a bucket's upper
+    bound in seconds and its count, the fastest first.
     """
 
     hears: bool
@@ -175,8 +183,10 @@ class Summary(Struct, frozen=True):
 
 
 class WatchClient:
-    """Asks `hubex watch`. Every method blocks, is thread-safe, and raises EventsError if the watch
-    does not answer."""
+    """An HTTP client for the API of `hubex watch`.
+
+    Every method blocks, is thread-safe, and raises EventsError if the watch does not answer.
+    """
 
     def __init__(self, watch: WatchConfig, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
         self._watch = watch
@@ -189,33 +199,36 @@ class WatchClient:
         found: dict[int, MessageEvent] = {}
         for at in range(0, len(wanted), IDS_AT_ONCE):
             found |= {
-                each.number: each.event
-                for each in self.events(Query(id=wanted[at : at + IDS_AT_ONCE])).events
+                indexed.number: indexed.event
+                for indexed in self.events(Query(id=wanted[at : at + IDS_AT_ONCE])).events
             }
         return list(found.values())
 
     def following(self, after: int, wait_seconds: float = WAIT_SECONDS_MAX) -> Events:
-        """Return the events after a number, oldest first. Wait for the first one, but at most
-        `wait_seconds`."""
+        """Return the events after a number, oldest first. Wait up to `wait_seconds` for one."""
         return self.events(Query(after=after, wait=wait_seconds))
 
     def events(self, query: Query) -> Events:
+        """Return the events that match a query."""
         return self._get(
             f"events?{urlencode(msgspec.to_builtins(query), doseq=True)}", Events, query.wait
         )
 
     def summary(self) -> Summary:
+        """Return the statistics of the last day, and the status of each client."""
         return self._get("summary", Summary)
 
     def _get(self, page: str, shape: type[_T], wait_seconds: float = 0.0) -> _T:
         try:
             headers = {"Authorization": f"Bearer {self._watch.pages_secret()}"}
             request = Request(f"http://{self._address}/{page}", headers=headers)
-            with opener().open(request, timeout=self._timeout_seconds + wait_seconds) as found:
-                return msgspec.json.decode(found.read(), type=shape)
+            with opener().open(request, timeout=self._timeout_seconds + wait_seconds) as response:
+                return msgspec.json.decode(response.read(), type=shape)
         except HTTPError as error:
             with error:
-                why = "it has another watch.token, or none" if error.code == 401 else error.reason
+                reason = (
+                    "it has another watch.token, or none" if error.code == 401 else error.reason
+                )
         except (ConfigError, OSError, HTTPException, msgspec.MsgspecError) as error:
-            why = str(getattr(error, "reason", error))
-        raise EventsError(f"`hubex watch` does not answer at {self._address} ({why})")
+            reason = str(getattr(error, "reason", error))
+        raise EventsError(f"`hubex watch` does not answer at {self._address} ({reason})")

@@ -1,7 +1,7 @@
-"""Which messages are late, and the verdict on each client (docs/delivery.md#the-verdict). Pure.
+"""Decides which messages are late, and whether each client is served. No I/O.
 
-The notices, the operator's page, `hubex trace --late`, the metric and the pager all come from
-`judge`.
+The overdue notices, the operator's page, `hubex trace --late`, the metric and the pager all use the
+result of `judge`, so they always agree. Its rules are in docs/delivery.md#the-verdict.
 """
 
 from collections import defaultdict, deque
@@ -21,39 +21,52 @@ from watch.api import ClientStatus
 from watch.waiting import WaitingMessage
 
 UNREAD_SECONDS: Final = 10.0
-"""The time for a message whose inbox nobody reads, or whose link is down. A client may reconnect
-within it."""
+"""A message is late after this time if its inbox has no consumer or its link is down.
+
+The delay gives a client time to reconnect.
+"""
 STILL_SECONDS: Final = 6.0
-"""An inbox stands still when nothing has left it for so long: the broker counts every 5 s."""
+"""An inbox is stalled if no message has left it for this long. The broker counts every 5 s."""
 HUNG_SECONDS: Final = 60.0
-"""After so long that is a fault even if no message in it has a deadline."""
+"""After a stall of this length the client is "not reading", even if no message has a deadline."""
 COUNTED_SECONDS: Final = 10.0
-"""The broker's figures have a message so long after its arrival."""
+"""The broker's queue length includes a message at most this long after its arrival."""
 PARTNER_SECONDS: Final = 5.0
-"""A partner hub knows better why a message is late. Its own notice gets so long to come first."""
+"""Extra time for a message to a partner hub, so that the partner's own notice arrives first.
+
+The partner hub knows better why the message is late.
+"""
 EXPIRY_SECONDS: Final = 0.5
-"""A message that expires at the head of its inbox is reported for good within this time, and needs
-no notice."""
+"""Time for the hub to report a message that expired at the head of its inbox.
+
+That error report is final, so the message needs no overdue notice.
+"""
 LOST_SECONDS: Final = 5.0
-"""After the loss of the broker's data, for the acknowledgements whose events the workers still
-hold."""
+"""The delay before messages are reported as lost, after the broker has lost its data.
+
+The workers may still hold the events of acknowledgements, and send them within this time.
+"""
 RECOVERED_SECONDS: Final = 900.0
-"""A late message no longer counts against a client that acknowledges another one so long after
-it."""
+"""A late message stops counting against a client that acknowledges anything this much later."""
 DUE_MAX: Final = 5000
-"""A round holds only the oldest due messages of each sender and vhost, so that no flood takes the
-watch's memory."""
+"""The most reports that one round requests for each sender and vhost; the oldest come first.
+
+The limit keeps a flood of late messages from exhausting the watch's memory.
+"""
 
 ClientKey = tuple[str, str]
-"""A vhost and a client."""
+"""A vhost's name and a client's id."""
 
 
 class ClientObservation(Struct, frozen=True):
-    """What the broker says of a client and its inbox for messages in one vhost, and for how long
-    that has been so.
+    """What the broker reports about a client and its `message` inbox in one vhost.
 
-    `messages` is None if the broker has not counted them. `settled` changes when the client settles
-    a delivery. A link that sends counts as connection and consumer.
+    `messages` is the inbox's length, or None if the broker has not counted it. `settled` is a
+    counter that changes when the client settles a delivery. A sending link to a partner hub counts
+    as both a connection and a consumer.
+
+    The three durations say for how long the client has been disconnected (`absent_seconds`), the
+    inbox has had no consumer (`unread_seconds`), and no message has left it (`still_seconds`).
     """
 
     is_connected: bool
@@ -65,27 +78,29 @@ class ClientObservation(Struct, frozen=True):
     still_seconds: float = 0.0
 
     def after(self, before: "ClientObservation", seconds: float) -> "ClientObservation":
-        """Return this reading with the durations that go on from the one so many seconds before
-        it."""
+        """Return this observation, with durations continued from one taken `seconds` earlier."""
         is_still = (
             0 < (before.messages or 0) <= (self.messages or 0) and self.settled == before.settled
         )
+        is_absent = not (self.is_connected or before.is_connected)
+        is_unread = not (self.has_consumer or before.has_consumer)
         return replace(
             self,
-            absent_seconds=(before.absent_seconds + seconds)
-            * (not (self.is_connected or before.is_connected)),
-            unread_seconds=(before.unread_seconds + seconds)
-            * (not (self.has_consumer or before.has_consumer)),
-            still_seconds=(before.still_seconds + seconds) * is_still,
+            absent_seconds=before.absent_seconds + seconds if is_absent else 0.0,
+            unread_seconds=before.unread_seconds + seconds if is_unread else 0.0,
+            still_seconds=before.still_seconds + seconds if is_still else 0.0,
         )
 
 
 class Judgement(Struct):
-    """`requests` are the reports that are due, oldest first. `late` and `gone` are row numbers of
-    waiting messages; those that are gone expect no acknowledgement and are in no inbox.
+    """The result of one call of `judge`.
+
+    `statuses` has the status of each client, the most urgent first. `requests` has the reports that
+    senders should get now, oldest first. `late` and `gone` are row numbers in the table of waiting
+    messages. A message is gone if it has left its inbox and needs no acknowledgement.
     """
 
-    verdicts: list[ClientStatus] = []
+    statuses: list[ClientStatus] = []
     late: list[int] = []
     requests: list[tuple[WaitingMessage, Overdue]] = []
     gone: list[int] = []
@@ -99,11 +114,14 @@ def judge(
     now: float,
     wall: float,
 ) -> Judgement:
-    """Judge all clients at the hub time `now`; `wall` only dates the findings. `waiting` has the
-    newest first; `seen` lacks what the broker has not said; `acknowledged_at` has the hub time of
-    each client's last acknowledgement.
+    """Find the late messages, the reports that are due, and the status of every client.
+
+    `waiting` must list the newest message first. `seen` has no entry for a client about which the
+    broker has reported nothing. `now`, and the time of each client's last acknowledgement in
+    `acknowledged_at`, are event time (see `watch.event_time`). `wall` is the epoch time, and is
+    only used for the dates in the result.
     """
-    found = Judgement()
+    judgement = Judgement()
     clients = {client.id: client for client in content.clients}
     linked = {(link.vhost, link.client) for link in content.links if link.sends}
     deadline_of = cache(partial(deadline_seconds, content.deadlines))
@@ -112,34 +130,34 @@ def judge(
     @cache
     def inbox_of(vhost: str, reader: str) -> _Inbox:
         client = clients.get(reader) or Client(reader)
-        place = (vhost, reader)
-        is_linked = place in linked or bool(client.speaks_for)
-        return _Inbox(
-            client, seen.get(place), is_linked, acknowledged_at.get(place, -inf), now, wall
-        )
+        key = (vhost, reader)
+        is_linked = key in linked or bool(client.speaks_for)
+        return _Inbox(client, seen.get(key), is_linked, acknowledged_at.get(key, -inf), now, wall)
 
     due = defaultdict[ClientKey, deque[WaitingMessage]](partial(deque, maxlen=DUE_MAX))
     for message in waiting:
         if message.reader:
-            # Removed: no answer can pass.
+            # A sender that was removed from the directory can get no acknowledgement, so its
+            # messages have no deadline.
             seconds = deadline_of(message.use_case) if message.client in clients else 0
-            is_due = inbox_of(message.inbox_vhost, message.reader).add(message, seconds, found)
+            is_due = inbox_of(message.inbox_vhost, message.reader).add(message, seconds, judgement)
         else:
             is_due = message.is_lost and now >= message.stamp + LOST_SECONDS
         if is_due and message.vhost in vhosts and _is_wanted(message, clients):
             due[message.vhost, message.client].append(message)
+
     for message in sorted(chain(*due.values()), key=lambda each: each.rowid):
         inbox = inbox_of(message.inbox_vhost, message.reader)
-        found.requests.append(
-            (message, _request(message, Reason.LOST) if message.is_lost else inbox.request(message))
-        )
+        request = _request(message, Reason.LOST) if message.is_lost else inbox.request(message)
+        judgement.requests.append((message, request))
+
     for client in content.clients:
-        own = (inbox_of(vhost, client.id).verdict(vhost) for vhost in client.vhosts)
-        # After a move, messages may still wait where it no longer receives.
-        found.verdicts += _merge(
-            [each for each in own if client.receives_on(each.vhosts[0]) or each.waiting]
+        vhost_statuses = (inbox_of(vhost, client.id).status(vhost) for vhost in client.vhosts)
+        # After a client has moved, messages may still wait in a vhost where it no longer receives.
+        judgement.statuses += _merge(
+            [each for each in vhost_statuses if client.receives_on(each.vhosts[0]) or each.waiting]
         )
-    return replace(found, verdicts=sorted(found.verdicts, key=_urgency))
+    return replace(judgement, statuses=sorted(judgement.statuses, key=_urgency))
 
 
 def _is_wanted(message: WaitingMessage, clients: Mapping[str, Client]) -> bool:
@@ -160,7 +178,11 @@ def _is_wanted(message: WaitingMessage, clients: Mapping[str, Client]) -> bool:
 
 
 class _Inbox:
-    """Judges one client in one vhost. `is_linked`: the client is a partner hub."""
+    """Computes one client's status in one vhost, from the messages that wait for the client.
+
+    Call `add` for each message, newest first, and then `status` or `request`. `is_linked` says that
+    the client is a partner hub.
+    """
 
     def __init__(
         self,
@@ -182,54 +204,67 @@ class _Inbox:
         self._is_unread = (
             seen is not None and self._is_stopped and seen.unread_seconds >= UNREAD_SECONDS
         )
-        self._room = inf if seen is None or seen.messages is None else seen.messages
+        self._inbox_messages_left = inf if seen is None or seen.messages is None else seen.messages
         self._case_hashes: set[int] = set()
         self._earlier_until = acknowledged_at - RECOVERED_SECONDS
         self._overdue = 0
         self._earlier = 0
         self._late_seconds = 0.0
 
-    def add(self, message: WaitingMessage, deadline_seconds: int, found: Judgement) -> bool:
-        """Judge the next older message, and note in `found` if it is late or gone. Return whether
-        it is late."""
+    def add(self, message: WaitingMessage, deadline_seconds: int, judgement: Judgement) -> bool:
+        """Return whether the next older message is late. List it in `judgement` if late or gone."""
         age_seconds = self._now - message.stamp
-        # The broker tells how many messages an inbox holds, not which. A queue keeps their order:
-        # they are the newest.
-        self._room -= age_seconds >= COUNTED_SECONDS
-        may_be_there = self._room >= 0 and (self._seen is None or self._seen.messages != 0)
-        is_owed = bool(deadline_seconds) and self._client.acknowledges and not message.is_doubtful
-        if message.ack_refusal_code and is_owed:
-            # Its sender still waits, but its recipient has answered: the message does not count for
-            # the verdict.
+        # The broker reports how many messages an inbox holds, but not which. A queue keeps their
+        # order, so the messages that are still in it are the newest.
+        if age_seconds >= COUNTED_SECONDS:
+            self._inbox_messages_left -= 1
+        has_left_inbox = self._inbox_messages_left < 0
+        may_be_in_inbox = not has_left_inbox and (self._seen is None or self._seen.messages != 0)
+        expects_ack = (
+            bool(deadline_seconds) and self._client.acknowledges and not message.is_doubtful
+        )
+
+        if message.ack_refusal_code and expects_ack:
+            # The recipient has answered, but the hub refused the answer. The sender still waits,
+            # yet the message does not count for the recipient's status.
             is_late = age_seconds >= deadline_seconds
             if is_late:
-                found.late.append(message.rowid)
+                judgement.late.append(message.rowid)
             return is_late
-        if self._room < 0 and not is_owed:
-            found.gone.append(message.rowid)
-        elif deadline_seconds and (is_owed or may_be_there):
-            self._case_hashes.add(hash(message.case_id or message.id))
-            if is_owed or self._is_stopped:
-                allowed_seconds = deadline_seconds + PARTNER_SECONDS * (
-                    self._is_linked and not self._is_stopped
-                )
-                if self._is_unread and may_be_there:
-                    allowed_seconds = min(allowed_seconds, UNREAD_SECONDS)
-                if age_seconds >= min(
-                    allowed_seconds, (message.life_seconds or inf) + EXPIRY_SECONDS
-                ):
-                    self._overdue += 1
-                    if message.stamp <= self._earlier_until:
-                        self._earlier += 1
-                    elif age_seconds >= allowed_seconds:
-                        # A shorter life is the sender's choice, and blames nobody.
-                        self._late_seconds = age_seconds
-                    found.late.append(message.rowid)
-                    return True
-        return False
+        if has_left_inbox and not expects_ack:
+            judgement.gone.append(message.rowid)
+            return False
+        if not deadline_seconds or not (expects_ack or may_be_in_inbox):
+            return False
+
+        self._case_hashes.add(hash(message.case_id or message.id))
+        if not (expects_ack or self._is_stopped):
+            return False
+        allowed_seconds = self._allowed_seconds(deadline_seconds, may_be_in_inbox)
+        expired_seconds = (message.life_seconds or inf) + EXPIRY_SECONDS
+        if age_seconds < min(allowed_seconds, expired_seconds):
+            return False
+
+        self._overdue += 1
+        if message.stamp <= self._earlier_until:
+            self._earlier += 1
+        elif age_seconds >= allowed_seconds:
+            # An expiry before the deadline is the sender's choice, not the recipient's failure.
+            self._late_seconds = age_seconds
+        judgement.late.append(message.rowid)
+        return True
+
+    def _allowed_seconds(self, deadline_seconds: int, may_be_in_inbox: bool) -> float:
+        """Return the age at which a message with this deadline is late for this client."""
+        seconds: float = deadline_seconds
+        if self._is_linked and not self._is_stopped:
+            seconds += PARTNER_SECONDS
+        if self._is_unread and may_be_in_inbox:
+            seconds = min(seconds, UNREAD_SECONDS)
+        return seconds
 
     def _cause(self) -> tuple[Reason, float]:
-        """Return why the client is not served, and for how many seconds at least."""
+        """Return whether the client is served or why not, and for at least how many seconds."""
         seen = self._seen
         late_seconds = self._late_seconds
         if self._client.blocked:
@@ -246,7 +281,8 @@ class _Inbox:
             return Reason.LINK_DOWN if self._is_linked else Reason.NOT_READING, seen.still_seconds
         return Reason.NOT_ACKNOWLEDGING if late_seconds else Reason.SERVED, late_seconds
 
-    def verdict(self, vhost: str) -> ClientStatus:
+    def status(self, vhost: str) -> ClientStatus:
+        """Return the client's status, given the messages that were added."""
         (reason, seconds) = self._cause()
         client = self._client
         since = None if reason is Reason.SERVED else self._wall - seconds
@@ -256,6 +292,7 @@ class _Inbox:
         )
 
     def request(self, message: WaitingMessage) -> Overdue:
+        """Return the request for an overdue notice about a late message."""
         if message.ack_refusal_code:
             return replace(
                 _request(message, Reason.ACK_REFUSED), ack_refusal_code=message.ack_refusal_code
@@ -283,35 +320,40 @@ def _request(message: WaitingMessage, reason: Reason) -> Overdue:
     )
 
 
-def _merge(own: Sequence[ClientStatus]) -> list[ClientStatus]:
-    """Make one verdict of those on a client's vhosts; or one for each reason for which messages
-    wait."""
-    urgent = [each for each in own if each.waiting or each.overdue]
+def _merge(vhost_statuses: Sequence[ClientStatus]) -> list[ClientStatus]:
+    """Merge a client's statuses in its vhosts: one for each reason why messages wait, or one."""
+    urgent = [status for status in vhost_statuses if status.waiting or status.overdue]
     by_reason = defaultdict[Reason, list[ClientStatus]](list)
-    for each in urgent or own:
-        by_reason[each.reason].append(each)
+    for status in urgent or vhost_statuses:
+        by_reason[status.reason].append(status)
     merged = [
         replace(
-            same[0],
-            vhosts=tuple(each.vhosts[0] for each in same),
-            since=min(filter(None, (each.since for each in same)), default=None),
-            messages=None if same[0].messages is None else sum(each.messages or 0 for each in same),
-            cases=sum(each.cases for each in same),
-            overdue=sum(each.overdue for each in same),
-            earlier=sum(each.earlier for each in same),
+            group[0],
+            vhosts=tuple(status.vhosts[0] for status in group),
+            since=min(filter(None, (status.since for status in group)), default=None),
+            messages=None
+            if group[0].messages is None
+            else sum(status.messages or 0 for status in group),
+            cases=sum(status.cases for status in group),
+            overdue=sum(status.overdue for status in group),
+            earlier=sum(status.earlier for status in group),
         )
-        for same in by_reason.values()
+        for group in by_reason.values()
     ]
     return merged if urgent else sorted(merged, key=_urgency)[:1]
 
 
-def _urgency(verdict: ClientStatus) -> tuple[float, ...]:
-    """Order real clients first, then by what waits (what is unread comes first), then the latest
-    first."""
+def _urgency(status: ClientStatus) -> tuple[float, ...]:
+    """Return a sort key that puts the most urgent status first.
+
+    Served clients come last, and test clients after real ones. Then come first: clients with
+    waiting messages, unread before unacknowledged messages, more cases, more messages, and the more
+    recent failure.
+    """
     waits = (
-        not verdict.waiting,
-        verdict.reason is Reason.NOT_ACKNOWLEDGING,
-        -verdict.cases,
-        -verdict.waiting,
+        not status.waiting,
+        status.reason is Reason.NOT_ACKNOWLEDGING,
+        -status.cases,
+        -status.waiting,
     )
-    return verdict.reason is Reason.SERVED, verdict.is_test, *waits, -(verdict.since or 0)
+    return status.reason is Reason.SERVED, status.is_test, *waits, -(status.since or 0)

@@ -1,8 +1,8 @@
-"""The figures of the last day, for each client and for the whole hub, in SQLite.
+"""Statistics of the last day, for each client and for the whole hub, in SQLite.
 
-Counts are added up when they arrive, so neither memory nor the time of a reading grows with the
-traffic. They leave in slots of 15 minutes: "the last day" is up to that much longer than 24 hours.
-Times are seconds since 1970.
+Counts are summed as events arrive, so neither memory nor query time grows with the traffic. Old
+counts are removed in slots of 15 minutes, so "the last day" is up to 15 minutes longer than 24
+hours. Times are epoch seconds.
 """
 
 import math
@@ -25,54 +25,74 @@ from watch.waiting import Wait
 DAY_SECONDS: Final = 86_400
 SLOT_SECONDS: Final = 900
 STEP: Final = 1.1
-"""Times to acknowledge are counted in buckets that grow by this factor, so a percentile is within
-5 %."""
+"""The growth factor of the histogram of acknowledgement times. Percentiles are within 5 %."""
 SHORTEST_SECONDS: Final = 0.001
 BY_POLICY: Final = "policy"
+"""The cause of a refusal by the sharing policy. Most other causes are error codes."""
 BY_QUOTA: Final = "quota"
-"""The causes of a refusal by the sharing policy and by the quota. Most others are the code of the
-error report."""
+"""The cause of a refusal by the quota."""
 UNREAD_ANSWERS: Final = "unread_answers"
-"""The cause of an answer's refusal by the quota. It counts for the client that does not read its
-answers: their sender has only answered what it was sent.
+"""The cause when the quota refuses an answer (an acknowledgement or an error report).
+
+Such a refusal counts for the client that does not read its answers, because the author of the
+answer has only replied to a message.
 """
 
 SCHEMA: Final = """
-CREATE TABLE slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) WITHOUT ROWID;
+CREATE TABLE slot (at, client, name, label, count, PRIMARY KEY (at, client, name, label)) \
+WITHOUT ROWID;
 CREATE TABLE day (client, name, label, count, PRIMARY KEY (client, name, label)) WITHOUT ROWID;
 CREATE TABLE minute (at PRIMARY KEY, forwarded, refused, last_forwarded_at) WITHOUT ROWID;
 CREATE TABLE latest (client, name, at, other_client, PRIMARY KEY (client, name)) WITHOUT ROWID;
 """
-"""`day` is the sum of all rows of `slot`. Counts are integers, so that it returns to exactly 0."""
+"""The tables of the statistics.
+
+`day` is the sum of all rows of `slot`. Counts are integers, so that a sum returns to exactly 0. Any
+change to this text, even of spaces, makes every watch rebuild its file (`store.VERSION`).
+"""
 _ADD: Final = "ON CONFLICT DO UPDATE SET count = count + excluded.count"
 _ADD_MINUTE: Final = """
-INSERT INTO minute VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET forwarded = forwarded + excluded.forwarded,
-    refused = refused + excluded.refused, last_forwarded_at = max(last_forwarded_at, excluded.last_forwarded_at)
+INSERT INTO minute VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET
+    forwarded = forwarded + excluded.forwarded,
+    refused = refused + excluded.refused,
+    last_forwarded_at = max(last_forwarded_at, excluded.last_forwarded_at)
 """
 _SET_LATEST: Final = """
 INSERT INTO latest VALUES (?, ?, ?, ?)
-ON CONFLICT DO UPDATE SET at = excluded.at, other_client = excluded.other_client WHERE excluded.at >= at
+ON CONFLICT DO UPDATE SET at = excluded.at, other_client = excluded.other_client
+WHERE excluded.at >= at
 """
 _SUBTRACT: Final = (
     f"INSERT INTO day SELECT client, name, label, -count FROM slot WHERE at < ? {_ADD}"  # noqa: S608
 )
-_SENT, _RECEIVED, _REFUSED, _UNREPORTED, _WAITED, _CONNECTED, _OBSERVED, _PASSED = (
-    "sent", "received", "refused", "unreported", "waited", "connected_ms", "observed_ms", "passed",
-)  # fmt: skip
+
+# The values of the column `name` in the tables `slot` and `day`.
+_SENT: Final = "sent"
+_RECEIVED: Final = "received"
+_REFUSED: Final = "refused"
+_UNREPORTED: Final = "unreported"
+_WAITED: Final = "waited"
+_CONNECTED: Final = "connected_ms"
+_OBSERVED: Final = "observed_ms"
+_PASSED: Final = "passed"
+
 _BOUNDS: Final = (*map(str, LATENCY_BOUNDS_SECONDS), "+Inf")
 
 _Key = tuple[int, str, str, str]
+"""The key of a count: the slot's start, the client, the statistic's name, and a label."""
 
 
 class Daily:
-    """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise
-    sqlite3.Error."""
+    """Reads and writes the statistics, on a connection whose database has `SCHEMA`.
+
+    Call the writing methods inside a transaction. All methods can raise sqlite3.Error.
+    """
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
     def count_events(self, events: Iterable[MessageEvent], client_of: ClientOf = str) -> None:
-        """Count deliveries, refusals and recorded reports. The caller gives each event once."""
+        """Count deliveries, refusals and undeliverable reports. Pass each event only once."""
         counts = Counter[_Key]()
         minutes = defaultdict[int, list[float]](lambda: [0, 0, 0.0])
         latest: dict[tuple[str, str], tuple[float, str]] = {}
@@ -84,12 +104,8 @@ class Daily:
             if event.action not in (Action.FORWARDED, Action.REFUSED):
                 continue
             at = event.at.timestamp()
-            counts[
-                _slot(at),
-                "",
-                _PASSED,
-                _BOUNDS[bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9)],
-            ] += 1
+            bound = _BOUNDS[bisect_left(LATENCY_BOUNDS_SECONDS, event.duration_ns / 1e9)]
+            counts[_slot(at), "", _PASSED, bound] += 1
             minute = minutes[int(at // 60) * 60]
             if event.action == Action.REFUSED:
                 minute[1] += 1
@@ -108,6 +124,8 @@ class Daily:
         self._database.executemany(_SET_LATEST, [(*key, *last) for key, last in latest.items()])
 
     def count_acknowledgements(self, waits: Iterable[Wait]) -> None:
+        """Add the times that recipients took to acknowledge to their histograms."""
+
         def key(wait: Wait) -> _Key:
             bucket = round(math.log(max(wait.seconds, SHORTEST_SECONDS), STEP))
             return _slot(wait.ended_at), wait.reader, _WAITED, str(bucket)
@@ -115,7 +133,7 @@ class Daily:
         self._add(Counter(map(key, waits)))
 
     def count_presence(self, is_connected: Mapping[str, bool], now: float, seconds: float) -> None:
-        """Count `seconds` as observed for each client, and as connected for those that are."""
+        """Add `seconds` to each client's observed time, and to its connected time if connected."""
         ms = round(1000 * seconds)
         self._add({(_slot(now), client, _OBSERVED, ""): ms for client in is_connected})
         self._add(
@@ -128,11 +146,11 @@ class Daily:
     def _add(self, counts: Mapping[_Key, int]) -> None:
         rows = [(*key, count) for key, count in counts.items()]
         self._database.executemany(f"INSERT INTO slot VALUES (?, ?, ?, ?, ?) {_ADD}", rows)  # noqa: S608
-        self._database.executemany(
-            f"INSERT INTO day VALUES (?, ?, ?, ?) {_ADD}", [row[1:] for row in rows]
-        )  # noqa: S608
+        add_to_day = f"INSERT INTO day VALUES (?, ?, ?, ?) {_ADD}"  # noqa: S608
+        self._database.executemany(add_to_day, [row[1:] for row in rows])
 
     def trim(self, now: float) -> None:
+        """Remove the counts that are older than a day."""
         first = _slot(now - DAY_SECONDS)
         if self._database.execute(_SUBTRACT, (first,)).rowcount:
             self._database.execute("DELETE FROM slot WHERE at < ?", (first,))
@@ -141,7 +159,7 @@ class Daily:
         self._database.execute("DELETE FROM latest WHERE at < ?", (first,))
 
     def clients(self, ids: Iterable[str]) -> list[ClientDay]:
-        """Return the figures of these clients, in their order."""
+        """Return the statistics of these clients, in the order of `ids`."""
         counts = defaultdict[tuple[str, str], dict[str, int]](dict)
         for client, name, label, count in self._database.execute("SELECT * FROM day"):
             counts[client, name][label] = count
@@ -178,19 +196,23 @@ class Daily:
         ]
 
     def latency(self) -> list[tuple[str, int]]:
+        """Return the histogram of the time in the hub, as (upper bound in seconds, count)."""
         rows = self._database.execute(
             "SELECT label, count FROM day WHERE client = '' AND name = ?", (_PASSED,)
         )
         return sorted(rows, key=lambda row: float(row[0]))
 
     def last_forwarded_at(self) -> float | None:
+        """Return when the hub last delivered a message, or None if not within the last day."""
         (at,) = self._database.execute("SELECT max(last_forwarded_at) FROM minute").fetchone()
         return float(at) if at else None
 
 
 def _attribute_refusal(event: MessageEvent, client_of: ClientOf) -> tuple[str, str, str]:
-    """Return the client for which a refusal counts, its cause, and the other client of a refusal
-    for quota."""
+    """Return the client that a refusal counts for, the cause, and the other client involved.
+
+    The other client is "" unless the refusal was by the quota.
+    """
     if not event.over_quota:
         return event.client, BY_POLICY if event.rule else str(event.status_code), ""
     reader = client_of(event.recipient)
@@ -204,8 +226,7 @@ def _slot(at: float) -> int:
 
 
 def _percentile_seconds(buckets: Mapping[str, int], percent: int) -> float | None:
-    """Return the middle of the bucket that has the percentile's nearest rank; None without a
-    count."""
+    """Return a percentile of a histogram (the middle of its bucket), or None if it is empty."""
     ordered = sorted(buckets, key=int)
     total = sum(buckets.values())
     ranks = zip(ordered, accumulate(map(buckets.__getitem__, ordered)), strict=True)

@@ -11,9 +11,10 @@ BUSY_SECONDS: Final = 5.0
 
 
 def connect(file: Path) -> sqlite3.Connection:
-    """Open a database for one thread. Raises OSError, sqlite3.Error.
+    """Open a database for use by one thread. Raises OSError, sqlite3.Error.
 
-    Only its owner can read a new file, because it says who writes to whom."""
+    A new file is readable only by its owner, because it reveals who writes to whom.
+    """
     # Never open a file that is there: closing it again would drop the locks of this process's other
     # connections, and another process could then remove the write-ahead log that they use
     # (sqlite.org/howtocorrupt.html, 2.2).
@@ -22,10 +23,10 @@ def connect(file: Path) -> sqlite3.Connection:
     database = sqlite3.connect(file, timeout=BUSY_SECONDS, isolation_level=None)
     try:
         database.execute("PRAGMA journal_mode = WAL")
-        # Only a file that outlasts a power cut shows that the stream has lost its end
-        # (docs/delivery.md#power-cuts).
+        # Sync every commit. The watch can only notice that a power cut took the end of the stream
+        # if its own file survived that power cut (docs/delivery.md#power-cuts).
         database.execute("PRAGMA synchronous = FULL")
-        # KiB at most; ids are random, so a flood needs all pages.
+        # Cache up to 32 MiB. Message ids are random, so a flood touches all pages of an index.
         database.execute("PRAGMA cache_size = -32768")
     except Exception:
         database.close()
@@ -35,7 +36,7 @@ def connect(file: Path) -> sqlite3.Connection:
 
 @contextmanager
 def transaction(database: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
-    """Commit the block's changes, or none if it raises. One inside another is a part of it."""
+    """Commit the block's changes, or none if it raises. A nested block joins the outer one."""
     with (
         nullcontext() if database.in_transaction else database.execute("BEGIN IMMEDIATE").connection
     ):

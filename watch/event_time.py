@@ -1,8 +1,10 @@
-"""Hub time: the seconds in which the hub has worked, as the stream of events shows them
-(docs/delivery.md#hub-time).
+"""Event time: a clock that advances only while the workers' events arrive. No I/O.
 
-Pure. It follows the monotonic clock of one worker at a time, so no step of a wall clock moves it,
-and every watch finds the same time at the same place of the stream.
+The watch measures the age of messages with this clock, so that an outage of the hub or a backlog of
+events makes no client look late (docs/delivery.md#hub-time).
+
+The clock follows the monotonic clock of one worker at a time, called the pacer. So a step of a wall
+clock does not move it, and every watch computes the same time at the same stream offset.
 """
 
 from typing import Final
@@ -12,17 +14,24 @@ from msgspec import Struct
 from router.observe.stream import ENDED
 
 TICK_MAX_SECONDS: Final = 3.0
-"""A longer silence of all workers counts as this. If only the pacer is silent for so long, another
-one takes over."""
+"""The most that one batch advances the clock, however long all workers were silent.
+
+If only the pacer is silent for this long, another worker becomes the pacer.
+"""
 SILENT_SECONDS: Final = 20.0
-"""A worker that stands still while others go on for so long is dead or cut off: nothing waits for
-it any more."""
+"""A worker that is silent this long while others report is taken for dead or cut off.
+
+`EventTime.known_until` then advances without that worker.
+"""
 WORKERS_MAX: Final = 256
 
 
 class Stamp(Struct, frozen=True):
-    """The routing key of a batch (`router.observe.event_publisher`). Times are seconds of its
-    worker's clock."""
+    """The parsed routing key of a batch of events (see `router.observe.event_publisher`).
+
+    `stream` identifies the worker process, and `number` counts its batches. The worker has sent all
+    its events up to `complete_until`. Both times are seconds of the worker's own clock.
+    """
 
     stream: str
     number: int
@@ -31,15 +40,18 @@ class Stamp(Struct, frozen=True):
 
     @classmethod
     def of(cls, key: str) -> "Stamp":
-        """Read a routing key. Raises ValueError."""
+        """Parse a routing key. Raises ValueError."""
         stream, number, *times_ms = key.split(":")  # hubex 1.0 wrote one time
         complete_ms, sent_ms = (times_ms * 2)[:2]
         return cls(stream, int(number), int(complete_ms) / 1000, int(sent_ms) / 1000)
 
 
 class _Worker(Struct):
-    """One process. `last` is its last batch that completed more events; `heard_at` and
-    `known_until` are hub time."""
+    """What the clock knows about one worker process.
+
+    `last` is the last batch that advanced `complete_until`. `heard_at` and `known_until` are event
+    time. `unpaced_seconds` is the worker's own time since the pacer last reported.
+    """
 
     number: int
     last: Stamp
@@ -50,8 +62,11 @@ class _Worker(Struct):
 
 
 class EventTime(Struct):
-    """`now` is the time of the last batch. The events of all workers are stored up to
-    `known_until`."""
+    """The clock, which is stored with the watch's position in the stream.
+
+    `now` is the event time of the last batch. `known_until` is the watermark: the events of all
+    workers up to this time are stored.
+    """
 
     now: float = 0.0
     known_until: float = 0.0
@@ -59,8 +74,10 @@ class EventTime(Struct):
     workers: dict[str, _Worker] = {}
 
     def hear(self, stamp: Stamp) -> int:
-        """Note a batch, and return by how much its stream advanced: 0 for a repetition, above 1
-        after a gap."""
+        """Advance the clock by a batch, and return by how much the worker's batch number rose.
+
+        The result is 0 for a duplicate, 1 for the next batch, and more if batches are missing.
+        """
         worker = self.workers.get(stamp.stream) or self._add(stamp)
         if (step := stamp.number - worker.number) <= 0:
             return 0
@@ -69,7 +86,7 @@ class EventTime(Struct):
             worker.is_running = False
         elif stamp.complete_until > worker.last.complete_until:
             self._tick(stamp.stream, min(stamp.sent_at - worker.last.sent_at, TICK_MAX_SECONDS))
-            # A batch may be long on its way, but it was sent after the one before had been stored.
+            # A batch may be delayed, but the worker sent it after its previous batch was stored.
             worker.known_until = worker.heard_at - (stamp.sent_at - stamp.complete_until)
             worker.last = stamp
             worker.heard_at = self.now
@@ -80,6 +97,7 @@ class EventTime(Struct):
         return step
 
     def _awaited(self) -> list[_Worker]:
+        """Return the live workers, whose events the watermark must wait for."""
         return [
             each
             for each in self.workers.values()
@@ -87,8 +105,10 @@ class EventTime(Struct):
         ]
 
     def _tick(self, stream: str, seconds: float) -> None:
-        """Count the pacer's seconds. One that takes over adds none of its own: the old one may have
-        counted them."""
+        """Advance `now` if this worker is the pacer, or make it the pacer if that one is silent.
+
+        A new pacer adds no time when it takes over, because the old pacer may have counted it.
+        """
         pacer = self.workers.get(self.pacer)
         worker = self.workers[stream]
         worker.unpaced_seconds += seconds
@@ -97,12 +117,12 @@ class EventTime(Struct):
         elif pacer is not None and pacer.is_running and worker.unpaced_seconds <= TICK_MAX_SECONDS:
             return
         self.pacer = stream
-        # After a take-over too, or two workers take over from each other for ever.
+        # Reset after a take-over too, or two workers would take over from each other for ever.
         for each in self.workers.values():
             each.unpaced_seconds = 0.0
 
     def _add(self, stamp: Stamp) -> _Worker:
-        """Add a process, and wait no longer for the one that it replaces."""
+        """Register a new worker process, and stop waiting for the process that it replaces."""
         for stream, each in self.workers.items():
             if stream.rpartition(".")[0] == stamp.stream.rpartition(".")[0]:
                 each.is_running = False

@@ -1,8 +1,8 @@
-"""The record of `hubex watch`: the events of all messages of the last 24 hours, in SQLite.
+"""The watch's searchable index: the events of all messages of the last 24 hours, in SQLite.
 
-Each event is kept once, and numbers have no holes. Rows and bytes are bounded: the oldest events go
-first, and those that go before their time are counted. `watch.rate_limit` keeps one client's flood
-from evicting everybody's events.
+Each event is stored once, and event numbers have no gaps. Rows and bytes are limited: the oldest
+events are dropped first, and a metric counts those dropped before 24 hours. `watch.rate_limit`
+keeps one client's flood from evicting the events of all others.
 """
 
 import json
@@ -27,29 +27,34 @@ KEPT_SECONDS: Final = 86_400.0
 EVENTS_MAX: Final = 10_000_000
 """The most events that are kept. Most messages have one."""
 BYTES_MAX: Final = 6 * 1024**3
-"""An event takes about 0.6 KB."""
+"""The size limit of the file. An event takes about 0.6 KB."""
 SLICE_BITS: Final = 14
 PARTIES: Final = {
     "sender": ("sender", "client"),
     "recipient": ("recipient",),
     "client": ("sender", "recipient", "client"),
 }
-"""Each filter of a query, and the fields in which it looks for a party."""
+"""For each party filter of a query, the event fields in which it looks for the party."""
 
 _IS_RARE: Final = "stage NOT IN ('received', 'forwarded')"
 SCHEMA: Final = f"""
 CREATE TABLE event (
-    number INTEGER PRIMARY KEY, heard_at, stage, sender, recipient, client, use_case, is_unreported, fields
+    number INTEGER PRIMARY KEY, heard_at, stage, sender, recipient, client, use_case, \
+is_unreported, fields
 );
 CREATE INDEX event_rare ON event (stage, number) WHERE {_IS_RARE};
 CREATE INDEX event_unreported ON event (number) WHERE is_unreported;
 CREATE TABLE term (slice, hash, number, PRIMARY KEY (slice, hash, number)) WITHOUT ROWID;
 CREATE TABLE newest (number);
 """
-"""`fields` are those of the event in their order, as MessagePack. The two indexes find a day's few
-refusals without reading all its events. `term` finds events by the CRC-32 of their ids. An index
-over a whole day's ids would be written in a thousand places for a thousand events. One for each
-slice of 2^14 events stays small, and costs a third of the time (measured).
+"""The tables of the index.
+
+`fields` holds the event's fields in order, as MessagePack. The two indexes find a day's few
+refusals without reading all events. `term` finds events by the CRC-32 of their ids. Its key begins
+with a slice of 2^14 events: an index over a whole day would be written in a thousand places for a
+thousand events, whereas a slice stays small and takes a third of the time (measured).
+
+Any change to this text, even of spaces, makes every watch rebuild its file (`store.VERSION`).
 """
 _WITH_IDS: Final = (
     "SELECT number FROM term WHERE slice = ? AND hash IN (SELECT value FROM json_each(?))"
@@ -57,20 +62,25 @@ _WITH_IDS: Final = (
 
 
 class Index:
-    """The tables of events. Uses the connection of a `Store`, in the same thread. Write inside a
-    transaction."""
+    """Stores and searches events, on the connection and in the thread of a `Store`.
+
+    Call the writing methods inside a transaction.
+    """
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
     def begin(self, now: float) -> None:
-        """Begin a new file. Numbers start at the time in microseconds, so they exceed any that a
-        reader still holds."""
+        """Set the first event number of a new file.
+
+        Numbers start at the epoch time in microseconds, so they exceed any number that an API
+        client remembers from an earlier file.
+        """
         self._database.execute("INSERT INTO newest VALUES (?)", (int(now * 1e6),))
 
     @property
     def last(self) -> int:
-        """The number of the newest event, kept or not."""
+        """The number of the newest event, even if that event has been dropped."""
         return self._database.execute("SELECT max(number) FROM newest").fetchone()[0] or 0
 
     @property
@@ -82,8 +92,9 @@ class Index:
     # ---- writing ---------------------------------------------------------------------------------
 
     def add(self, events: Sequence[MessageEvent], now: float) -> None:
-        """Store at least one event. Raises sqlite3.Error."""
-        # A new file reads yesterday's events today.
+        """Store events; the sequence must not be empty. Raises sqlite3.Error."""
+        # A rebuilt file reads yesterday's events today, so date them by their own time. The dates
+        # must never decrease, because `_first_since` bisects them.
         number = self.last
         heard_at = max(min(now, events[-1].at.timestamp()), self._heard_at(number))
         rows = []
@@ -105,8 +116,10 @@ class Index:
         self._database.execute("UPDATE newest SET number = ?", (number,))
 
     def trim(self, now: float) -> int:
-        """Drop the events beyond the limits. Return how many went for room, before their time.
-        Raises sqlite3.Error."""
+        """Drop the events beyond the limits of age, count and size. Raises sqlite3.Error.
+
+        Return how many events were dropped early, to free space.
+        """
         database = self._database
         oldest = self.oldest
         last = self.last
@@ -126,8 +139,7 @@ class Index:
     # ---- reading ---------------------------------------------------------------------------------
 
     def find(self, ids: set[str]) -> Events:
-        """Return the events that have or reference one of `ids`, oldest first; at most the last
-        `MOST_EVENTS`."""
+        """Return the last `MOST_EVENTS` events that have or reference an id, oldest first."""
         oldest = self.oldest
         last = self.last
         hashes = str(sorted(_hashes(ids)))
@@ -148,8 +160,10 @@ class Index:
         return Events(oldest, last, found[::-1])
 
     def newest(self, query: Query, now: float, listings: Sequence[Listing] = ()) -> Events:
-        """Return the events that match the query's filters, newest first. `listings` give parties
-        more names."""
+        """Return the events that match the query's filters, newest first.
+
+        `listings` lets a query name a party by its name in the directory.
+        """
         oldest = self.oldest
         last = self.last
         bounds = {"first": self._first_since(now - query.since) if query.since else oldest}
@@ -167,7 +181,8 @@ class Index:
             for key in PARTIES
         }
         rows = self._database.execute(
-            f"""SELECT number, fields FROM event WHERE number >= :first AND number < :before AND {stage}
+            f"""SELECT number, fields FROM event WHERE number >= :first AND number < :before
+            AND {stage}
             AND {" AND ".join(map(_named_as, PARTIES))} AND :use_case IN ('', use_case)
             ORDER BY number DESC LIMIT :most""",  # noqa: S608
             asdict(query) | patterns | listed | bounds,
@@ -175,16 +190,19 @@ class Index:
         return Events(oldest, last, _decode_rows(rows))
 
     def following(self, after: int, most: int) -> Events:
-        """Return the events after a number, oldest first; all of them after a number of a younger
-        watch's file."""
+        """Return up to `most` events after the number `after`, oldest first.
+
+        If `after` is beyond the last number, it comes from another watch with a newer file. The
+        result then starts at the oldest event.
+        """
         oldest = self.oldest
         last = self.last
         if after > last:
             after = oldest - 1
         query = "SELECT number, fields FROM event WHERE number > ? ORDER BY number LIMIT ?"
         found = _decode_rows(self._database.execute(query, (after, most)))
-        # Without events, the caller goes on from `last`. Otherwise its next request would not wait
-        # either.
+        # If there are no events, let the caller continue from `last`. With its old number, its next
+        # request would return at once too, instead of waiting.
         return Events(oldest, found[-1].number if found else last, found)
 
     def _first_since(self, when: float) -> int:
@@ -201,7 +219,10 @@ class Index:
 
 
 def _named_as(key: str) -> str:
-    """Return the SQL condition of one of `PARTIES`. LIKE spares most rows the call of Python."""
+    """Return the SQL condition for one filter of `PARTIES`.
+
+    LIKE rejects most rows before SQLite has to call the Python function `is_named`.
+    """
     tests = (
         f"{column} LIKE :{key}_like AND is_named(:{key}, {column})"  # noqa: S608
         f" OR {column} IN (SELECT value FROM json_each(:{key}_listed))"
@@ -211,16 +232,21 @@ def _named_as(key: str) -> str:
 
 
 def _like_pattern(name: str) -> str:
-    """Return a LIKE pattern for the ids that may have this name. An id holds its name's first word
-    and its numbers."""
+    """Return a LIKE pattern for the ids that may belong to a party with this name.
+
+    A party's id contains the first word of its name, and the name's numbers.
+    """
     words = _words(name)
     return f"%{'%'.join([*words[:1], *filter(str.isdecimal, words[1:])])}%"
 
 
 @lru_cache(maxsize=4096)
 def is_named(name: str, party: str) -> bool:
-    """Return whether a name is a party's id, or begins the id's last part or its short name: "SAMU
-    01", "samu"."""
+    """Return whether a search term names the party with this id.
+
+    The term may be the id itself, or the first words of the id's last part or of its short name,
+    such as "SAMU 01" or "samu".
+    """
     if name == party:
         return True
     return "." not in name and any(

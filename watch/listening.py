@@ -1,8 +1,9 @@
-"""The watch's connection to the hub's own vhost: it reads the stream `hub.events`, and holds the
-lock if it can.
+"""The watch's connection to the hub's own vhost, on which it reads the stream `hub.events`.
 
-A watch knows that it has read up to the present when a mark that it has written into the stream
-comes back.
+To know that it has caught up, a watch publishes a barrier: an empty entry with a random routing
+key. When it reads that barrier back, it has read everything that was in the stream before.
+
+Several watches may run. The active one, which sends the notices, holds a lock: an exclusive queue.
 """
 
 import asyncio
@@ -29,30 +30,39 @@ from router.observe.stream import BATCH_MAX_BYTES
 from router.status.watches import WatchState
 
 PREFETCH: Final = 64
-"""Batches of up to 512 KiB each. Most are heartbeats."""
+"""The prefetch count on the stream. A batch has up to 512 KiB, but most are empty heartbeats."""
 PAUSE_SHARE: Final = 0.05
-"""Storing blocks the event loop, and a notice needs some twenty turns of it. So in a flood the
-listener stores one full batch at a time, and then pauses for this share of the time that it took.
+"""After storing entries, the listener pauses for this share of the time that storing took.
+
+Storing blocks the event loop, and sending a notice needs about twenty iterations of the loop.
+Without the pause, a flood of events would delay the notices.
 """
 SILENT_SECONDS: Final = 15.0
-"""A stream that brings nothing for so long after a mark is on a node that is cut off."""
+"""If the stream delivers nothing for this long after a barrier, its node is taken as cut off."""
 TAKE_OVER_SECONDS: Final = 6.0
-"""A stand-by asks for the lock only after so long without a mark of its holder: the broker logs
-each refusal."""
+"""A standby asks for the lock only after this long without a barrier from the active watch.
+
+It does not ask more often, because the broker logs each refusal.
+"""
 CLOCK_MARGIN_SECONDS: Final = 300.0
-"""The broker's clock may be so far behind. A batch that is read twice counts once, by its
-number."""
+"""When resuming by timestamp, start this much earlier, in case the broker's clock is behind.
+
+A batch that is read twice is recognised by its number, and counts once.
+"""
 ANNOUNCE_SECONDS: Final = 2.0
 SHOWN_STATES: Final = 4
-"""The broker lists a new consumer up to 5 s late, so the consumers of the last states stay."""
-MARK: Final = "mark/"
-_OF_ACTIVE: Final = f"{MARK}active/"
+"""How many of the consumers that `announce` creates are kept.
+
+The management API lists a new consumer up to 5 s late, so its predecessors must stay a while.
+"""
+BARRIER_PREFIX: Final = "mark/"
+_ACTIVE_BARRIER_PREFIX: Final = f"{BARRIER_PREFIX}active/"
 _OFFSET: Final = "x-stream-offset"
 _ENDED: Final = "the broker ended the subscription"
 
 
 class Entry(Struct, frozen=True, gc=False):
-    """A message of the stream: a worker's batch, or a mark. `key` is its routing key."""
+    """A message of the stream: a worker's batch of events, or a barrier. `key` is its routing key."""
 
     offset: int
     key: str
@@ -62,8 +72,11 @@ class Entry(Struct, frozen=True, gc=False):
 async def _subscribe(
     channel: AbstractChannel, offset: int | str | datetime
 ) -> Callable[[], Awaitable[list[Entry]]]:
-    """Consume the stream. The result waits for an entry, and returns it with those behind it, up to
-    a full batch."""
+    """Start consuming the stream at an offset, and return a function that reads entries.
+
+    That function waits for one entry, and returns it together with the entries that have already
+    arrived, up to about `BATCH_MAX_BYTES`.
+    """
     arrived = asyncio.Queue[DeliveredMessage | None]()
     channel.closing.add_done_callback(lambda _: arrived.put_nowait(None))
     channel.on_consumer_cancel_callbacks.add(lambda _: arrived.put_nowait(None))
@@ -88,34 +101,38 @@ async def _subscribe(
             )
             size_bytes = size_bytes + len(message.body)
             tag = message.delivery_tag or 0
-        await channel.basic_ack(tag, multiple=True)  # a stream keeps them: this only asks for more
+        # A stream keeps acknowledged entries: the ack only asks the broker for more.
+        await channel.basic_ack(tag, multiple=True)
         return entries
 
     return read
 
 
 class Listener:
-    """Lives as long as its connection. Methods raise what aiormq does, and BrokerRefusal."""
+    """Reads the stream and competes for the lock, for the lifetime of one connection.
+
+    The methods raise aiormq's errors and BrokerRefusal.
+    """
 
     def __init__(self, connection: AbstractConnection) -> None:
         self._connection = connection
         self._channel: AbstractChannel | None = None
         self.is_active = False
-        """Whether it holds the lock, or stands in for a holder that writes no marks."""
-        self._mark = ""
-        self._has_mark = asyncio.Event()
-        self._marked_at = time.monotonic()
-        self._took_seconds = 0.0
+        """Whether this watch holds the lock, or replaces a holder that writes no barriers."""
+        self._barrier = ""
+        self._barrier_returned = asyncio.Event()
+        self._barrier_sent_at = time.monotonic()
+        self._round_trip_seconds = 0.0
         self._heard_at = -inf
-        self._other_at = -inf
+        self._other_active_at = -inf
         self._refusals = 0
 
     @property
     def behind_seconds(self) -> float:
-        """How long its last mark took to come back, or has been away."""
+        """The lag of this watch: the last barrier's round trip, or the age of a pending one."""
         return max(
-            self._took_seconds,
-            0.0 if self._has_mark.is_set() else time.monotonic() - self._marked_at,
+            self._round_trip_seconds,
+            0.0 if self._barrier_returned.is_set() else time.monotonic() - self._barrier_sent_at,
         )
 
     async def _new_channel(self) -> AbstractChannel:
@@ -126,34 +143,36 @@ class Listener:
             self._channel = await self._new_channel()
         return self._channel
 
-    async def _write_mark(self) -> str:
-        self._mark = f"{_OF_ACTIVE if self.is_active else MARK}{secrets.token_hex(8)}"
+    async def _write_barrier(self) -> str:
+        self._barrier = (
+            f"{_ACTIVE_BARRIER_PREFIX if self.is_active else BARRIER_PREFIX}{secrets.token_hex(8)}"
+        )
         await (await self._own_channel()).basic_publish(
             b"",
             exchange=EVENTS,
-            routing_key=self._mark,
+            routing_key=self._barrier,
             mandatory=True,
             timeout=RPC_TIMEOUT_SECONDS,
         )
-        return self._mark
+        return self._barrier
 
     async def is_same_stream(self, offset: int, key: str) -> bool:
-        """Return whether the stream is the one that had this key at this offset. It may have
-        dropped that entry.
+        """Return whether the stream is still the one that had this routing key at this offset.
 
-        Only a new mark shows where it ends: the replica of this node may be behind.
+        If retention has removed that entry, the stream counts as the same. The end of the stream is
+        found with a new barrier, because the replica on this node may be behind.
         """
         async with asyncio.timeout(SILENT_SECONDS):
             read = await _subscribe(channel := await self._new_channel(), "next")
             entries = list[Entry]()
-            mark = await self._write_mark()
-            while not (end := [entry for entry in entries if entry.key == mark]):
+            barrier = await self._write_barrier()
+            while not (end := [entry for entry in entries if entry.key == barrier]):
                 entries = await read()
             await channel.close()
             if end[0].offset <= offset:
                 return False
-            # From the entry before: in another stream, the broker may have taken this offset for a
-            # new segment.
+            # Start one entry earlier: if this is another stream, the broker may have used this very
+            # offset to begin a new segment.
             read = await _subscribe(channel := await self._new_channel(), max(offset - 1, 0))
             entries = []
             while not entries or entries[-1].offset < offset:
@@ -173,8 +192,9 @@ class Listener:
     async def read(
         self, offset: int, take: Callable[[list[Entry]], None], stored_at: float = 0.0
     ) -> None:
-        """Pass the entries after an offset to `take`, until cancelled. With an offset of -1, pass
-        those that may be newer than the epoch time `stored_at`.
+        """Pass the entries after an offset to `take`, until cancelled.
+
+        If the offset is -1, pass the entries that may be newer than the epoch time `stored_at`.
         """
         since = (
             datetime.fromtimestamp(stored_at - CLOCK_MARGIN_SECONDS, UTC) if stored_at else "first"
@@ -183,50 +203,60 @@ class Listener:
         while True:
             entries = await read()
             self._heard_at = time.monotonic()
-            # An entry that is stored already does not show that the file works.
+            # Skip entries that are already stored: `take` would succeed without proving that the
+            # file works.
             if entries[-1].offset > offset:
                 take(entries)
             for entry in entries:
-                if entry.key == self._mark:
-                    self._took_seconds = time.monotonic() - self._marked_at
-                    self._has_mark.set()
-                elif entry.key.startswith(_OF_ACTIVE) and self._other_at > -inf:
-                    self.is_active, self._other_at, self._refusals = False, self._heard_at, 0
+                if entry.key == self._barrier:
+                    self._round_trip_seconds = time.monotonic() - self._barrier_sent_at
+                    self._barrier_returned.set()
+                elif entry.key.startswith(_ACTIVE_BARRIER_PREFIX) and self._other_active_at > -inf:
+                    # Another watch is active, so this one stands by.
+                    self.is_active = False
+                    self._other_active_at = self._heard_at
+                    self._refusals = 0
             await asyncio.sleep(PAUSE_SHARE * (time.monotonic() - self._heard_at))
 
     async def catch_up(self) -> None:
-        """Wait until `read` has passed on all that is in the stream now."""
-        self._marked_at = time.monotonic()
-        self._has_mark.clear()
-        await self._write_mark()
-        while not self._has_mark.is_set():
+        """Write a barrier, and wait until `read` has passed on every entry before it."""
+        self._barrier_sent_at = time.monotonic()
+        self._barrier_returned.clear()
+        await self._write_barrier()
+        while not self._barrier_returned.is_set():
             try:
-                await asyncio.wait_for(self._has_mark.wait(), SILENT_SECONDS)
+                await asyncio.wait_for(self._barrier_returned.wait(), SILENT_SECONDS)
             except TimeoutError:
                 if time.monotonic() - self._heard_at >= SILENT_SECONDS:
                     raise BrokerRefusal(f"the stream {EVENTS} brings nothing") from None
 
     async def try_lock(self) -> None:
-        """Take the lock if it is free, or make sure that it still holds it. The broker frees it
-        with the connection."""
-        if time.monotonic() - self._other_at < TAKE_OVER_SECONDS:
+        """Take the lock if it is free, or check that this watch still holds it.
+
+        The lock is an exclusive queue, so the broker releases it when the connection closes.
+        """
+        if time.monotonic() - self._other_active_at < TAKE_OVER_SECONDS:
             return
         try:
             await (await self._own_channel()).queue_declare(
                 EVENTS_LOCK, exclusive=True, timeout=RPC_TIMEOUT_SECONDS
             )
             self.is_active = True
-            self._other_at = -inf
+            self._other_active_at = -inf
         except ChannelLockedResource:
-            # A node that is down keeps its queues: see docs/delivery.md#several-watches.
+            # A node that is down keeps its exclusive queues. So after three refusals without a
+            # barrier from the holder, become active anyway (docs/delivery.md#several-watches).
             self._refusals += 1
             self.is_active = self._refusals >= 3
-            self._other_at = time.monotonic()
+            self._other_active_at = time.monotonic()
 
 
 async def announce(connection: AbstractConnection, read_state: Callable[[], WatchState]) -> None:
-    """Show the watch's state to the routers' health whenever it has changed, until cancelled.
-    Raises as `Listener`."""
+    """Publish the watch's state for the routers' health checks, until cancelled.
+
+    Each new state becomes the tag of a new consumer on the directory's stream, which the routers
+    read through the management API. Raises the same errors as `Listener`.
+    """
     channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS)
     tags = list[str]()
     shown = None

@@ -1,4 +1,4 @@
-"""What the watch has found since it started, and its metrics."""
+"""The watch's current results in memory, and the Prometheus metrics made from them."""
 
 import time
 from collections import Counter
@@ -19,8 +19,7 @@ from watch.listening import Listener
 ACKNOWLEDGEMENT_BOUNDS_SECONDS: Final = (1.0, 5.0, 15.0, 60.0, 300.0, 900.0, 3600.0)
 """Software acknowledges in seconds, people in minutes."""
 BLIND_SECONDS: Final = 60.0
-"""If the watch has not judged at a new hub time for so long, its verdicts are too old to be
-shown."""
+"""Client statuses are hidden as stale if event time has not advanced for this long."""
 OF_A_DAY: Final = tuple(metric for metric in METRICS if metric.name.startswith("hubex_watch_day_"))
 
 _OWN: Final = tuple(
@@ -36,8 +35,11 @@ Sample = tuple[str, tuple[str, ...], float]
 
 
 class Findings:
-    """The event loop writes these, and the threads of the pages read them. Only `damage` goes the
-    other way."""
+    """The state that the watch's event loop shares with the threads of its HTTP server.
+
+    The event loop writes and the threads read. Only `damage` goes the other way: a thread sets it
+    to the error text when it finds the SQLite file damaged.
+    """
 
     def __init__(self) -> None:
         self.content: Content | None = None
@@ -67,12 +69,13 @@ class Findings:
 
     @property
     def hears(self) -> bool:
-        """Whether the verdicts are up to date."""
+        """Whether the watch reads the stream and its client statuses are up to date."""
         return self.listener is not None and time.monotonic() - self.heard_at < BLIND_SECONDS
 
     @property
-    def verdicts(self) -> list[ClientStatus]:
-        return self.judgement.verdicts if self.hears else []
+    def statuses(self) -> list[ClientStatus]:
+        """The status of each client, or an empty list if the statuses are stale."""
+        return self.judgement.statuses if self.hears else []
 
     def _samples(self) -> Iterator[Sample]:
         yield from [(name, (), count) for name, count in self.counts.copy().items()]
@@ -80,27 +83,24 @@ class Findings:
             ("hubex_watch_notices_total", (reason,), count)
             for reason, count in self.notices.items()
         ]
-        yield (
-            "hubex_watch_active",
-            (),
-            (listener := self.listener) is not None and listener.is_active,
-        )
+        listener = self.listener
+        yield "hubex_watch_active", (), listener is not None and listener.is_active
         if listener is not None:
             yield "hubex_watch_behind_seconds", (), listener.behind_seconds
-        for each in self.verdicts:
-            if each.reason is not Reason.SERVED:
+        for status in self.statuses:
+            if status.reason is not Reason.SERVED:
                 labels = (
-                    each.client,
-                    ", ".join(each.vhosts),
-                    each.reason,
-                    each.phone,
-                    str(each.is_test).lower(),
+                    status.client,
+                    ", ".join(status.vhosts),
+                    status.reason,
+                    status.phone,
+                    str(status.is_test).lower(),
                 )
-                yield "hubex_client_waiting", labels, each.waiting
+                yield "hubex_client_waiting", labels, status.waiting
 
 
 class Registry(CollectorRegistry):
-    """Calls `read` for each scrape."""
+    """A Prometheus registry that gets the samples of `metrics` by calling `read` at each scrape."""
 
     def __init__(self, metrics: Sequence[Metric], read: Callable[[], Iterable[Sample]]) -> None:
         super().__init__()
@@ -108,16 +108,17 @@ class Registry(CollectorRegistry):
         self._read = read
 
     def collect(self) -> list[Any]:
-        found = {
-            each.name: _FAMILY[each.kind](each.name, each.meaning, labels=each.labels)
-            for each in self._metrics
+        families = {
+            metric.name: _FAMILY[metric.kind](metric.name, metric.meaning, labels=metric.labels)
+            for metric in self._metrics
         }
         for name, labels, value in self._read():
-            found[name].add_metric(labels, value)
-        return [*found.values(), *super().collect()]
+            families[name].add_metric(labels, value)
+        return [*families.values(), *super().collect()]
 
 
 def day_samples(days: Iterable[ClientDay]) -> Iterator[Sample]:
+    """Yield the samples of `/metrics/clients` from each client's statistics of the last day."""
     for day in days:
         yield "hubex_watch_day_connected_seconds", (day.client,), day.connected_seconds
         yield "hubex_watch_day_observed_seconds", (day.client,), day.observed_seconds

@@ -1,4 +1,4 @@
-"""Asks the workers to tell senders what the verdict calls for (docs/delivery.md#overdue)."""
+"""Asks the workers to notify the senders of late or lost messages (docs/delivery.md#overdue)."""
 
 import asyncio
 import time
@@ -17,10 +17,12 @@ from router.core.protocol.overdue import Overdue, Reason
 from watch.waiting import WaitingMessage, WaitingTable
 
 TURN_MAX_REQUESTS: Final = 100
+"""The most requests for one client in a turn. Clients take turns so that none waits for a flood."""
 PUBLISH_SECONDS: Final = 1.0
-"""Clients take turns of so many requests, and no turn begins after this time. The rest are due in
-the next round: a watch that stores a flood publishes slowly, and another client's notice must not
-wait for all of the flooder's.
+"""No new turn begins after this time; the remaining requests wait for the next round.
+
+A watch that is storing a flood publishes slowly, and another client's notice must not wait until
+all notices for the flooding client are sent.
 """
 
 Request = tuple[WaitingMessage, Overdue]
@@ -29,11 +31,10 @@ Request = tuple[WaitingMessage, Overdue]
 async def publish_requests(
     login: Login, requests: list[Request], table: WaitingTable, sent: Counter[Reason]
 ) -> None:
-    """Publish each request in the vhost of its message, and count it in `sent`. Raises
-    BrokerRefusal, sqlite3.Error.
+    """Publish each request in the vhost of its message, and count it in `sent`.
 
-    A watch that ends before the confirm leaves the request to the next one. The notice then has the
-    same id.
+    If the watch dies before the broker confirms, the next watch repeats the request, and the notice
+    has the same id. Raises BrokerRefusal, sqlite3.Error.
     """
 
     async def ask(channel: AbstractChannel, message: WaitingMessage, overdue: Overdue) -> None:
@@ -47,14 +48,14 @@ async def publish_requests(
             properties=properties,
             timeout=RPC_TIMEOUT_SECONDS,
         )
-        table.set_told(message)
+        table.set_notified(message)
         sent[overdue.reason] += 1
 
-    async def publish_in(there: Login) -> None:
-        async with connected(there) as connection, refusals(there):
+    async def publish_in(vhost_login: Login) -> None:
+        async with connected(vhost_login) as connection, refusals(vhost_login):
             channel = await connection.channel(timeout=RPC_TIMEOUT_SECONDS, on_return_raises=True)
             ends_at = time.monotonic() + PUBLISH_SECONDS
-            for turn in in_turns(each for each in requests if each[0].vhost == there.vhost):
+            for turn in in_turns(each for each in requests if each[0].vhost == vhost_login.vhost):
                 await _finish_all(ask(channel, *each) for each in turn)
                 if time.monotonic() > ends_at:
                     break
@@ -74,8 +75,7 @@ def in_turns(requests: Iterable[Request]) -> Iterable[list[Request]]:
 
 
 async def _finish_all(work: Iterable[Awaitable[None]]) -> None:
-    """Run all at once and to their end, so that one that fails holds up no other. Then raise the
-    first error."""
+    """Run all awaitables concurrently to their end, even if some fail. Then raise the first error."""
     for result in await asyncio.gather(*work, return_exceptions=True):
         if result is not None:
             raise result

@@ -1,7 +1,7 @@
-"""The pages of `hubex watch`.
+"""The HTTP endpoints of `hubex watch`.
 
-Every page needs the token of `watch.token_file`, except those for Prometheus and probes. These name
-no message.
+Every endpoint needs the token of `watch.token_file`, except `OPEN_PATHS`. Those serve Prometheus
+and the probes, and reveal nothing about any single message.
 """
 
 import asyncio
@@ -48,7 +48,7 @@ _T = TypeVar("_T")
 
 
 class WatchPages:
-    """Runs in the server's threads. Each request opens the store by itself."""
+    """The request handlers. They run in the server's threads; each request opens its own `Store`."""
 
     def __init__(self, findings: Findings, file: Path) -> None:
         self._findings = findings
@@ -66,17 +66,19 @@ class WatchPages:
         ]
 
     async def _events(self, request: Request) -> Response:
-        asked = request.query_params
+        parameters = request.query_params
         try:
-            query = msgspec.convert({**asked, "id": asked.getlist("id")}, Query, strict=False)
+            query = msgspec.convert(
+                {**parameters, "id": parameters.getlist("id")}, Query, strict=False
+            )
         except msgspec.ValidationError as error:
             return json_response({"error": str(error)}, 400)
         deadline = time.monotonic() + min(query.wait, WAIT_SECONDS_MAX)
-        while (
+        while (  # noqa: ASYNC110
             query.after is not None
             and self._findings.last_number <= query.after
             and time.monotonic() < deadline
-        ):  # noqa: ASYNC110
+        ):
             await asyncio.sleep(POLL_SECONDS)
         return json_response(
             await run_in_threadpool(self._read, lambda store: self._search(store, query))
@@ -93,12 +95,12 @@ class WatchPages:
             )
             rows = overdue if query.state == OVERDUE else store.waiting.failed()
             listed = {key: listed_ids(getattr(query, key), listings) for key in PARTIES}
-            found = (
+            ids = (
                 row[0]
                 for row in rows
                 if _matches(dict(zip(_FIELDS, row, strict=True)), query, listed, now)
             )
-            return index.find(set(islice(found, IDS_MAX)))
+            return index.find(set(islice(ids, IDS_MAX)))
         if query.after is not None:
             return index.following(query.after, query.most)
         return index.find(set(query.id)) if query.id else index.newest(query, now, listings)
@@ -106,13 +108,13 @@ class WatchPages:
     def _summarise(self, store: Store) -> Summary:
         day = store.daily
         hears = self._findings.hears
-        verdicts = self._findings.verdicts
+        statuses = self._findings.statuses
         return Summary(
             hears,
             day.last_forwarded_at(),
             day.minutes(),
             self._days(store),
-            verdicts,
+            statuses,
             day.latency(),
         )
 
@@ -124,19 +126,23 @@ class WatchPages:
         return json_response({"alive": True})
 
     async def _readyz(self, request: Request) -> Response:
-        """Say whether the file has reached the present. It stays ready without the broker:
-        `hubex trace` needs it."""
+        """Answer 200 once the watch has caught up with the stream for the first time.
+
+        The watch stays ready while the broker is down, because `hubex trace` still needs it.
+        """
         is_ready = self._findings.heard_at > -inf
         return json_response({"ready": is_ready}, 200 if is_ready else 503)
 
     def _read(self, read: Callable[[Store], _T]) -> _T:
-        """Read the store. Raises EventsError; if the file is damaged, the watch builds a new
-        one."""
+        """Open the store and return the result of `read`. Raises EventsError.
+
+        If the file is damaged, also ask the event loop to rebuild it.
+        """
         try:
             with closing(Store(self._file)) as store:
                 return read(store)
         except FILE_ERRORS as error:
-            # The watch sees that by itself.
+            # The event loop notices an `Unusable` file by itself.
             if is_damage(error) and not isinstance(error, Unusable):
                 self._findings.damage = str(error)
             raise EventsError(f"its file cannot be read: {error}") from None
@@ -145,8 +151,10 @@ class WatchPages:
 def _matches(
     message: dict[str, Any], query: Query, listed: dict[str, list[str]], now: float
 ) -> bool:
-    """Apply the query's filters. `listed` has, for each of `PARTIES`, the ids with that name in the
-    directory."""
+    """Return whether a message passes the query's filters by party, time and use case.
+
+    `listed` has, for each filter of `PARTIES`, the ids whose name in the directory matches.
+    """
     has_parties = all(
         any(
             is_named(getattr(query, key), message[field]) or message[field] in listed[key]
@@ -160,17 +168,19 @@ def _matches(
 
 
 def require_token(routes: Sequence[Route], settings: WatchConfig) -> list[Route]:
-    """Return the routes, of which all but `OPEN_PATHS` answer 401 to a request without the
-    token."""
+    """Wrap all routes but `OPEN_PATHS`, so that they answer 401 to a request without the token."""
     return [
-        each if each.path in OPEN_PATHS else Route(each.path, _TokenCheck(each, settings))
-        for each in routes
+        route if route.path in OPEN_PATHS else Route(route.path, _TokenCheck(route, settings))
+        for route in routes
     ]
 
 
 class _TokenCheck:
-    """Reads the token for each request, so that a new one needs no restart. Without a token it
-    refuses everybody."""
+    """ASGI middleware that checks the bearer token, and turns an EventsError into a 503.
+
+    It reads the configured token for each request, so a new token needs no restart. If no token is
+    configured, it refuses every request.
+    """
 
     def __init__(self, page: ASGIApp, settings: WatchConfig) -> None:
         self._page = page
@@ -178,7 +188,7 @@ class _TokenCheck:
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
         page = self._page
-        if not self._is_right(Request(scope).headers.get("authorization", "")):
+        if not self._has_valid_token(Request(scope).headers.get("authorization", "")):
             page = json_response({"error": "send `Authorization: Bearer <watch.token>`"}, 401)
             page.headers["WWW-Authenticate"] = "Bearer"
         try:
@@ -186,7 +196,7 @@ class _TokenCheck:
         except EventsError as error:
             await json_response({"error": str(error)}, 503)(scope, receive, send)
 
-    def _is_right(self, authorization: str) -> bool:
+    def _has_valid_token(self, authorization: str) -> bool:
         scheme, _, token = authorization.partition(" ")
         try:
             return scheme.lower() == "bearer" and hmac.compare_digest(

@@ -22,19 +22,20 @@ from router.core.protocol.message_ids import ABOUT_ANOTHER
 from router.observe.events import Action, MessageEvent
 
 ClientOf = Callable[[str], str]
-"""Returns the id of the client that receives for a party: the party itself, or a partner hub. "" if
-there is none."""
+"""A function that returns the id of the client which receives the messages for a party.
+
+That client is the party itself or a partner hub. The result is "" if there is none.
+"""
 
 
 class RateClass(Enum):
-    """A class of events with its own token buckets, so that positions and statuses never displace
-    cases."""
+    """A class of events with its own token buckets, so that positions cannot displace cases."""
 
     POSITIONS = auto()
     STATUSES = auto()
     ANSWERS = auto()
     CASES = auto()
-    """Everything else, also requests and unreadable messages."""
+    """Cases, and all that is in no other class, including requests and unreadable messages."""
 
 
 EVENTS_PER_HOUR: Final = {
@@ -43,20 +44,24 @@ EVENTS_PER_HOUR: Final = {
     RateClass.ANSWERS: 48_000,
     RateClass.CASES: 48_000,
 }
-"""The rate of a client's bucket, and also its size. Most messages have one event."""
+"""The hourly refill of a client's bucket, which is also its size. Most messages have one event."""
 PAIR_SHARE: Final = 0.5
-"""One sender's messages to one recipient get this share of the client's rate. So a loop between two
-parties leaves tokens for the client's other recipients, and for the other senders behind a partner
-hub.
+"""The share of a client's rate that one sender's messages to one recipient may use.
+
+A loop between two parties thus leaves tokens for the client's other recipients, and for the other
+senders behind a partner hub.
 """
 OUTCOME_RESERVE: Final = 0.1
-"""This last share of a bucket is not spent on `received` events. An outcome tells all that matters
-without its `received` event, whereas that event alone would show a message that never left the
-router.
+"""The last share of a bucket, which is reserved for outcomes and not for `received` events.
+
+An outcome is complete without its `received` event, whereas a `received` event alone would suggest
+that the message never left the router.
 """
 PRUNE_SECONDS: Final = 60.0
-"""So often the full buckets are removed. A client can invent recipients, but only a kept event
-creates a bucket."""
+"""The interval at which full buckets are removed, to bound memory.
+
+A client can invent recipients, but only an admitted event creates a bucket.
+"""
 
 _HOUR_SECONDS: Final = 3600.0
 _RATE_CLASS_OF_TRAFFIC: Final = {
@@ -75,8 +80,10 @@ def rate_class_of(event: MessageEvent) -> RateClass:
 
 
 def client_finder(clients: Iterable[Client]) -> ClientOf:
-    """Return the `ClientOf` of a directory. A client's id wins over a prefix, and a long prefix
-    over a short one."""
+    """Build the `ClientOf` function for these clients.
+
+    A client's own id wins over a partner hub's prefix, and a long prefix over a short one.
+    """
     clients = tuple(clients)
     ids = {client.id for client in clients}
     partners = {prefix: client.id for client in clients for prefix in client.speaks_for}
@@ -93,16 +100,15 @@ def client_finder(clients: Iterable[Client]) -> ClientOf:
 
 
 class _Bucket(Struct, gc=False):
-    """A token bucket that fills within an hour. `filled_at` is the time of an event, in epoch
-    seconds."""
+    """A token bucket that refills within an hour. `filled_at` is an event's epoch time."""
 
     size: float
     tokens: float
     filled_at: float
 
     def refill(self, now: float) -> None:
-        # The clocks of two workers may differ. A step backwards adds nothing, and a large one is
-        # not waited out.
+        # The clocks of two workers may differ. A step backwards adds no tokens. After a step back
+        # of over an hour, continue from the new time instead of waiting for the old one.
         seconds = now - self.filled_at
         if seconds > 0:
             self.tokens = min(self.size, self.tokens + self.size * seconds / _HOUR_SECONDS)
@@ -111,8 +117,11 @@ class _Bucket(Struct, gc=False):
 
 
 class RateLimiter:
-    """Decides by the times in the events, so a watch that rebuilds its file keeps about the same
-    events again."""
+    """Decides which events the watch keeps.
+
+    It uses the times in the events and no clock, so a watch that rebuilds its file keeps about the
+    same events again.
+    """
 
     def __init__(self) -> None:
         self._buckets: dict[tuple[object, ...], _Bucket] = {}
@@ -149,8 +158,7 @@ class RateLimiter:
 def _bucket_shares(
     event: MessageEvent, rate_class: RateClass, client_of: ClientOf
 ) -> tuple[tuple[tuple[object, ...], float], ...]:
-    """Return the key of each bucket that an event takes a token from, and that bucket's share of a
-    client's rate."""
+    """Return each bucket that an event draws from, as its key and its share of a client's rate."""
     from_client = (rate_class, "from", event.client), 1.0
     if rate_class is not RateClass.ANSWERS:
         return (
@@ -158,8 +166,8 @@ def _bucket_shares(
             PAIR_SHARE,
         ), from_client
     # A flood to a hundred recipients comes back as their answers, so answers also count against the
-    # client that gets them. Their pair is one of clients: a partner hub cannot exhaust a SAMU's
-    # bucket by inventing parties.
+    # client that gets them. The pair bucket of answers is keyed by clients, not by parties, so that
+    # a partner hub cannot exhaust a SAMU's bucket by inventing parties.
     reader = client_of(event.recipient)
     between_clients = (rate_class, "pair", event.client, reader), PAIR_SHARE
     to_reader = (rate_class, "to", reader), 1.0

@@ -1,8 +1,10 @@
-"""`hubex watch` as a process: it stores the hub's events, judges and serves its pages, until a
-signal ends it.
+"""The process `hubex watch`: it stores events, computes client statuses and serves its API.
 
-It can be killed at any time. Any number may run, each with its own file; the one that holds the
-lock sends the notices.
+The work is done in rounds: catch up with the stream, ask the broker about the clients, find the
+late messages, and request notices for them.
+
+The process may be killed at any time. Any number of watches may run, each with its own file. The
+one that holds the lock sends the notices, and the others stand by.
 """
 
 import asyncio
@@ -47,19 +49,28 @@ if TYPE_CHECKING:
 ROUND_SECONDS: Final = 1.5
 ROUND_MAX_SECONDS: Final = 5.0
 REST_FACTOR: Final = 4
-"""Between two rounds the watch rests for so many times as long as one took, within the two
-bounds."""
+"""The pause after a round is this multiple of its duration, within the two bounds above."""
 REST_SECONDS_PER_CLIENT: Final = 0.01
 LARGE_REST_MAX_SECONDS: Final = 15.0
-"""A round costs the broker 2.5 ms for each client, so a large hub rests longer
-(docs/how-to/scale.md#limits)."""
+"""The limit of the longer pause on a hub with many clients.
+
+A round costs the broker 2.5 ms for each client (docs/how-to/scale.md#limits).
+"""
 READING_STALE_SECONDS: Final = 10.0
-"""An older reading tells nothing: a client may have come back since."""
+"""While the management API fails, rounds are skipped until its reading is this much overdue.
+
+Then the watch goes on without a reading, because a client may have reconnected since.
+"""
 HAND_OVER_SECONDS: Final = 2.0
-"""Hub time after taking the lock, in which the events of the last watch's notices arrive."""
+"""A watch sends no notice for this much event time after taking the lock.
+
+Meanwhile the events of the previous watch's notices arrive, so that none is repeated.
+"""
 STAND_IN_SECONDS: Final = 30.0
-"""Then a stand-by reports the losses that are left: the active watch may have lost its file with
-the broker's data."""
+"""After this time a standby also reports the lost messages that nobody has reported.
+
+The active watch may have lost its file together with the broker's data.
+"""
 TRIM_SECONDS: Final = 10.0
 EVENTS_LOST: Final = (
     "events were lost: a message that waited until now is late only while it lies in its inbox"
@@ -68,8 +79,10 @@ DATA_LOST: Final = "the broker has lost its data"
 
 
 async def watch(config: Config, server: HttpServer) -> None:
-    """Run until SIGTERM or SIGINT. Raises SettingsError at once if the file or `otlp.url` cannot be
-    used."""
+    """Run the watch until SIGTERM or SIGINT.
+
+    Raises SettingsError at once if `watch.file` or `otlp.url` cannot be used.
+    """
     with ExitStack() as stack:
         try:
             lock = os.open(
@@ -79,35 +92,34 @@ async def watch(config: Config, server: HttpServer) -> None:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             running = stack.enter_context(closing(Watch(config)))
         except (OSError, sqlite3.Error) as error:
-            why = (
+            reason = (
                 "another watch has it"
                 if isinstance(error, BlockingIOError)
                 else getattr(error, "strerror", error)
             )
             allowed = "a file of this watch alone, in a folder that it can write"
             raise SettingsError(
-                SettingsFault("watch.file", f"cannot be used ({why})", allowed)
+                SettingsFault("watch.file", f"cannot be used ({reason})", allowed)
             ) from None
         await running.run(server)
 
 
 class Watch:
-    """Connects the stream, the store, the verdict and the pages. Belongs to the event loop's
-    thread."""
+    """Connects the stream, the store, the client statuses and the API, on one event loop."""
 
     def __init__(self, config: Config) -> None:
         self._settings = config.watch
         self._ca_file = config.broker.ca_file
         self._spans = _spans(config.otlp)
         self._login = watch_login(
-            config, lambda why: _say(why or "its certificate can be used again")
+            config, lambda reason: _print_status(reason or "its certificate can be used again")
         )
         self._readings = Readings(monitor) if (monitor := monitor_of(config)) else None
-        self._store = open_store(config.watch.file, _say)
+        self._store = open_store(config.watch.file, _print_status)
         self._client_of: ClientOf = str
         self._directory_origin: int | None = None
         self._trouble: dict[str, str] = {}
-        self._hub_time = -inf
+        self._event_time = -inf
         self._sends_from = inf
         self._trimmed_at = -inf
         self.findings = Findings()
@@ -125,7 +137,7 @@ class Watch:
         try:
             self._settings.pages_secret()
         except SettingsError as error:  # senders get their overdue notices all the same
-            _say(f"its pages refuse everybody, also `hubex trace`: {error}")
+            _print_status(f"its pages refuse everybody, also `hubex trace`: {error}")
         server.serve(
             require_token(WatchPages(self.findings, self._settings.file).routes(), self._settings)
         )
@@ -133,26 +145,26 @@ class Watch:
             login.url,
             lambda: next_context(login.tls),
             self._take_directory,
-            lambda why: self._tell("directory", why),
+            lambda reason: self._report_trouble("directory", reason),
         )
         await _until_one_ends(
-            stop.wait(), directory.run(), self._connect_often(), self._announce_often()
+            stop.wait(), directory.run(), self._listen_forever(), self._announce_forever()
         )
 
     def _take_directory(self, version: Version) -> None:
         self.findings.content = version.content
         self._client_of = client_finder(version.content.clients)
         self._directory_origin = version.first_number
-        self._tell("directory", "")
+        self._report_trouble("directory", "")
 
-    def _tell(self, part: str, why: str) -> None:
-        if why != self._trouble.get(part, ""):
-            _say(f"{part}: {why or 'working again'}")
-        self._trouble[part] = why
+    def _report_trouble(self, part: str, reason: str) -> None:
+        """Print the error of a part of the watch if it has changed. "" means that the part works."""
+        if reason != self._trouble.get(part, ""):
+            _print_status(f"{part}: {reason or 'working again'}")
+        self._trouble[part] = reason
 
-    async def _announce_often(self) -> None:
-        """Show the state on a connection of its own, which lasts when the stream or the file
-        fails."""
+    async def _announce_forever(self) -> None:
+        """Announce the watch's state on its own connection, which outlives other failures."""
         while True:
             with suppress(BrokerRefusal):  # the directory's link reports the same
                 async with connected(self._login) as connection, refusals(self._login):
@@ -162,7 +174,9 @@ class Watch:
     def _state(self) -> WatchState:
         listener = self.findings.listener
         name = f"{socket.gethostname()}/{os.getpid()}"
-        trouble = next((f"{part}: {why}" for part, why in self._trouble.items() if why), "")
+        trouble = next(
+            (f"{part}: {reason}" for part, reason in self._trouble.items() if reason), ""
+        )
         is_active, seconds = (
             (listener.is_active, listener.behind_seconds) if listener else (False, 0.0)
         )
@@ -175,36 +189,37 @@ class Watch:
 
     # ---- reading the stream ----------------------------------------------------------------------
 
-    async def _connect_often(self) -> None:
+    async def _listen_forever(self) -> None:
+        """Read the stream; reconnect after each failure, and rebuild the file if it is damaged."""
         backoff = Backoff(most_seconds=2.0)
         findings = self.findings
         while True:
             try:
                 if findings.damage:
                     self._store.close()
-                    self._store = open_store(self._settings.file, _say, findings.damage)
-                    self._hub_time = -inf
+                    self._store = open_store(self._settings.file, _print_status, findings.damage)
+                    self._event_time = -inf
                     findings.damage = ""
                     findings.judgement = Judgement()
                     findings.heard_at = -inf
                 async with connected(self._login) as connection, refusals(self._login):
                     await self._work(Listener(connection))
             except BrokerRefusal as error:
-                self._tell("events", str(error))
+                self._report_trouble("events", str(error))
             except FILE_ERRORS as error:
                 findings.damage = str(error) if is_damage(error) else findings.damage
-                self._tell("file", f"cannot be used ({error})")
+                self._report_trouble("file", f"cannot be used ({error})")
             findings.listener = None
             await asyncio.sleep(backoff.seconds())
 
     async def _work(self, listener: Listener) -> None:
+        """Check whether the broker has lost the stream, then read and judge until an error."""
         position = self._store.position()
-        if position.offset >= 0 and not await listener.is_same_stream(
-            position.offset, position.key
-        ):
+        has_read_before = position.offset >= 0
+        if has_read_before and not await listener.is_same_stream(position.offset, position.key):
             self._directory_origin = await listener.directory_origin()
             lost = self._store.leave_stream(self._directory_origin)
-            _say(
+            _print_status(
                 EVENTS_LOST
                 if lost is None
                 else f"{DATA_LOST}: the senders of {lost} messages will be told"
@@ -212,18 +227,18 @@ class Watch:
             position = self._store.position()
         self.findings.listener = listener
         self._sends_from = inf
-        self._tell("events", "")
+        self._report_trouble("events", "")
         await _until_one_ends(
             listener.read(position.offset, self.take, position.stored_at),
-            self._judge_often(listener),
+            self._judge_forever(listener),
         )
 
     def take(self, entries: list[Entry]) -> None:
-        """Store entries of the stream. Raises what `Store` does."""
+        """Store entries of the stream, and update the metrics. Raises the errors of `Store`."""
         taken = self._store.take(entries, self._client_of, self._directory_origin)
-        self._tell("file", "")
+        self._report_trouble("file", "")
         if taken.has_gap:
-            _say(EVENTS_LOST)
+            _print_status(EVENTS_LOST)
         findings = self.findings
         counts = self.findings.counts
         index = self._store.index
@@ -233,7 +248,7 @@ class Watch:
         counts["hubex_watch_forgotten_total"] += taken.untracked
         for wait in taken.waits:
             findings.waits.labels(wait.vhost).observe(wait.seconds)
-        # No other watch exports them, and none is a replay.
+        # Only the active watch exports spans. It has caught up, so these events are not old ones.
         if self._spans is not None and self._sends_from < inf:
             self._spans.add(taken.kept)
             counts["hubex_watch_spans_lost_total"] = self._spans.lost_spans
@@ -248,42 +263,47 @@ class Watch:
 
     # ---- judging ---------------------------------------------------------------------------------
 
-    async def _judge_often(self, listener: Listener) -> None:
+    async def _judge_forever(self, listener: Listener) -> None:
         was_active = None
         while True:
             await listener.catch_up()
             await listener.try_lock()
             if listener.is_active != was_active:
-                _say("sends the notices" if (was_active := listener.is_active) else "stands by")
+                was_active = listener.is_active
+                _print_status("sends the notices" if listener.is_active else "stands by")
                 self._sends_from = (
                     self._store.position().time.now + HAND_OVER_SECONDS
                     if listener.is_active
                     else inf
                 )
             began = time.monotonic()
-            # What the watch stores while it asks the broker may be newer than the answer.
+            # Read the watermark first: events stored during the query may be newer than its answer.
             known_until = self._store.position().time.known_until
-            if (content := self.findings.content) and (
-                seen := await self._read_broker(content)
-            ) is not None:
-                await self._judge(content, seen, known_until)
+            content = self.findings.content
+            if content:
+                seen = await self._read_broker(content)
+                if seen is not None:
+                    await self._judge(content, seen, known_until)
+
             rest_seconds = min(
                 max(ROUND_SECONDS, REST_FACTOR * (time.monotonic() - began)), ROUND_MAX_SECONDS
             )
             await asyncio.sleep(max(rest_seconds, _least_rest_seconds(content)))
 
     async def _read_broker(self, content: Content) -> dict[ClientKey, ClientObservation] | None:
-        """Return what the broker says; nothing if it cannot be asked. None: wait for the next
-        round."""
+        """Return the broker's observation of each client.
+
+        The result is empty if the broker cannot be asked, and None if the round is to be skipped.
+        """
         if (readings := self._readings) is None:
             return {}
         try:
             seconds = await asyncio.to_thread(readings.renew, content)
         except ManagementError as error:
-            self._tell("management API", str(error))
+            self._report_trouble("management API", str(error))
             overdue_seconds = time.monotonic() - readings.read_at - _least_rest_seconds(content)
             return None if overdue_seconds < READING_STALE_SECONDS else {}
-        self._tell("management API", "")
+        self._report_trouble("management API", "")
         present = {client for (_, client), each in readings.seen.items() if each.is_connected}
         with transaction(self._store.database):
             is_connected = {client.id: client.id in present for client in content.clients}
@@ -293,27 +313,30 @@ class Watch:
     async def _judge(
         self, content: Content, seen: dict[ClientKey, ClientObservation], now: float
     ) -> None:
+        """Compute the client statuses at the event time `now`, and request the due notices."""
         findings = self.findings
         table = self._store.waiting
-        found = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())
-        findings.judgement = Judgement(found.verdicts, found.late)  # all that the pages need
-        if now > self._hub_time:
-            self._hub_time = now
+        judgement = judge(content, table.all(), seen, table.acknowledged_at(), now, time.time())
+        findings.judgement = Judgement(
+            judgement.statuses, judgement.late
+        )  # all that the pages need
+        if now > self._event_time:
+            self._event_time = now
             findings.heard_at = time.monotonic()
-        self._tell("workers", "" if findings.hears else "none that is ready is heard")
+        self._report_trouble("workers", "" if findings.hears else "none that is ready is heard")
         with transaction(self._store.database):
-            table.drop(found.gone, now)
+            table.drop(judgement.gone, now)
         left_over = [
-            each
-            for each in found.requests
-            if each[0].is_lost and now >= each[0].stamp + STAND_IN_SECONDS
+            (message, overdue)
+            for message, overdue in judgement.requests
+            if message.is_lost and now >= message.stamp + STAND_IN_SECONDS
         ]
-        requests = found.requests if now >= self._sends_from else left_over
+        requests = judgement.requests if now >= self._sends_from else left_over
         try:
             await publish_requests(self._login, requests, table, findings.notices)
-            self._tell("notices", "")
+            self._report_trouble("notices", "")
         except BrokerRefusal as error:
-            self._tell("notices", str(error))
+            self._report_trouble("notices", str(error))
 
 
 def _least_rest_seconds(content: Content | None) -> float:
@@ -323,7 +346,7 @@ def _least_rest_seconds(content: Content | None) -> float:
 
 
 async def _until_one_ends(*work: Coroutine[Any, Any, object]) -> None:
-    """Run all, and cancel the others when one ends. Raise its error."""
+    """Run the coroutines until the first ends, cancel the others, and raise its error if any."""
     tasks = [asyncio.create_task(each) for each in work]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -333,8 +356,7 @@ async def _until_one_ends(*work: Coroutine[Any, Any, object]) -> None:
 
 
 def _spans(settings: OtlpConfig) -> "Spans | None":
-    """Start the export of spans if `otlp.url` is set. Raises SettingsError if the SDK is not
-    installed."""
+    """Start exporting spans if `otlp.url` is set. Raises SettingsError if the SDK is missing."""
     if not settings.url:
         return None
     try:
@@ -347,5 +369,5 @@ def _spans(settings: OtlpConfig) -> "Spans | None":
     return Spans(settings)
 
 
-def _say(text: str) -> None:
+def _print_status(text: str) -> None:
     print(f"hubex watch: {text}", file=sys.stderr, flush=True)

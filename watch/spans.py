@@ -1,9 +1,8 @@
-"""Turns the outcomes of messages into OpenTelemetry spans, children of their senders'
-`traceparent`.
+"""Exports the outcome of each message as an OpenTelemetry span under its sender's `traceparent`.
 
-It needs the extra `otel`, so the watch imports it only if `otlp.url` is set. Spans have ids,
-parties and outcomes only. The SDK sends them from a thread of its own; those that the collector
-does not take are dropped and counted.
+This module needs the extra `otel`, so the watch imports it only if `otlp.url` is set. Spans hold
+only ids, parties and outcomes. The SDK sends them from its own thread. Spans that the collector
+does not accept are dropped and counted.
 """
 
 from collections.abc import Iterable, Sequence
@@ -22,7 +21,7 @@ from router.observe.events import SERVICE, Action, MessageEvent
 from router.settings.sections import OtlpConfig
 
 MOST_SPANS: Final = 8192
-"""Spans that may wait for the collector: some 20 MB."""
+"""The most spans that may wait for the collector, which take about 20 MB."""
 GATHER_MS: Final = 1000
 TIMEOUT_SECONDS: Final = 5.0
 
@@ -43,7 +42,7 @@ class _CountingExporter(OTLPSpanExporter):
 
 
 class Spans:
-    """Exports to `otlp.url`. Only one thread may call `add`."""
+    """Exports spans to the collector at `otlp.url`. Only one thread may call `add`."""
 
     def __init__(self, settings: OtlpConfig) -> None:
         session = requests.Session()
@@ -60,6 +59,7 @@ class Spans:
 
     @property
     def lost_spans(self) -> int:
+        """How many spans were dropped because the queue was full or the export failed."""
         return self._surplus_spans + self._exporter.failed_spans
 
     def add(self, events: Iterable[MessageEvent]) -> None:

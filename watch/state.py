@@ -1,8 +1,8 @@
-"""The state of messages, from their events. Pure.
+"""Derives the state of a message (delivered, acknowledged, parked …) from its events. No I/O.
 
-`hubex trace` and the pages call `statuses`, whose result depends neither on the order of the events
-nor on how often each is given. It shares the rule `ending_after` with the table of waiting
-messages, which follows them as they arrive.
+`hubex trace` and the web pages call `statuses`, whose result depends neither on the order of the
+events nor on duplicates. `watch.waiting`, which processes events as they arrive, uses the same rule
+`ending_after`. An "answer" is the recipient's acknowledgement or error report.
 """
 
 from collections.abc import Iterable, Sequence
@@ -23,22 +23,23 @@ class State(StrEnum):
     """Where a message is. A page shows each with a word, a sign and a colour."""
 
     SENT = "sent"
-    """The broker has it; a worker may have taken it."""
+    """The broker has accepted the message, and a worker may have taken it."""
     DELIVERED = "delivered"
-    """It was put into its recipient's inbox. Only an answer would prove that somebody has it."""
+    """The message was put into the recipient's inbox. Only an answer proves that it was read."""
     ACKNOWLEDGED = "acknowledged"
     FAILED = "failed"
-    """Its recipient answered that it could not use it."""
+    """The recipient answered that it could not use the message."""
     RETRIED = "retried"
     PARKED = "parked"
     REFUSED = "refused"
-    """Its sender got an error report, unless that was recorded."""
+    """The hub refused the message. The sender got an error report, unless that was undeliverable.
+    """
     EXPIRED = "expired"
     DISCARDED = "discarded"
     LOST = "lost"
-    """The broker has lost data since it accepted it, and no answer is known."""
+    """The broker lost its data after it accepted the message, and no answer is known."""
     UNKNOWN = "unknown"
-    """No event about it is known."""
+    """No event about the message is known."""
 
 
 STATE_AFTER: Final[dict[str, State]] = {
@@ -51,8 +52,10 @@ STATE_AFTER: Final[dict[str, State]] = {
     Action.EXPIRED: State.EXPIRED,
     Action.LOST: State.LOST,
 }
-"""The state after each step, for a message without an answer. An overdue notice, sent or recorded,
-is no step."""
+"""The state of an unanswered message after each action. These actions are called steps.
+
+An overdue notice, whether sent or undeliverable, does not change the state.
+"""
 
 
 class Status(Struct, frozen=True):
@@ -60,20 +63,19 @@ class Status(Struct, frozen=True):
 
     state: State
     events: tuple[MessageEvent, ...]
-    """Its own events, oldest first, each once."""
+    """The message's own events, oldest first, without duplicates."""
     last: MessageEvent
-    """Its last step; an overdue notice only if no step is known."""
+    """The event of the message's last step, or of an overdue notice if no step is known."""
     subject: MessageEvent
-    """The event that describes it best. Those of parked and dead messages may lack fields."""
+    """The event with the most details. Events of parked or dead-lettered messages may lack some."""
     answer: MessageEvent | None
     """The recipient's answer, if it decides the state."""
     delivered_at: datetime | None
-    """Since when its recipient owes an answer; None if it never reached an inbox."""
+    """Since when the recipient owes an answer, or None if the message never reached an inbox."""
 
 
 def statuses(events: Iterable[MessageEvent]) -> list[Status]:
-    """Return the status of each message that `events` are about, in the order of their first
-    events."""
+    """Return the status of each message in `events`, ordered by the time of its first event."""
     # Anybody can write any id into a body, but the broker vouches for the publisher.
     published: dict[tuple[str, str], list[MessageEvent]] = {}
     answers: dict[str, list[MessageEvent]] = {}
@@ -93,8 +95,11 @@ def statuses(events: Iterable[MessageEvent]) -> list[Status]:
 
 
 def is_answer(event: MessageEvent) -> bool:
-    """Return whether an event says that an acknowledgement or an error report reached an inbox, or
-    was only recorded. In that case the recipient has answered, but the sender does not know it.
+    """Return whether an event is the outcome of an acknowledgement or of an error report.
+
+    The answer must have reached an inbox, or have been logged as undeliverable because its
+    addressee reads no reports. In the second case the recipient has answered, but the sender does
+    not know it.
     """
     return bool(event.references) and (
         event.action == Action.FORWARDED or event.reason == REASON_READS_NO_REPORTS
@@ -102,7 +107,10 @@ def is_answer(event: MessageEvent) -> bool:
 
 
 def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], int]:
-    """Order by time; an outcome has the time of its `received`. All other fields break ties."""
+    """Return a key that orders events by time, with `received` before the outcome of equal time.
+
+    All other fields break ties, so only duplicates have equal keys.
+    """
     fields = astuple(event)
     worker = MessageEvent.__struct_fields__.index("worker")  # the only field that may be None
     return (
@@ -114,6 +122,7 @@ def _sort_key(event: MessageEvent) -> tuple[datetime, bool, tuple[object, ...], 
 
 
 def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
+    """Return a message's status, from its own events and the answers that reference its id."""
     last = next((event for event in reversed(own) if event.action in STATE_AFTER), own[-1])
     subject = max(
         own,
@@ -131,7 +140,8 @@ def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
             event.distribution_id != subject.distribution_id or event.client != subject.client
         )
         if event.action == Action.FORWARDED and not is_answering and delivered_at is None:
-            delivered_at = event.at  # what is before the first delivery is so by a wrong clock
+            # An answer that is dated before the first delivery has a wrong clock, and still counts.
+            delivered_at = event.at
         elif (after := ending_after(ending, event, is_answering=is_answering)) is not ending:
             ending = after
             answer = event if is_answering else None
@@ -146,13 +156,17 @@ def _status(own: list[MessageEvent], answers: Sequence[MessageEvent]) -> Status:
 def ending_after(
     before: State | None, event: MessageEvent, *, is_answering: bool = False
 ) -> State | None:
-    """Return how a delivered message has ended after an answer, another copy or its death. None: it
-    waits."""
+    """Return how a delivered message has ended after one more event, or None if it still waits.
+
+    `before` is the ending so far. The event is an answer (`is_answering`), the delivery of another
+    copy, or the dead-lettering of the message.
+    """
     if is_answering:
         return State.FAILED if before == State.FAILED or _is_refusal(event) else State.ACKNOWLEDGED
     if event.action != Action.FORWARDED:
         return before or State.REFUSED
-    # A copy that the broker redelivered to the hub does not take a refusal back.
+    # A new copy waits again, unless the message was acknowledged. A copy that the broker merely
+    # redelivered to the hub does not undo the recipient's refusal either.
     return (
         before
         if before == State.ACKNOWLEDGED or (before == State.FAILED and event.redelivered)
@@ -161,8 +175,10 @@ def ending_after(
 
 
 def _decides(answer: MessageEvent, last: MessageEvent, *, has_arrived: bool) -> bool:
-    """Return whether an answer decides the state. An acknowledgement proves reception, whatever
-    became of another copy. A refusal leaves room for the fate of the next one.
+    """Return whether the answer, rather than the message's last step, determines its state.
+
+    An acknowledgement proves reception, whatever happened to another copy. After a refusal by the
+    recipient, the outcome of a later copy counts instead.
     """
     if last.dead_in or STATE_AFTER.get(last.action) in (
         None,
@@ -171,15 +187,18 @@ def _decides(answer: MessageEvent, last: MessageEvent, *, has_arrived: bool) -> 
         State.LOST,
     ):
         return True
-    # An inbox may have stored what the hub took for failed, but not what the hub has refused.
+    # A publish that the hub saw fail may still have reached the inbox. A message that the hub
+    # refused or discarded cannot have.
     return not _is_refusal(answer) and (
         has_arrived or last.action not in (Action.REFUSED, Action.DISCARDED)
     )
 
 
 def _is_from_recipient(answer: MessageEvent, message: MessageEvent) -> bool:
-    """Return whether an answer goes from the message's recipient to its sender. A partner hub may
-    stand for either."""
+    """Return whether an answer goes from the message's recipient to its sender.
+
+    A partner hub may act for either party.
+    """
     return message.recipient in (answer.sender, answer.client) and answer.recipient in (
         message.sender,
         message.client,

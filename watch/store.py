@@ -1,5 +1,7 @@
-"""The watch's SQLite file: a cache of the stream `hub.events`. It survives kill -9, and is built
-again if it cannot."""
+"""The watch's SQLite file, which is a cache of the stream `hub.events`.
+
+The file survives kill -9. If it is damaged or missing, the watch rebuilds it from the stream.
+"""
 
 import sqlite3
 import time
@@ -16,13 +18,15 @@ from router.observe.events import MessageEvent, decode_events
 from watch import daily, index, waiting
 from watch.database import connect, transaction
 from watch.event_time import EventTime, Stamp
-from watch.listening import MARK, Entry
+from watch.listening import BARRIER_PREFIX, Entry
 from watch.rate_limit import ClientOf, RateLimiter
 
 _SCHEMA: Final = f"{index.SCHEMA}{daily.SCHEMA}{waiting.SCHEMA}CREATE TABLE position (json);"
 VERSION: Final = crc32(f"2{_SCHEMA}{MessageEvent.__struct_fields__}".encode()) >> 1
-"""Changes with the tables and with the fields of an event. Raise the 2 when only a meaning
-changes."""
+"""The version of the file format: a checksum of the schema and of an event's field names.
+
+If only the meaning of a column changes, increase the leading 2.
+"""
 ASIDE: Final = ".old"
 ASIDE_SECONDS: Final = 3600.0
 _DAMAGE: Final = ("SQLITE_CORRUPT", "SQLITE_NOTADB", "SQLITE_IOERR_READ", "SQLITE_IOERR_SHORT_READ")
@@ -34,33 +38,36 @@ class Unusable(sqlite3.DatabaseError):
 
 
 def is_damage(error: Exception) -> bool:
-    """Return whether only a new file helps against an error."""
+    """Return whether an error means that the file must be rebuilt."""
     if name := getattr(error, "sqlite_errorname", ""):
         return name.startswith(_DAMAGE)
-    # The last two are Python's own, for a value or a schema that is no UTF-8.
+    # Python itself raises the last two, for a value or a schema that is not valid UTF-8.
     return isinstance(
         error, Unusable | msgspec.MsgspecError | sqlite3.OperationalError | UnicodeDecodeError
     )
 
 
 class Position(Struct):
-    """The last entry of the stream that is stored, and the time there. `offset` is -1 before the
-    first."""
+    """How far the stream is stored: the last entry's offset and routing key, and the event time.
+
+    `offset` is -1 until the first entry is stored.
+    """
 
     offset: int = -1
     key: str = ""
     time: EventTime = msgspec.field(default_factory=EventTime)
     stored_at: float = 0.0
-    """When that entry was stored, in epoch seconds."""
+    """When the last entry was stored, in epoch seconds."""
     directory_origin: int | None = None
-    """The `first_number` of the directory on the broker that the entry came from; None if it is not
-    known."""
+    """The `first_number` of the directory on the entry's broker, or None if it is unknown."""
 
 
 class Taken(Struct):
-    """What some entries brought. `kept` are the events within the rate limit, and `untracked`
-    counts the messages beyond it that can get no overdue notice. `has_gap`: events before them are
-    missing.
+    """The result of storing some entries of the stream.
+
+    `kept` are the `events` within the rate limit. `untracked` counts the messages beyond the limit,
+    which can get no overdue notice. `waits` are the acknowledgement times. `unreadable` counts the
+    entries that could not be decoded. `has_gap` says that earlier events are missing.
     """
 
     events: list[MessageEvent] = []
@@ -72,14 +79,15 @@ class Taken(Struct):
 
 
 class Store:
-    """One connection, for one thread. Methods raise `FILE_ERRORS`."""
+    """One connection to the watch's file, for one thread. The methods raise `FILE_ERRORS`."""
 
     def __init__(self, file: Path, *, may_create: bool = False) -> None:
         if not (may_create or file.exists()):
             raise Unusable("it is missing")
         self._file = file
         self.database = connect(file)
-        self.index, self.daily = index.Index(self.database), daily.Daily(self.database)
+        self.index = index.Index(self.database)
+        self.daily = daily.Daily(self.database)
         self.waiting = waiting.WaitingTable(self.database)
         self._limiter = RateLimiter()
         try:
@@ -113,8 +121,10 @@ class Store:
         client_of: ClientOf = str,
         directory_origin: int | None = None,
     ) -> Taken:
-        """Store the entries that are new, all or none. Without `client_of`, each party counts as a
-        client."""
+        """Store the entries that are not yet stored, in one transaction.
+
+        Without `client_of`, each party counts as a client of its own.
+        """
         with transaction(self.database):
             position = self.position()
             taken = Taken()
@@ -135,7 +145,7 @@ class Store:
         step = 1
         events = []
         try:
-            if not entry.key.startswith(MARK):
+            if not entry.key.startswith(BARRIER_PREFIX):
                 events = decode_events(entry.body)
                 step = position.time.hear(Stamp.of(entry.key))
         except ValueError:  # msgspec's errors too
@@ -156,11 +166,11 @@ class Store:
                 self.index.add(followed.kept, time.time())
 
     def leave_stream(self, directory_origin: int) -> int | None:
-        """Note that the stream no longer has the last entry that is stored.
+        """Reset the position, because the stream no longer has the last stored entry.
 
-        If the directory has begun anew too, the broker has lost what it had synced: return how many
-        messages waited. Otherwise return None: only events are lost, as in a power cut
-        (docs/delivery.md#lost-data).
+        If the directory was also created anew, the broker has lost data that it had synced to disk:
+        flag the waiting messages as lost, and return their number. Otherwise only events are lost,
+        as in a power cut: return None (docs/delivery.md#lost-data).
         """
         with transaction(self.database):
             before = self.position()
@@ -175,8 +185,10 @@ class Store:
             return None
 
     def trim(self, now: float) -> tuple[int, int]:
-        """Apply all limits at this epoch time. Return how many waiting messages, and events, were
-        dropped for room."""
+        """Apply the limits of age and size to all tables, at the epoch time `now`.
+
+        Return how many waiting messages and how many events were dropped early to free space.
+        """
         if not self._file.exists():
             raise Unusable("it is missing")
         with suppress(OSError):
@@ -187,14 +199,15 @@ class Store:
             return self.waiting.trim(self.position().time.now), self.index.trim(now)
 
 
-def open_store(file: Path, say: Callable[[str], None], damage: str = "") -> Store:
-    """Open the watch's file, or a new one in its place if it has `damage`. Raises OSError,
-    sqlite3.Error.
+def open_store(file: Path, report: Callable[[str], None], damage: str = "") -> Store:
+    """Open the watch's file, or replace it by a new file if it is damaged.
 
-    The old one stays for an hour, in case it was not the watch's.
+    `damage` is the text of an error that has already shown the file to be damaged. The old file is
+    kept for an hour under another name, in case the setting named some other program's file. Raises
+    OSError, sqlite3.Error.
     """
     if damage:
-        say(f"file: is set aside and built again ({damage})")
+        report(f"file: is set aside and built again ({damage})")
         with suppress(FileNotFoundError):
             file.replace(f"{file}{ASIDE}")
         for suffix in ("-wal", "-shm"):
@@ -204,4 +217,4 @@ def open_store(file: Path, say: Callable[[str], None], damage: str = "") -> Stor
     except FILE_ERRORS as error:
         if damage or not is_damage(error):
             raise
-        return open_store(file, say, str(error))
+        return open_store(file, report, str(error))

@@ -1,12 +1,13 @@
-"""The one table of the messages that wait, in SQLite. An event costs a few lookups by key, whatever
-its id.
+"""The SQLite table of the messages that wait for their recipient's answer.
 
-A message waits from its first outcome until its recipient answers or the hub gives it up. Events
-come in the order of the stream, in which an answer may be ahead of its message: `ended` remembers
-it. `stamp` is hub time, `at` an event's.
+A message waits from its first outcome until the recipient answers (with an acknowledgement or an
+error report), or until the message is refused or dead-lettered. In the stream, an answer may come
+before its message, so the table `ended` remembers answers. Each event costs a few lookups by key,
+whatever its id. The column `stamp` is event time (see `watch.event_time`), and `at` is the epoch
+time in an event.
 
 A message beyond the limits of `watch.rate_limit` does not begin to wait. But every event that ends
-a wait is followed, so a flood never makes a recipient that acknowledges look late.
+a wait is processed, so a flood never makes a recipient that acknowledges look late.
 """
 
 import sqlite3
@@ -25,33 +26,42 @@ from watch.rate_limit import RateClass, rate_class_of
 from watch.state import State, ending_after, is_answer
 
 WAITING_SECONDS: Final = 86_400.0
-"""No inbox keeps a message for longer. Those that failed at their recipient can be searched for as
-long."""
+"""How long a message stays in the table; no inbox keeps a message for longer.
+
+Messages that failed at their recipient stay searchable for the same time.
+"""
 ENDED_SECONDS: Final = 3_600.0
-"""For so long a repetition of an acknowledged message waits for nothing."""
+"""How long an acknowledgement is remembered, so that a duplicate of its message does not wait."""
 OVERTAKEN_SECONDS: Final = 30.0
-"""The most by which the event of an answer may be ahead of that of a message which was sent
-again."""
+"""The longest time by which an answer's event may precede the event of a re-sent message."""
 ROWS_MAX: Final = 200_000
 CLIENT_ROWS_MAX: Final = 50_000
-"""The most waiting messages of one client, and the most failed ones. Each round of judging reads
-all waiting messages, so more of them would delay the notices of other clients.
+"""The most waiting messages that are kept for one client, and also the most failed messages.
+
+Each round reads all waiting messages, so more would delay the notices of other clients.
 """
 
 SCHEMA: Final = """
 CREATE TABLE waiting (
-    key, id, recipient, sender, client, vhost, inbox_vhost, reader, use_case, case_id, at, stamp, life_seconds,
-    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, ack_refusal_code DEFAULT 0, resent_at DEFAULT 0,
+    key, id, recipient, sender, client, vhost, inbox_vhost, reader, use_case, case_id, \
+at, stamp, life_seconds,
+    is_told, is_doubtful DEFAULT 0, is_lost DEFAULT 0, ack_refusal_code DEFAULT 0, \
+resent_at DEFAULT 0,
     rowid INTEGER PRIMARY KEY AUTOINCREMENT,
     UNIQUE (key, recipient, sender)
 );
 CREATE INDEX waiting_client ON waiting (key, client, recipient, reader);
 CREATE INDEX waiting_behind ON waiting (key, reader, sender) WHERE reader != recipient;
-CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, UNIQUE (key, recipient, sender));
+CREATE TABLE ended (key, recipient, sender, state, at, stamp, id, client, use_case, \
+UNIQUE (key, recipient, sender));
 CREATE TABLE acknowledged (vhost, reader, stamp, PRIMARY KEY (vhost, reader)) WITHOUT ROWID;
 """
-"""`key` is the id by which answers refer to a message. `resent_at` is when a later copy of it
-reached the inbox, or 0. In `ended`, `id` is NULL until the message itself is heard.
+"""The tables of waiting and ended messages, and of each client's last acknowledgement.
+
+`key` is the id by which answers refer to a message. `resent_at` is when a later copy of the message
+reached the inbox, or 0. In `ended`, `id` is NULL as long as only the answer is known.
+
+Any change to this text, even of spaces, makes every watch rebuild its file (`store.VERSION`).
 """
 _KEY: Final = "key = ? AND recipient = ? AND sender = ?"
 _WAITS: Final = (
@@ -63,29 +73,36 @@ INSERT INTO ended VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)
 ON CONFLICT DO UPDATE SET state = excluded.state, at = excluded.at, stamp = excluded.stamp
 """
 _ANSWERED: Final = """
-DELETE FROM waiting WHERE rowid IN (SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND sender = ?4
-    UNION ALL SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND client = ?4)
+DELETE FROM waiting WHERE rowid IN (
+    SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND sender = ?4
+    UNION ALL SELECT rowid FROM waiting WHERE key = ?1 AND recipient IN (?2, ?3) AND client = ?4
+)
 RETURNING recipient, sender, inbox_vhost, reader, at, id, client, use_case
 """
 _LEAVES: Final = """
-INSERT OR IGNORE INTO ended SELECT key, recipient, sender, ?, at, ?, id, client, use_case FROM waiting WHERE rowid = ?
+INSERT OR IGNORE INTO ended SELECT key, recipient, sender, ?, at, ?, id, client, use_case
+FROM waiting WHERE rowid = ?
 """
 _HAS_FAILED: Final = f"state = '{State.FAILED}' AND id IS NOT NULL"
 _DROP_OLD_ENDED: Final = (
     f"DELETE FROM ended WHERE stamp < ? - iif({_HAS_FAILED}, {WAITING_SECONDS}, {ENDED_SECONDS})"  # noqa: S608
 )
 _ENDED_POOLS: Final = ("id IS NULL", f"id IS NOT NULL AND state != '{State.FAILED}'")
-"""Each has its own limit. The answers to a flood are in the first, and must not evict the messages
-in the second."""
+"""Two groups of rows in `ended`, each with its own row limit.
+
+The answers to a flood fall into the first group, and must not evict the second group.
+"""
 _OF_REFUSALS: Final = (names.REASON_REPORT_REFUSED, names.REASON_REPORT_FAILED)
-"""The reasons for which a message that was refused is parked or retried."""
+"""The reasons with which a refused message is parked or retried, when its error report fails."""
 _POSITIONS_FIRST: Final = "use_case NOT LIKE 'GEO-%', rowid"
 
 
 class WaitingMessage(Struct, frozen=True, gc=False):
-    """A message that `client` published in `vhost`. It was put into the inbox of `reader` in
-    `inbox_vhost`; both are "" while it is retried or parked. Only `inbox_vhost` is "" if its
-    recipient's error report did not reach its sender.
+    """A row of the table `waiting`: a message that `client` published in `vhost`.
+
+    The message was put into the inbox of the client `reader` in `inbox_vhost`. Both fields are ""
+    while the message is being retried or is parked. Only `inbox_vhost` is "" if the recipient's
+    error report about the message did not reach the sender.
     """
 
     rowid: int
@@ -101,20 +118,19 @@ class WaitingMessage(Struct, frozen=True, gc=False):
     at: float
     stamp: float
     life_seconds: float
-    """For how long its inbox keeps it; 0: as long as any."""
+    """The message's own time to live in its inbox, or 0 if only the inbox's limit applies."""
     is_told: bool
-    """Its sender needs no notice any more."""
+    """Whether the sender has been notified, or for another reason needs no overdue notice."""
     is_doubtful: bool
-    """Events were lost while it waited, and its acknowledgement may be among them."""
+    """Whether events were lost while the message waited, perhaps with its acknowledgement."""
     is_lost: bool
-    """The broker has lost its data; `stamp` is when the watch noticed."""
+    """Whether the broker has lost its data. If so, `stamp` is when the watch noticed the loss."""
     ack_refusal_code: int = 0
-    """The code with which the hub refused its recipient's answer; 0 if it has refused none."""
+    """The error code with which the hub refused the recipient's answer, or 0."""
 
 
 class Wait(Struct, frozen=True, gc=False):
-    """How long a message waited for its acknowledgement, which came at `ended_at` (epoch
-    seconds)."""
+    """How long a message waited for its acknowledgement, which came at the epoch time `ended_at`."""
 
     vhost: str
     reader: str
@@ -123,9 +139,11 @@ class Wait(Struct, frozen=True, gc=False):
 
 
 class Followed(Struct):
-    """The result of following events. `kept` are those for the index, and `waits` those that an
-    acknowledgement has ended. `untracked` counts the delivered messages, except positions, that
-    were beyond the rate limit.
+    """The result of `WaitingTable.take`.
+
+    `kept` are the events to add to the index. `waits` has the waiting time of each message that was
+    acknowledged. `untracked` counts the delivered messages, except positions, that were beyond the
+    rate limit.
     """
 
     kept: list[MessageEvent] = []
@@ -134,8 +152,10 @@ class Followed(Struct):
 
 
 class WaitingTable:
-    """Uses a connection whose file has `SCHEMA`. Write inside a transaction. Methods raise
-    sqlite3.Error."""
+    """Tracks the waiting messages, on a connection whose database has `SCHEMA`.
+
+    Call the writing methods inside a transaction. All methods can raise sqlite3.Error.
+    """
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
@@ -147,8 +167,10 @@ class WaitingTable:
         now: float,
         admit: Callable[[MessageEvent], bool] = lambda _: True,
     ) -> Followed:
-        """Follow events at this hub time. `admit` is called once for each, and for each further
-        reference, and says if it is within the rate limit.
+        """Update the table from events that arrived at the event time `now`.
+
+        `admit` says whether an event is within the rate limit. It is called once for each event,
+        and once more for each additional message that the event references.
         """
         followed = Followed()
         for event in events:
@@ -164,27 +186,22 @@ class WaitingTable:
                         is_kept |= self._answer(answer, now, followed.waits)
             elif event.action != Action.RECEIVED and event.distribution_id:
                 followed.waits += self._step(event, now, may_wait=is_kept)
-                if (
-                    not is_kept
-                    and event.action == Action.FORWARDED
-                    and rate_class_of(event) is not RateClass.POSITIONS
-                ):
+                is_untracked_delivery = not is_kept and event.action == Action.FORWARDED
+                if is_untracked_delivery and rate_class_of(event) is not RateClass.POSITIONS:
                     followed.untracked += 1
-            if (
-                event.references
-                and event.action == Action.REFUSED
-                and not _is_accepted_answer(event)
-            ):
+            is_refused_answer = event.references and event.action == Action.REFUSED
+            if is_refused_answer and not _is_accepted_answer(event):
                 self._note_refused_answer(event)
             if is_kept:
                 followed.kept.append(event)
-        places = {(wait.vhost, wait.reader, now) for wait in followed.waits}
-        self._database.executemany("INSERT OR REPLACE INTO acknowledged VALUES (?, ?, ?)", places)
+        acknowledgers = {(wait.vhost, wait.reader, now) for wait in followed.waits}
+        self._database.executemany(
+            "INSERT OR REPLACE INTO acknowledged VALUES (?, ?, ?)", acknowledgers
+        )
         return followed
 
     def _with_awaited_references(self, event: MessageEvent) -> MessageEvent:
-        """Return an event beyond the rate limit without the further references that no message
-        waits for."""
+        """Return the event with only those additional references that match a waiting message."""
         ids = msgspec.json.encode([each.about for each in event.more_references]).decode()
         query = (
             "SELECT key FROM waiting WHERE key IN (SELECT value FROM json_each(?)) AND reader = ?"
@@ -194,6 +211,7 @@ class WaitingTable:
         return msgspec.structs.replace(event, more_references=kept)
 
     def _step(self, event: MessageEvent, now: float, *, may_wait: bool) -> list[Wait]:
+        """Apply the outcome of a message that is not an answer. Return the waits that it ends."""
         key = own_id(event.distribution_id), event.recipient, event.sender or event.client
         match event.action:
             case Action.FORWARDED if may_wait:
@@ -215,8 +233,9 @@ class WaitingTable:
                 query = "DELETE FROM waiting WHERE key = ? AND client = ? AND (reader != '') = ?"
                 self._execute(query, (key[0], event.client, bool(event.dead_in)))
             case _:
-                # A refused or untracked copy ends none that is in an inbox, and anybody may write
-                # any id into one.
+                # End only a copy that is being retried or is parked. A refused or untracked copy
+                # must not end a message that is in an inbox, because a client can write any id into
+                # a message.
                 query = (
                     "DELETE FROM waiting WHERE key = ? AND recipient IN (?, "
                     "'') AND client = ? AND reader = ''"
@@ -225,7 +244,10 @@ class WaitingTable:
         return []
 
     def _arrive(self, event: MessageEvent, key: tuple[str, str, str], now: float) -> list[Wait]:
-        """Let a message wait, unless an earlier copy waits in an inbox or it has ended already."""
+        """Add a waiting message, unless it has already ended or an earlier copy is in an inbox.
+
+        If the acknowledgement came before the message, return the wait that it ended.
+        """
         is_delivered = event.action == Action.FORWARDED
         at = event.at.timestamp()
         vhost, reader = (
@@ -237,13 +259,11 @@ class WaitingTable:
             state, ended_at, stamp, is_early = ended
             if is_early and is_delivered:
                 about = event.distribution_id, event.client, event.use_case
-                self._execute(
-                    f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}",
-                    (*about, *key),
-                )  # noqa: S608
-                return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))] * (
-                    state == State.ACKNOWLEDGED
-                )
+                query = f"UPDATE ended SET id = ?, client = ?, use_case = ? WHERE {_KEY}"  # noqa: S608
+                self._execute(query, (*about, *key))
+                if state == State.ACKNOWLEDGED:
+                    return [Wait(vhost, reader, ended_at, max(0.0, ended_at - at))]
+                return []
             has_ended = (
                 ending_after(state, event)
                 if is_delivered
@@ -258,7 +278,7 @@ class WaitingTable:
         )
         if self._execute(query, (resent_at, *key)).rowcount:
             return []
-        # See `_answer`.
+        # An earlier error report from the partner hub replaces the notice (see `_answer`).
         by_partner = reader != event.recipient and self._ended((key[0], reader, key[2]))
         is_told = bool(by_partner and by_partner[0] == State.FAILED)
         route = *key[1:], event.client, event.vhost, vhost, reader
@@ -266,23 +286,23 @@ class WaitingTable:
         self._execute(_WAITS, (key[0], event.distribution_id, *route, *facts))
         return []
 
-    def _follow_later_copy(self, key: tuple[str, str, str], death: MessageEvent) -> bool:
-        """Let a copy that was delivered after this death wait in the place of the dead one. Return
-        whether one was.
+    def _follow_later_copy(self, key: tuple[str, str, str], dead_letter: MessageEvent) -> bool:
+        """If a copy was delivered after this dead-lettering, let it wait instead and return True.
 
-        The sender may send the message again as soon as it is told, and two workers' events can
-        come in any order.
+        The sender may send the message again as soon as it gets the error report, and the events of
+        two workers can arrive in any order.
         """
         query = f"""
-            UPDATE waiting SET stamp = stamp + resent_at - at, at = resent_at, resent_at = 0, is_told = 0
+            UPDATE waiting SET stamp = stamp + resent_at - at, at = resent_at,
+                resent_at = 0, is_told = 0
             WHERE {_KEY} AND resent_at > ?
         """  # noqa: S608
-        return self._execute(query, (*key, death.at.timestamp())).rowcount > 0
+        return self._execute(query, (*key, dead_letter.at.timestamp())).rowcount > 0
 
     def _ended(self, key: tuple[str, str, str]) -> Any:
-        return self._execute(
-            f"SELECT state, at, stamp, id IS NULL FROM ended WHERE {_KEY}", key
-        ).fetchone()  # noqa: S608
+        """Return a row of `ended`: state, at, stamp, and whether only the answer is known."""
+        query = f"SELECT state, at, stamp, id IS NULL FROM ended WHERE {_KEY}"  # noqa: S608
+        return self._execute(query, key).fetchone()
 
     def _end(
         self,
@@ -291,18 +311,19 @@ class WaitingTable:
         now: float,
         about: Iterable[str] | None,
     ) -> State:
-        """Note an answer or a death. `about` has the id, client and use case of the message, if it
-        has been waiting."""
+        """Store that a message was answered or dead-lettered, and return its final state.
+
+        `about` has the message's id, client and use case, or is None if it was not waiting.
+        """
         before = None if about else self._ended(key)
         state = ending_after(before and before[0], event, is_answering=event.kind in ABOUT_ANOTHER)
         self._execute(_ENDS, (*key, state, event.at.timestamp(), now, *(about or (None, "", ""))))
         return state or State.UNKNOWN
 
     def _answer(self, answer: MessageEvent, now: float, waits: list[Wait]) -> bool:
-        """End the messages that an answer is about, add their waits to `waits`, and return whether
-        there were any.
+        """End the messages that an answer references, and return whether any was waiting.
 
-        A partner hub may stand for either party.
+        Their waiting times are appended to `waits`. A partner hub may act for either party.
         """
         key = answer.references
         at = answer.at.timestamp()
@@ -318,10 +339,8 @@ class WaitingTable:
                 _ANSWERED, (key, answer.sender, answer.client, answer.recipient)
             ).fetchall()
         for recipient, sender, vhost, reader, delivered_at, *about in rows:
-            if (
-                self._end((key, recipient, sender), answer, now, about) is State.ACKNOWLEDGED
-                and vhost
-            ):
+            ending = self._end((key, recipient, sender), answer, now, about)
+            if ending is State.ACKNOWLEDGED and vhost:
                 waits.append(Wait(vhost, reader, at, max(0.0, at - delivered_at)))
         state = (
             None if rows else self._end((key, answer.sender, answer.recipient), answer, now, None)
@@ -336,8 +355,7 @@ class WaitingTable:
         return bool(rows)
 
     def _note_refused_answer(self, refusal: MessageEvent) -> None:
-        """Note that the hub refused the recipient's acknowledgement of a message, or its error
-        report about it.
+        """Note on a waiting message that the hub refused the recipient's answer to it.
 
         A dead-lettered answer does not count, because the hub had accepted it.
         """
@@ -353,57 +371,61 @@ class WaitingTable:
         return starmap(WaitingMessage, self._execute(query))
 
     def acknowledged_at(self) -> dict[tuple[str, str], float]:
-        """Return the hub time of each client's last acknowledgement, by the vhost of its inbox and
-        its id."""
+        """Return the event time of each client's last acknowledgement, by (vhost, client id)."""
         return {
             (vhost, reader): stamp
             for vhost, reader, stamp in self._execute("SELECT * FROM acknowledged")
         }
 
-    def set_told(self, message: WaitingMessage) -> None:
+    def set_notified(self, message: WaitingMessage) -> None:
+        """Note that the sender of a message needs no further notice."""
         self._execute("UPDATE waiting SET is_told = 1 WHERE rowid = ?", (message.rowid,))
 
     def drop(self, rowids: list[int], now: float) -> None:
-        """End messages that expect no acknowledgement and have left their inbox. A refusal may
-        still follow."""
+        """End messages that have left their inbox and need no acknowledgement.
+
+        They move to `ended`, because the recipient may still send an error report.
+        """
         self._database.executemany(_LEAVES, ((State.DELIVERED, now, each) for each in rowids))
         self._database.executemany(
             "DELETE FROM waiting WHERE rowid = ?", ((each,) for each in rowids)
         )
 
     def set_doubtful(self) -> None:
+        """Note that events were lost, so any waiting message may in fact have been acknowledged."""
         self._execute("UPDATE waiting SET is_doubtful = 1 WHERE NOT is_doubtful")
 
     def set_lost(self, now: float) -> int:
-        """Note that the broker has lost all that waits. Return how many messages these are."""
+        """Flag all waiting messages as lost by the broker, and return their number."""
         query = (
             "UPDATE waiting SET is_lost = 1, is_told = 0, inbox_vhost = '', reader = '', stamp = ?"
         )
         return self._execute(query, (now,)).rowcount
 
     def trim(self, now: float) -> int:
-        """Apply the limits. Return how many waiting messages were dropped for room."""
+        """Apply the limits. Return how many waiting messages were dropped early to free space."""
         self._execute(_DROP_OLD_ENDED, (now,))
         for pool in _ENDED_POOLS:
             last_dropped = (
                 f"SELECT rowid FROM ended WHERE {pool} ORDER BY rowid DESC LIMIT 1 OFFSET ?"  # noqa: S608
             )
-            self._execute(
-                f"DELETE FROM ended WHERE {pool} AND rowid <= ({last_dropped})", (ROWS_MAX,)
-            )  # noqa: S608
+            delete = f"DELETE FROM ended WHERE {pool} AND rowid <= ({last_dropped})"  # noqa: S608
+            self._execute(delete, (ROWS_MAX,))
         self._drop_surplus("ended", _HAS_FAILED)
         self._execute("DELETE FROM waiting WHERE stamp < ?", (now - WAITING_SECONDS,))
         return self._drop_surplus("waiting", "TRUE")
 
     def _drop_surplus(self, table: str, condition: str) -> int:
-        """Limit the rows that meet a condition, for each client and in all. Return how many were
-        dropped.
+        """Limit the rows that meet a condition, per client and in all. Return the number dropped.
 
         The client with the most rows loses rows first: its positions, then its oldest messages.
         """
-        query = f"SELECT client, count(*) FROM {table} WHERE {condition} GROUP BY client ORDER BY 2 DESC"  # noqa: S608
-        counts = self._execute(query).fetchall()
-        oldest = f"SELECT rowid FROM {table} WHERE {condition} AND client = ? ORDER BY {_POSITIONS_FIRST} LIMIT ?"  # noqa: S608
+        query = f"SELECT client, count(*) FROM {table} WHERE {condition}"  # noqa: S608
+        counts = self._execute(f"{query} GROUP BY client ORDER BY 2 DESC").fetchall()
+        oldest = (
+            f"SELECT rowid FROM {table} WHERE {condition} AND client = ? "  # noqa: S608
+            f"ORDER BY {_POSITIONS_FIRST} LIMIT ?"
+        )
         delete = f"DELETE FROM {table} WHERE rowid IN ({oldest})"  # noqa: S608
         total_surplus = sum(count for _, count in counts) - ROWS_MAX
         dropped = 0
@@ -414,18 +436,19 @@ class WaitingTable:
         return dropped
 
     def failed(self) -> Iterable[tuple[str, str, str, str, str, float]]:
-        """Yield id, sender, client, recipient, use case and time of what failed at its recipient,
-        the newest first."""
+        """Yield the messages that their recipient could not use, the newest first.
+
+        Each row has the id, sender, client, recipient, use case and time.
+        """
         columns = "id, sender, client, recipient, use_case, at"
         return self._execute(f"SELECT {columns} FROM ended WHERE {_HAS_FAILED} ORDER BY rowid DESC")  # noqa: S608
 
 
 def _is_accepted_answer(event: MessageEvent) -> bool:
-    """Return whether an event says that the hub has a valid answer, even if that has not reached
-    its inbox.
+    """Return whether an event is about a valid answer, even one that has not reached its inbox.
 
-    An answer is refused for quota because the message's sender does not read. Its author has done
-    its part.
+    An answer that is refused for quota counts too: the recipient has answered, and it is the
+    message's sender that does not read its inbox.
     """
     is_on_its_way = (
         event.action in (Action.RETRIED, Action.PARKED) and event.reason not in _OF_REFUSALS
@@ -434,8 +457,10 @@ def _is_accepted_answer(event: MessageEvent) -> bool:
 
 
 def _may_be_report(event: MessageEvent) -> bool:
-    """Return whether a message was parked undecoded and without a word to its sender, as an error
-    report is. No report may follow about it (docs/protocol.md#error-report).
+    """Return whether a parked message may be an error report, which must never get a notice.
+
+    Error reports are parked undecoded and without a report to their sender
+    (docs/protocol.md#error-report).
     """
-    is_untold = event.reason == names.REASON_REPORT_REFUSED or not event.status_code
-    return event.action == Action.PARKED and not event.kind and is_untold
+    has_no_report = event.reason == names.REASON_REPORT_REFUSED or not event.status_code
+    return event.action == Action.PARKED and not event.kind and has_no_report

@@ -23,7 +23,7 @@ from tests.support.needs import RABBITMQ_4
 from tests.support.tls import secret_of
 from tests.support.waiting import wait_until
 from watch.client_status import ClientObservation
-from watch.readings import read_places
+from watch.readings import observe_clients
 from web.public.health import HealthSnapshot, national_health
 from web.public.serving import ask_broker
 
@@ -58,7 +58,7 @@ class Site(NamedTuple):
     @property
     def seen(self) -> ClientObservation:
         """What a watch would find of the partner."""
-        return read_places(Monitor(self.hub.management), self.content)[VHOST, NEXSIS.id]
+        return observe_clients(Monitor(self.hub.management), self.content)[VHOST, NEXSIS.id]
 
     def wait_for_link(self, *, is_up: bool) -> None:
         def is_so() -> bool:

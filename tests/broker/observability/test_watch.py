@@ -20,7 +20,7 @@ from tests.support.hub import FENCE, A, Hub, S, started, wait_until
 from tests.support.pages import page
 from tests.support.waiting import PATIENCE_SECONDS
 from tests.support.watch import Watch
-from watch.listening import MARK
+from watch.listening import BARRIER_PREFIX
 
 CLIENTS = (Client(A), Client(S, format=Format.JSON), Client(FENCE))
 
@@ -182,7 +182,7 @@ def write_entries(hub: Hub, keys: Iterable[str], body: bytes = b"") -> None:
 def test_the_watch_reports_no_lost_events_when_the_stream_starts_a_new_segment(
     hub: Hub, watch: Watch
 ) -> None:
-    write_entries(hub, [f"{MARK}ballast"] * 20, bytes(SEGMENT_BYTES // 8))
+    write_entries(hub, [f"{BARRIER_PREFIX}ballast"] * 20, bytes(SEGMENT_BYTES // 8))
     watch.wait_stored(deliver(hub))
     assert "events were lost" not in hub.output.read_text()
 

@@ -17,7 +17,7 @@ from tests.unit.watch.making import CONTENT, HUB, NOW, SAMU, SDIS
 from watch.api import ClientStatus
 from watch.client_status import DUE_MAX, RECOVERED_SECONDS, ClientObservation, Judgement, judge
 from watch.notices import TURN_MAX_REQUESTS, in_turns
-from watch.readings import read_places
+from watch.readings import observe_clients
 from watch.waiting import WaitingMessage
 
 HUB_NOW = 5000.0
@@ -53,7 +53,7 @@ def judged(
 
 
 def of_samu(found: Judgement) -> ClientStatus:
-    (verdict,) = (each for each in found.verdicts if each.client == SAMU.id)
+    (verdict,) = (each for each in found.statuses if each.client == SAMU.id)
     return verdict
 
 
@@ -206,7 +206,7 @@ def test_client_status_names_each_vhost_where_messages_wait_with_its_own_cause()
         1,
         NOW - 70,
     )
-    both = judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): ABSENT}).verdicts[
+    both = judged(READS, message(70), client=client, elsewhere={("w", SAMU.id): ABSENT}).statuses[
         :2
     ]
     assert [(each.reason, each.vhosts) for each in both] == [
@@ -256,7 +256,7 @@ def test_a_client_counts_as_connected_by_any_of_its_logins_and_dead_consumers_ar
         inboxes=lambda _: [],
         consumers=lambda _: consumers,
     )
-    found = read_places(monitor, Content(clients, vhosts=(Vhost("v", "v3"),)))
+    found = observe_clients(monitor, Content(clients, vhosts=(Vhost("v", "v3"),)))
     assert {place: each.has_consumer for place, each in found.items() if each.is_connected} == {
         ("v", "a"): True,
         ("v", "b"): False,

@@ -55,7 +55,7 @@ def test_a_recovered_client_is_still_shown_as_healthy_after_a_watch_restart(file
         watch.take([entry(later, event("next"), answer("next"))])
     with started(file) as watch:
         asyncio.run(watch._judge(CONTENT, SEEN, later))
-        (verdict,) = (each for each in watch.findings.judgement.verdicts if each.client == SAMU.id)
+        (verdict,) = (each for each in watch.findings.judgement.statuses if each.client == SAMU.id)
     assert (verdict.reason, verdict.overdue) == (Reason.SERVED, 1)
 
 
@@ -65,7 +65,7 @@ def test_a_standby_watch_logs_its_role_once_after_connecting(
     monkeypatch.setattr(run, "ROUND_SECONDS", 0.0)
     listener = AsyncMock(is_active=False, catch_up=AsyncMock(side_effect=[None, None, EOFError]))
     with started(file) as watch, pytest.raises(EOFError):
-        asyncio.run(watch._judge_often(listener))
+        asyncio.run(watch._judge_forever(listener))
     assert capsys.readouterr().err == "hubex watch: stands by\n"
 
 

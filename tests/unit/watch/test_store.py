@@ -10,7 +10,7 @@ import pytest
 from router.settings.config import Config
 from router.settings.sections import WatchConfig
 from tests.unit.watch.making import NOW, answer, entry, event, take, waiting_ids
-from watch.listening import MARK, Entry
+from watch.listening import BARRIER_PREFIX, Entry
 from watch.run import Watch
 from watch.store import ASIDE, ASIDE_SECONDS, FILE_ERRORS, Store, is_damage
 
@@ -21,7 +21,7 @@ def test_the_watch_store_ignores_repeated_stream_entries_and_batches(store: Stor
         [
             first,
             first,
-            Entry(1, f"{MARK}x", b""),
+            Entry(1, f"{BARRIER_PREFIX}x", b""),
             entry(2, event("1"), number=1),
             Entry(3, "?", b"?"),
         ]

@@ -339,7 +339,7 @@ def test_a_new_pending_message_never_reuses_the_row_id_of_an_overdue_one(store: 
     take(store, event("late"))
     (late,) = store.waiting.all()
     take(store, answer("late"), event("new"))
-    store.waiting.set_told(late)
+    store.waiting.set_notified(late)
     assert [(message.id, message.is_told) for message in store.waiting.all()] == [("new", False)]
 
 
