@@ -72,7 +72,7 @@ class Query(
 
 
 class IndexedEvent(Struct, frozen=True):
-    """An event with its number in the watch's index, consecutive across the events of all routers."""
+    """An event with its number in the watch's index, consecutive across all routers."""
 
     number: int
     event: MessageEvent

@@ -62,7 +62,7 @@ _ENDED: Final = "the broker ended the subscription"
 
 
 class Entry(Struct, frozen=True, gc=False):
-    """A message of the stream: a worker's batch of events, or a barrier. `key` is its routing key."""
+    """A message of the stream, with its routing `key`: a batch of events, or a barrier."""
 
     offset: int
     key: str

@@ -75,7 +75,7 @@ def in_turns(requests: Iterable[Request]) -> Iterable[list[Request]]:
 
 
 async def _finish_all(work: Iterable[Awaitable[None]]) -> None:
-    """Run all awaitables concurrently to their end, even if some fail. Then raise the first error."""
+    """Run all awaitables concurrently, even if some fail. Then raise the first error."""
     for result in await asyncio.gather(*work, return_exceptions=True):
         if result is not None:
             raise result

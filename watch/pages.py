@@ -48,7 +48,7 @@ _T = TypeVar("_T")
 
 
 class WatchPages:
-    """The request handlers. They run in the server's threads; each request opens its own `Store`."""
+    """The request handlers, run in the server's threads. Each request opens its own `Store`."""
 
     def __init__(self, findings: Findings, file: Path) -> None:
         self._findings = findings

@@ -46,7 +46,7 @@ def observe_clients(monitor: Monitor, content: Content) -> dict[ClientKey, Clien
 
 
 class Readings:
-    """Keeps the latest observation of each client, and tracks how long each condition has lasted."""
+    """Keeps the latest observation of each client, and how long each condition has lasted."""
 
     def __init__(self, monitor: Monitor) -> None:
         self._monitor = monitor

@@ -158,7 +158,7 @@ class Watch:
         self._report_trouble("directory", "")
 
     def _report_trouble(self, part: str, reason: str) -> None:
-        """Print the error of a part of the watch if it has changed. "" means that the part works."""
+        """Print the error of a part of the watch if it has changed; "" means that it works."""
         if reason != self._trouble.get(part, ""):
             _print_status(f"{part}: {reason or 'working again'}")
         self._trouble[part] = reason

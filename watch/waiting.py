@@ -130,7 +130,7 @@ class WaitingMessage(Struct, frozen=True, gc=False):
 
 
 class Wait(Struct, frozen=True, gc=False):
-    """How long a message waited for its acknowledgement, which came at the epoch time `ended_at`."""
+    """How long a message waited for its acknowledgement, which came at `ended_at` (epoch)."""
 
     vhost: str
     reader: str

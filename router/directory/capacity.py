@@ -1,4 +1,4 @@
-"""How many clients one cluster can carry (docs/how-to/scale.md#limits). Pure.
+"""Checks the directory against the size limits of one cluster (docs/how-to/scale.md#limits).
 
 A change that adds clients gets a warning near a limit, and is refused beyond one that the broker
 enforces. The directory keeps some space free for other changes, so that a full hub can still block
@@ -15,21 +15,25 @@ from router.core.directory.version import Content, Version, content_of
 from router.settings.strict import SettingsFault
 
 TESTED_MAX_CLIENTS: Final = 1000
-"""The largest hub that has been measured. A client counts once for each vhost in which it has
-queues."""
+"""The largest hub that has been measured. A client counts once for each of its vhosts."""
 VHOST_MAX_CLIENTS: Final = 2000
-"""A worker may need a channel for each client of a vhost, and RabbitMQ gives a connection 2 047
-(`channel_max`)."""
+"""The most clients of one vhost.
+
+A worker may need a channel for each, and RabbitMQ allows a connection 2 047 (`channel_max`).
+"""
 DIRECTORY_WARNING_RATIO: Final = 0.8
 DIRECTORY_FULL_RATIO: Final = 0.95
-"""No client is added beyond this part of the largest message. Blocks and removals need the rest."""
+"""No client is added once the directory takes this share of the broker's largest message.
+
+The rest is reserved for blocking and removing clients.
+"""
 GUIDE: Final = "see docs/how-to/scale.md"
 
 
 def capacity_warnings(
     version: Version, before: Version | None, max_message_bytes: int
 ) -> Iterator[str]:
-    """Yield a line for each limit that a version with more clients comes close to."""
+    """Yield a warning for each limit that the hub comes close to, if the version adds clients."""
     clients = _clients_by_vhost(version.content).total()
     if clients <= _clients_by_vhost(content_of(before)).total():
         return
@@ -50,7 +54,7 @@ def capacity_warnings(
 def capacity_faults(
     version: Version, before: Version | None, max_message_bytes: int
 ) -> Iterator[SettingsFault]:
-    """Yield a fault for each limit of the broker that a version would exceed."""
+    """Yield an error for each limit of the broker that the version would exceed."""
     clients_before = _clients_by_vhost(content_of(before))
     for vhost, clients in _clients_by_vhost(version.content).items():
         if clients > max(VHOST_MAX_CLIENTS, clients_before[vhost]):

@@ -1,4 +1,4 @@
-"""Finds all that is wrong with a directory, without a broker. Pure."""
+"""Validates a directory, and finds all its errors rather than the first. No I/O."""
 
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
@@ -19,11 +19,13 @@ from validators.java_classes import CLASSES
 def directory_faults(
     config: Config, content: Content, former: Sequence[Former], in_force: Content | None = None
 ) -> Iterable[object]:
-    """Yield every fault of a completed content. Former clients count too, because nobody may get
-    their names yet.
+    """Yield every error in a directory whose defaults have been filled in.
 
-    A client that was kept on its last vhost of a perimeter receives nothing there. That is no fault
-    while it is so in the content `in_force`, or no command could run until it has read its inboxes.
+    `former` clients are checked too, because their names may not be reused yet.
+
+    A routing error that the directory `in_force` already has is not reported. Such an error arises
+    when a client is kept on its last vhost of a perimeter, where it receives nothing, until it has
+    read its inboxes. Reporting it would block every command until then.
     """
     ids = {client.id for client in content.clients}
     removed = {
@@ -48,9 +50,10 @@ def directory_faults(
 def kept_faults(
     in_force: Content, wanted: Content, kept: Iterable[Client]
 ) -> Iterable[SettingsFault]:
-    """Yield why clients that `wanted` removes cannot be kept beside it. They would go on sending
-    and receiving, so the rules that restrict them must stay, and nobody else may speak for their
-    parties.
+    """Yield the reasons why clients that `wanted` removes cannot be kept for the time being.
+
+    A removed client is kept while it has unread messages, and goes on sending and receiving. So the
+    sharing rules that restrict it must stay, and no other client may speak for its parties.
     """
     ids = {client.id for client in wanted.clients}
     allowed = "this change once it has read them; or --force"
@@ -72,8 +75,10 @@ def kept_faults(
 def declined_faults(
     clients: Iterable[Client], in_packs: Collection[str]
 ) -> Iterable[SettingsFault]:
-    """Yield a fault for each declined use case that neither the hub's packs nor the national models
-    have: misspelt, it would be delivered.
+    """Yield an error for each name in a client's `declines` that is not a known use case.
+
+    A misspelt use case would silently be delivered. Known are the use cases of the hub's packs and
+    of the national models.
     """
     known = set(in_packs).union(*CLASSES.values())
     for client in clients:
@@ -93,15 +98,19 @@ def _rules_against(client: Client, content: Content) -> set[str]:
 
 
 def _reused_keys(content: Content, earlier: Iterable[Client]) -> Iterable[SettingsFault]:
-    """Yield a fault for each id or key under which messages of another client may still be on their
-    way."""
-    had = {(name, each.id) for each in earlier for name in (each.id, each.key_name)}
-    now = {name: client.id for client in content.clients for name in (client.id, client.key_name)}
-    for name, other in sorted(had):
-        if now.get(name, other) != other:
+    """Yield an error for each id or routing key that recently belonged to another client.
+
+    Messages of that other client may still be on their way under this name.
+    """
+    earlier_names = {(name, each.id) for each in earlier for name in (each.id, each.key_name)}
+    owners = {
+        name: client.id for client in content.clients for name in (client.id, client.key_name)
+    }
+    for name, other in sorted(earlier_names):
+        if owners.get(name, other) != other:
             problem = f"takes {name!r}, which is or lately was the id or key of {other}"
             yield SettingsFault(
-                f"client {now[name]}",
+                f"client {owners[name]}",
                 problem,
                 "another key; or this one, a day after the other left it",
             )
@@ -131,7 +140,7 @@ def _all_route_faults(content: Content) -> Iterable[SettingsFault]:
 
 
 def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[SettingsFault]:
-    """Yield what leaves open where a client receives in one of its perimeters."""
+    """Yield the errors that make it unclear in which vhost a client receives a perimeter."""
     place = f"client {client.id}"
     vhosts = ", ".join(perimeters)
     if not client.vhosts:
@@ -151,16 +160,16 @@ def _route_faults(client: Client, perimeters: dict[str, str]) -> Iterable[Settin
     for perimeter in dict.fromkeys(
         perimeters[name] for name in client.vhosts if name in perimeters
     ):
-        there = [name for name in receives if perimeters[name] == perimeter]
+        receiving_vhosts = [name for name in receives if perimeters[name] == perimeter]
         if perimeter not in served:
             yield SettingsFault(
                 place,
                 f"receives {perimeter} on no vhost",
                 "`receives` with a vhost of each perimeter",
             )
-        elif len(there) > 1 and not client.receives:
+        elif len(receiving_vhosts) > 1 and not client.receives:
             problem = (
-                f"may connect to {' and '.join(there)}, "
+                f"may connect to {' and '.join(receiving_vhosts)}, "
                 f"and does not say where it receives {perimeter}"
             )
             yield SettingsFault(place, problem, "`receives` with one or several of them")
@@ -189,7 +198,7 @@ def _link_faults(content: Content) -> Iterable[SettingsFault]:
 
 
 def _far_faults(link: PartnerLink, client: Client) -> Iterable[SettingsFault]:
-    """Yield what is wrong with the queues and the key that a link names at the partner's."""
+    """Yield the errors in the queues and routing key that a link names on the partner's broker."""
     place = name_of(link)
     queues = link.far_queues
     if link.far_key and not link.sends:

@@ -1,8 +1,8 @@
-"""The directory's file: vhosts, links, clients and the sharing policy
-(docs/reference/configuration.md#clientstoml).
+"""Reads and writes the directory's file, `clients.toml`.
 
-Operators edit the file and `hubex topology apply` reads it. The directory in force is on the
-broker. Errors list every fault, not only the first.
+The file lists vhosts, links, clients and the sharing policy
+(docs/reference/configuration.md#clientstoml). Operators edit it, and `hubex topology apply` reads
+it; the directory in force is on the broker. An exception lists every error, not only the first.
 """
 
 import tomllib
@@ -24,14 +24,17 @@ from router.settings.strict import SettingsError, SettingsFault, read_struct
 
 
 class DirectoryFileError(SettingsError):
-    """The clients directory, or a file to import, cannot be used. `faults` has SettingsFault,
-    DirectoryFault and SharingFault.
+    """The directory's file, or a file to import, cannot be used.
+
+    `faults` holds SettingsFault, DirectoryFault and SharingFault objects.
     """
 
 
 class DirectoryFile(Struct, frozen=True):
-    """The file's content. `version`, written by commands, is the directory version that the file
-    last agreed with."""
+    """The file's content, and the number of the directory version that it last matched.
+
+    Commands write `version`; it is the base for merging the file with the changes of others.
+    """
 
     version: int = 0
     content: Content = Content()
@@ -42,8 +45,10 @@ class _Table(Content, frozen=True, forbid_unknown_fields=True):
 
 
 def read_directory_file(path: Path, ids: IdRules | None = USUAL_IDS) -> DirectoryFile:
-    """Read the file, and check its clients and policy unless `ids` is None. Raises
-    DirectoryFileError."""
+    """Read the file, and validate its clients and sharing policy unless `ids` is None.
+
+    Raises DirectoryFileError.
+    """
     faults: list[SettingsFault] = []
     file = _parse(read_toml(path, DirectoryFileError), faults)
     if file is None:
@@ -59,8 +64,10 @@ def _parse(table: dict[str, Any], faults: list[SettingsFault]) -> DirectoryFile 
 
 
 def listed_content(config: Config) -> Content:
-    """Return the content of this machine's file; an empty one if it has none. Raises
-    DirectoryFileError."""
+    """Return the content of the configured file, or an empty content if it does not exist.
+
+    Raises DirectoryFileError.
+    """
     path = config.directory.file
     return read_directory_file(path, config.ids).content if path.exists() else Content()
 
@@ -73,8 +80,10 @@ def read_directory(path: Path, ids: IdRules = USUAL_IDS) -> tuple[Client, ...]:
 def write_directory(
     path: Path, clients: Sequence[Client], ids: IdRules = USUAL_IDS, **others: Any
 ) -> None:
-    """Replace the file's clients, and the `others` fields of its content. Raises as
-    `write_directory_file`."""
+    """Replace the clients in the file, and any other fields of its content given in `others`.
+
+    Raises OSError, DirectoryFileError.
+    """
     before = read_directory_file(path, ids) if path.exists() else DirectoryFile()
     content = replace(before.content, clients=tuple(clients), **others)
     write_directory_file(path, replace(before, content=content), ids)
@@ -83,8 +92,8 @@ def write_directory(
 def write_directory_file(path: Path, file: DirectoryFile, ids: IdRules = USUAL_IDS) -> None:
     """Change the file to this content. Comments and unchanged lines stay as they are.
 
-    Raises OSError, and DirectoryFileError when the file is written in a form that a command cannot
-    edit. Then nothing changed.
+    Raises OSError, or DirectoryFileError if the content is invalid or the file has a layout that a
+    command cannot edit. The file is then unchanged.
     """
     try:
         text = path.read_text(encoding="utf-8-sig")
@@ -120,8 +129,9 @@ def _read_back(text: str) -> DirectoryFile | None:
 
 
 def _check(content: Content, ids: IdRules, source: str) -> None:
-    if wrong := (
+    faults = (
         *faults_of(content.clients, ids),
         *policy_faults(content.sharing, content.clients, ids.hub_id),
-    ):
-        raise DirectoryFileError(*wrong, source=source)
+    )
+    if faults:
+        raise DirectoryFileError(*faults, source=source)

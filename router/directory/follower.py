@@ -1,8 +1,7 @@
-"""Follows the directory for one worker: loads the model packs that it names, and makes the rules of
-each version.
+"""Applies each new version of the directory in a worker: loads its packs and builds its rules.
 
-A new version is in force at once, with the packs that are loaded. A vhost whose pack is missing is
-left out, and `faults` says so: messages for its clients are retried
+A new version takes effect at once, with the packs that are already loaded. A vhost whose pack is
+missing is left out and reported by `faults`; messages for its clients are retried
 (docs/delivery.md#the-directory).
 """
 
@@ -40,19 +39,19 @@ class DirectoryFollower:
         self._files = Packs(config.packs.folder)
         self._packs: dict[str, Pack] = {}
         self._serving: dict[str, Pack] = {}
-        """The pack in use, by vhost."""
+        """The pack that each vhost currently uses, by the vhost's name."""
         self._digests: dict[str, str] = {}
         """For each pack, the directory's digest when its files were last read."""
         self._pack_faults: dict[str, str] = {}
         self._newest: Version | None = None
-        self._unread = self._refused = ""
+        self._read_error = self._version_error = ""
         self._due = asyncio.Event()
         self.version: Version | None = None
-        """The version in force."""
+        """The version of the directory that the worker routes by; None before the first."""
 
     def faults(self) -> Iterable[str]:
-        """Yield why the worker does not serve all of the newest directory."""
-        yield from filter(None, (self._unread, self._refused))
+        """Yield the reasons why the worker does not fully serve the newest directory."""
+        yield from filter(None, (self._read_error, self._version_error))
         for vhost in content_of(self.version).vhosts:
             if vhost.pack not in self._packs:
                 yield (
@@ -61,24 +60,24 @@ class DirectoryFollower:
                 )
 
     def take(self, version: Version) -> None:
-        """Put a version in force. Before the first one, its packs are loaded."""
+        """Put a version in force. The very first version waits until `run` has loaded its packs."""
         self._newest = version
-        self._unread = ""
+        self._read_error = ""
         if self.version is not None and version != self.version:
             self._use(version)
         self._due.set()
         self._changed()
 
-    def failed(self, why: str) -> None:
-        """Note that newer versions cannot be read."""
-        if why != self._unread:
+    def failed(self, reason: str) -> None:
+        """Note that newer versions cannot be read, and log the reason if it has changed."""
+        if reason != self._read_error:
             stays = "; the last version stays in force" if self.version else ""
-            self._notice("warning", "directory_unread", f"{why}{stays}")
-        self._unread = why
+            self._notice("warning", "directory_unread", f"{reason}{stays}")
+        self._read_error = reason
         self._changed()
 
     def read_packs(self) -> None:
-        """Read the files of all model packs again."""
+        """Make `run` read the files of all model packs again."""
         self._digests.clear()
         self._due.set()
 
@@ -103,8 +102,7 @@ class DirectoryFollower:
                 self._changed()
 
     async def _load(self, name: str, applied_digest: str) -> None:
-        """Read a pack in a thread, because that takes 0.3 s. If its files cannot be used, the
-        loaded pack stays."""
+        """Load a pack in a thread (0.3 s). If its files are unusable, keep the old pack."""
         self._digests[name] = applied_digest
         try:
             digest, self._packs[name] = await asyncio.to_thread(self._files.load, name)
@@ -122,7 +120,7 @@ class DirectoryFollower:
 
     def _use(self, version: Version) -> None:
         """Replace the rules. If the version cannot be used, the old rules stay."""
-        # A vhost that is given another pack keeps its own until that one is loaded.
+        # A vhost that is assigned another pack keeps its old pack until the new one is loaded.
         packs = self._serving | {
             each.name: self._packs[each.pack]
             for each in version.content.vhosts
@@ -131,17 +129,17 @@ class DirectoryFollower:
         try:
             rules = rules_of(self._config, version, packs)
         except Exception as error:  # anything but DirectoryError is our bug
-            why = (
+            reason = (
                 str(error)
                 if isinstance(error, DirectoryError)
                 else f"internal error: {type(error).__name__}"
             )
-            self._refused = f"version {version.number} cannot be used: {why}"
-            self._notice("error", "directory_refused", why)
+            self._version_error = f"version {version.number} cannot be used: {reason}"
+            self._notice("error", "directory_refused", reason)
             return
         before = self.version
         self.version = version
-        self._refused = ""
+        self._version_error = ""
         self._serving = {name: each.pack for name, each in rules.items()}
         self._replace(rules)
         changed = ", ".join(changes(content_of(before), version.content)) or "the model packs"

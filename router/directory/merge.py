@@ -1,7 +1,8 @@
-"""Merges a file with what others changed in the directory since the file's version. Pure.
+"""A three-way merge of an operator's file with the directory on the broker. No I/O.
 
-No edit of either side is dropped, and nothing is guessed: what cannot be merged for certain is a
-conflict (docs/how-to/edit-the-directory.md#several-operators).
+As in git, "base" is the version that the file was made from, "mine" is the file, and "theirs" is
+the version in force. No edit of either side is dropped, and nothing is guessed: what cannot be
+merged with certainty is a conflict (docs/how-to/edit-the-directory.md#several-operators).
 """
 
 import contextlib
@@ -28,13 +29,14 @@ from router.core.directory.version import (
 )
 
 _UNKNOWN: Final[Any] = object()
-"""Stands for a value of the base that nobody knows. It equals neither side, so each difference is a
-conflict."""
+"""Stands for an unknown base value. It equals neither side, so any difference is a conflict."""
 
 
 class Conflict(Struct, frozen=True):
-    """A place where the file and the hub differ, and neither can be chosen. `key` is "" for a whole
-    entry."""
+    """A value that differs between the file and the hub, where neither side can be chosen.
+
+    `key` is "" if the conflict is about a whole entry.
+    """
 
     entry: str
     key: str
@@ -51,36 +53,38 @@ class Conflict(Struct, frozen=True):
 
 
 class Merged(Struct, frozen=True):
-    """The file with the changes of others. `content` must not be used while there are
-    `conflicts`."""
+    """The result of a merge. `content` must not be used if there are `conflicts`."""
 
     content: Content
     conflicts: tuple[Conflict, ...]
 
 
 def merge(base: Version | None, mine: Content, theirs: Version) -> Merged:
-    """Merge a file that was made from version `base`. With None that version is gone: each
-    difference is a conflict."""
+    """Merge a file that was made from the version `base` with the version in force.
+
+    If `base` is None, that version is no longer available, and every difference is a conflict.
+    """
     mine = completed(mine, base or theirs)
     unknown = dict.fromkeys(mine.entries() | theirs.content.entries(), _UNKNOWN)
     return _Merge(theirs).of(base.content.entries() if base else unknown, mine)
 
 
 def merge_new(mine: Content, theirs: Version) -> Merged:
-    """Merge a file that was never applied. It removes nothing, and may differ in no entry that the
-    hub has known."""
+    """Merge a file that has no base, because it was never applied.
+
+    Such a file removes nothing. Any difference in an entry that the hub has known is a conflict.
+    """
     mine = completed(mine, theirs)
     empty = content_of(None).entries()
     known = {change.name for change in theirs.changes}
-    said = (
+    contested = (
         name for name, entry in mine.entries().items() if name in known and entry != empty.get(name)
     )
-    return _Merge(theirs).of(empty | dict.fromkeys(said, _UNKNOWN), mine)
+    return _Merge(theirs).of(empty | dict.fromkeys(contested, _UNKNOWN), mine)
 
 
 def listed_twice(content: Content) -> list[str]:
-    """Return the names of the entries and rules that a file has more than once. A merge would keep
-    only one of them."""
+    """Return the names of the file's duplicate entries and rules, which a merge would drop."""
     entries: tuple[Entry, ...] = (*content.tables, *content.clients)
     counts = Counter(
         (*map(name_of, entries), *(f"rule {rule.name}" for rule in content.sharing.rule))
@@ -89,7 +93,7 @@ def listed_twice(content: Content) -> list[str]:
 
 
 class _Merge:
-    """One merge. It collects the conflicts."""
+    """Performs one merge, and collects its conflicts."""
 
     def __init__(self, theirs: Version) -> None:
         self._theirs = theirs.content.entries()
@@ -121,7 +125,7 @@ class _Merge:
         return replace(mine, **merged)
 
     def _value(self, name: str, key: str, base: Any, mine: Any, theirs: Any) -> Any:
-        """Return the value of the side that changed it."""
+        """Return the value of the side that changed it. Note a conflict if the changes differ."""
         if mine == base:
             return theirs
         if theirs not in (base, mine):
@@ -134,8 +138,7 @@ class _Merge:
         )
 
     def _rules(self, *sides: tuple[SharingRule, ...]) -> tuple[SharingRule, ...]:
-        """Merge the rules of base, file and hub. A rule is one statement, so its keys are not
-        merged one by one."""
+        """Merge the sharing rules of base, file and hub, each rule whole and not key by key."""
         base, mine, theirs = ({rule.name: rule for rule in side} for side in sides)
         chosen = (
             self._value(SHARING, f"rule {name}", base.get(name), mine.get(name), theirs.get(name))
@@ -151,14 +154,15 @@ class _Merge:
 def _order(
     rules: Mapping[str, SharingRule], base: list[str], mine: list[str], theirs: list[str]
 ) -> list[str] | None:
-    """Return the order of the merged rules that keeps what each side decided; None if there is
-    none, or if it is open which of an allowing and a refusing rule comes first. The first rule that
-    fits a message decides.
+    """Return an order of the merged rules that respects the order chosen by each side.
+
+    The order matters because the first matching rule decides. Return None if the sides contradict
+    each other, or leave open whether an allowing or a refusing rule comes first.
     """
     earlier: dict[str, set[str]] = {name: set() for name in rules}
     for pair in combinations(rules, 2):
-        said = _placed(pair, mine) | _placed(pair, theirs)
-        for first, second in (said - _placed(pair, base)) or said:
+        orders = _placed(pair, mine) | _placed(pair, theirs)
+        for first, second in (orders - _placed(pair, base)) or orders:
             earlier[second].add(first)
     with contextlib.suppress(CycleError):
         order = list(TopologicalSorter(earlier).static_order())
@@ -173,7 +177,7 @@ def _order(
 
 
 def _placed(pair: tuple[str, str], side: list[str]) -> set[tuple[str, ...]]:
-    """Return two rules in the order of one side; nothing if it lacks one."""
+    """Return a set with the pair in the order of one side, or an empty set if it lacks a rule."""
     return {tuple(sorted(pair, key=side.index))} if pair[0] in side and pair[1] in side else set()
 
 

@@ -1,11 +1,12 @@
-"""Reads the directory: the stream `hub.directory` in the hub's own vhost
+"""Reads the directory from the stream `hub.directory` in the hub's own vhost.
+
+Each message of the stream is a whole version, and the last one is in force. It stays in force while
+the broker is unreachable, and if a newer version cannot be decoded
 (docs/delivery.md#the-directory).
 
-The last version is in force. It stays in force while the broker is away, and when a newer one
-cannot be read.
-
-A power cut can take the last versions from the stream. So a reader first looks at the synced copy
-of the last confirmed version, and takes none that is older (docs/delivery.md#power-cuts).
+A power cut can remove the last versions from the stream. So the last confirmed version also has a
+copy in a queue that is synced to disk. A reader looks at that copy first, and accepts no older
+version (docs/delivery.md#power-cuts).
 """
 
 import asyncio
@@ -28,7 +29,7 @@ from router.errors import BrokerError
 from router.names import DIRECTORY, DIRECTORY_COPY
 
 PREFETCH: Final = 16
-"""A stream delivers nothing to a consumer without a prefetch limit."""
+"""The prefetch count. A stream delivers nothing to a consumer that sets none."""
 MISSING: Final = "the broker has no directory: run `hubex topology apply`"
 UNREADABLE: Final = (
     "its last version cannot be read: use the newer release of hubex that wrote it; "
@@ -36,27 +37,28 @@ UNREADABLE: Final = (
     " docs/how-to/back-up.md"
 )
 ANSWER_SECONDS: Final = 30.0
-"""A stream without a majority of its replicas answers nothing; an election takes less than a
-second."""
+"""How long to wait for the stream, which is silent without a majority of its replicas.
+
+A leader election takes less than a second.
+"""
 COPY_POLL_SECONDS: Final = 0.05
 COPY_POLLS: Final = 60
-"""The copy looks empty while another reader has its message, which takes milliseconds."""
+"""How often to try the copy's queue, which looks empty while another reader has its message."""
 
 
 def decode(body: bytes) -> Version:
-    """Decode a version of the directory, which release 2.0 may have written. Raises
-    msgspec.DecodeError."""
+    """Decode a version of the directory, even one from release 2.0. Raises msgspec.DecodeError."""
     return msgspec.convert(
         upgraded_version(msgspec.json.decode(body, type=dict[str, Any])), Version
     )
 
 
 async def copied_version(channel: AbstractChannel) -> Version | None:
-    """Read the copy of the last confirmed version, then close the channel. Return None if the
-    broker has no copy, as in a hub that has not been upgraded from release 2.0.
+    """Read the copy of the last confirmed version, then close the channel.
 
+    Return None if the broker has no copy, as in a hub that has not been upgraded from release 2.0.
     Raises aiormq's errors, TimeoutError, and BrokerError if the version is unreadable or another
-    reader keeps it.
+    reader does not release it.
     """
     try:
         body = await _peek(channel)
@@ -79,14 +81,14 @@ async def _peek(channel: AbstractChannel) -> bytes | None:
 
 
 def newer_of(streamed: Version | None, copied: Version | None) -> Version | None:
-    """Return the version in force, given the stream's last one and the copy."""
+    """Return the newer of the stream's last version and the copy; that version is in force."""
     if streamed is None or (copied is not None and copied.number > streamed.number):
         return copied
     return streamed
 
 
 async def version_in_force(new_channel: Callable[[], Awaitable[AbstractChannel]]) -> Version:
-    """Read the version in force, on two channels. Raises as `last_version`."""
+    """Read the stream and the copy, and return the newer version. Raises like `last_version`."""
     copied = await copied_version(await new_channel())
     try:
         streamed = await last_version(await new_channel())
@@ -107,8 +109,10 @@ def _decode_or_raise(body: bytes) -> Version:
 async def subscribe(
     channel: AbstractChannel, take: Callable[[bytes], None], offset: str = "last"
 ) -> None:
-    """Call `take` with each version from the "last" or "first" one on, as they come. Raises what
-    aiormq does."""
+    """Call `take` with the body of each version, starting at the offset "last" or "first".
+
+    Raises aiormq's errors.
+    """
 
     async def taken(message: DeliveredMessage) -> None:
         take(message.body)
@@ -127,25 +131,25 @@ async def last_version(channel: AbstractChannel) -> Version:
     is unreadable.
     """
     bodies: list[bytes] = []
-    came = asyncio.Event()
+    has_arrived = asyncio.Event()
 
     def take(body: bytes) -> None:
         bodies.append(body)
-        came.set()
+        has_arrived.set()
 
     await subscribe(channel, take)
-    await asyncio.wait_for(came.wait(), ANSWER_SECONDS)
-    # A channel works in order: after this answer, newer versions of the same batch have arrived
-    # too.
+    await asyncio.wait_for(has_arrived.wait(), ANSWER_SECONDS)
+    # The offset "last" delivers a whole chunk of the stream. A channel works in order, so after the
+    # reply to this call the newer versions of that chunk have arrived too.
     await channel.basic_qos(prefetch_count=1, timeout=RPC_TIMEOUT_SECONDS)
     await channel.close()
     return _decode_or_raise(bodies[-1])
 
 
 async def earlier_version(channel: AbstractChannel, number: int, last: Version) -> Version | None:
-    """Find a version in the stream, which keeps some hundred. Return None if `last` comes first.
+    """Search the stream for the version with this number. Return None on reaching `last`.
 
-    Raises aiormq's errors, and TimeoutError after 30 s.
+    The stream keeps a few hundred versions. Raises aiormq's errors, and TimeoutError after 30 s.
     """
     found: asyncio.Future[Version] = asyncio.get_running_loop().create_future()
 
@@ -160,12 +164,14 @@ async def earlier_version(channel: AbstractChannel, number: int, last: Version) 
 
 
 class DirectoryLink(PersistentLink):
-    """Calls `take` with each version, beginning with the last one, and `failed` with the reason
-    when newer ones cannot be read.
+    """A connection that follows the directory, and reconnects when it is lost.
+
+    It calls `take` with the version in force and with each later one, and `failed` with the reason
+    when newer versions cannot be read.
     """
 
     pause_max_seconds = 2.0
-    """Short, because messages are routed by an older version meanwhile."""
+    """The longest pause before reconnecting: short, as routing uses an old version meanwhile."""
 
     def __init__(
         self,
@@ -176,13 +182,11 @@ class DirectoryLink(PersistentLink):
     ) -> None:
         super().__init__(url, tls)
         self._take = take
-        self._tell_failure = failed
+        self._report_failure = failed
         self._lowest_number = 0
-        """The number of the version in the copy. An older version in the stream is left over from a
-        power cut."""
+        """The copy's version number. A lower one in the stream is left from a power cut."""
         self._stream_is_current = False
-        """Whether the stream has delivered a version on this connection that makes the copy
-        unnecessary."""
+        """Whether this connection has had a version from the stream as new as the copy."""
 
     async def _opened(self, link: Link) -> AbstractChannel:
         async with broker_errors():
@@ -200,8 +204,8 @@ class DirectoryLink(PersistentLink):
             self._take(copied)
         return channel
 
-    def _failed(self, why: str) -> None:
-        self._tell_failure(why or "the connection to the directory was lost")
+    def _failed(self, reason: str) -> None:
+        self._report_failure(reason or "the connection to the directory was lost")
 
     def _received(self, body: bytes) -> None:
         try:
@@ -209,7 +213,7 @@ class DirectoryLink(PersistentLink):
         except msgspec.DecodeError:
             # Falling back to the copy would hide the unreadable version.
             self._stream_is_current = True
-            self._tell_failure(UNREADABLE)
+            self._report_failure(UNREADABLE)
             return
         if version.number >= self._lowest_number:
             self._stream_is_current = True

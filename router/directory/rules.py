@@ -1,4 +1,4 @@
-"""Makes the rules of each vhost from a version of the directory and the model packs."""
+"""Builds the routing rules of each vhost from a version of the directory and the model packs."""
 
 from collections.abc import Mapping
 from functools import cache, lru_cache
@@ -16,8 +16,10 @@ from validators import Pack
 
 
 def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dict[str, Rules]:
-    """Return the rules of each vhost that has a pack in `packs`; both by vhost. Raises
-    DirectoryError."""
+    """Return the rules of each vhost that has a pack. Raises DirectoryError.
+
+    Both `packs` and the result are keyed by the name of the vhost.
+    """
     content = version.content
     directories = version.directories(config.hub.id)
     usable = {vhost.name: packs[vhost.name] for vhost in content.vhosts if vhost.name in packs}
@@ -25,13 +27,13 @@ def rules_of(config: Config, version: Version, packs: Mapping[str, Pack]) -> dic
         name: Side(pack.manifest.generation, directories[name].perimeter.name)
         for name, pack in usable.items()
     }
-    # What a removed client sent is judged by the groups that it had; all others by those that they
-    # have now.
-    judged = {
+    # The sharing policy checks a removed client's messages by the groups that it had, and all other
+    # messages by the clients' current groups.
+    clients = {
         client.id: client
         for client in (*(each.client for each in version.former), *content.clients)
     }
-    sharing = Sharing(content.sharing, judged.values())
+    sharing = Sharing(content.sharing, clients.values())
 
     def other_vhosts(source: str) -> dict[str, OtherVhost]:
         return {

@@ -1,8 +1,8 @@
-"""Edits the text of the directory's file table by table, so that comments and unchanged lines stay
-as they are.
+"""Edits the TOML text of the directory's file, keeping its comments and unchanged lines.
 
-A comment right above a table belongs to that table. (TOML libraries that keep comments give it to
-the table before, and delete it with that one.) The caller must read the result back and compare.
+A comment directly above a table belongs to that table. (TOML libraries that keep comments attach it
+to the previous table, and delete it with that table.) The editing is textual, so the caller must
+parse the result and check that it holds the intended content.
 """
 
 import json
@@ -30,42 +30,40 @@ _KEYS: Final = {
     "client": ("id",),
     "listing": ("id",),
 }
-"""The lists of tables in the order in which they are written, and the keys that identify a
-table."""
+"""The arrays of tables in the order of writing, each with the keys that identify a table."""
 
 
 def edit_text(text: str, before: Content, after: Content, version: int) -> str:
-    """Return `text`, which holds `before`, changed to hold `after` and this version."""
+    """Return `text`, whose content is `before`, edited to hold `after` and this version number."""
     text = _with_version(_REMOVED_KEYS.sub("", text), version)
     if before == after:
         return text
     head, old, others = _parts(text)
     tables = []
     for field in sorted(
-        (each for each in fields(Content) if each.encode_name in _KEYS), key=_place
+        (each for each in fields(Content) if each.encode_name in _KEYS), key=_writing_order
     ):
         kind = field.encode_name
         for entry in getattr(after, field.name):
             piece = old.get((kind, *(getattr(entry, key) for key in _KEYS[kind])))
             if piece is not None:
-                tables.append(_kept(piece, kind, entry))
+                tables.append(_updated_table(piece, kind, entry))
             elif entry not in getattr(before, field.name):  # else it stands in an inline list
                 tables.append(_table(kind, entry))
     if before.sharing != after.sharing:
         others = [
-            next((old for old in others if _says_same(old, new)), new)
+            next((old for old in others if _has_same_values(old, new)), new)
             for new in _policy_tables(after.sharing)
         ]
     return "\n".join(part.strip("\n") + "\n" for part in (head, *tables, *others) if part.strip())
 
 
-def _place(field: FieldInfo) -> int:
+def _writing_order(field: FieldInfo) -> int:
     return list(_KEYS).index(field.encode_name)
 
 
 def _with_version(text: str, version: int) -> str:
-    """Set the key `version` above all tables. It is not added to a file that was never applied
-    (version 0)."""
+    """Set the top-level key `version`. A file that was never applied (version 0) gets none."""
     head = _parts(text)[0]
     line = f"version = {version}"
     changed, count = re.subn(r"(?m)^[ \t]*version[ \t]*=[ \t]*[0-9_]+", line, head)
@@ -75,8 +73,7 @@ def _with_version(text: str, version: int) -> str:
 
 
 def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:
-    """Split the text: what is above the first table, the tables of `_KEYS` by kind and keys, and
-    all other tables."""
+    """Split the text into its head, the tables of `_KEYS` by identity, and all other tables."""
     lines = text.splitlines(keepends=True)
     starts = [_with_comments(lines, at) for at, line in enumerate(lines) if _HEADER.match(line)]
     listed: dict[tuple[str, ...], str] = {}
@@ -90,8 +87,10 @@ def _parts(text: str) -> tuple[str, dict[tuple[str, ...], str], list[str]]:
 
 
 def _with_comments(lines: list[str], at: int) -> int:
-    """Return the index where a table's leading comment starts. A comment at the top of the file is
-    not the table's."""
+    """Return the index of the line at which a table starts, including the comment above it.
+
+    A comment at the top of the file belongs to the file, not to the first table.
+    """
     first = at
     while first and lines[first - 1].lstrip().startswith("#"):
         first -= 1
@@ -100,6 +99,7 @@ def _with_comments(lines: list[str], at: int) -> int:
 
 
 def _identity(piece: str) -> tuple[str, ...] | None:
+    """Return a table's kind and identifying values, or None if its kind is not in `_KEYS`."""
     try:
         ((kind, (table,)),) = tomllib.loads(piece).items()
         return (kind, *(str(table[key]) for key in _KEYS[kind]))
@@ -107,36 +107,30 @@ def _identity(piece: str) -> tuple[str, ...] | None:
         return None
 
 
-def _kept(piece: str, kind: str, entry: Struct) -> str:
+def _updated_table(piece: str, kind: str, entry: Struct) -> str:
     """Return a table's text, with only the lines of changed keys replaced."""
-    said = tomllib.loads(piece)[kind][0]
+    written = tomllib.loads(piece)[kind][0]
     lines = piece.rstrip("\n").splitlines()
     for field in fields(entry):
         value = getattr(entry, field.name)
-        if _plain(value) == said.get(field.name, _plain(field.default)):
+        if _plain(value) == written.get(field.name, _plain(field.default)):
             continue
         at = next(
             (at for at, line in enumerate(lines) if re.match(rf"\s*{field.name}\s*=", line)),
             len(lines),
         )
-        lines[at : at + 1] = [_line(field, value)] if _is_said(field, value) else []
+        lines[at : at + 1] = [_line(field, value)] if _must_be_written(field, value) else []
     return "\n".join(lines) + "\n"
 
 
 def _table(kind: str, entry: Struct) -> str:
-    said = ((field, getattr(entry, field.name)) for field in fields(entry))
-    return (
-        "\n".join(
-            (
-                f"[[{kind}]]",
-                *(_line(field, value) for field, value in said if _is_said(field, value)),
-            )
-        )
-        + "\n"
-    )
+    """Return the text of a new table for an entry."""
+    values = ((field, getattr(entry, field.name)) for field in fields(entry))
+    lines = [_line(field, value) for field, value in values if _must_be_written(field, value)]
+    return "\n".join([f"[[{kind}]]", *lines]) + "\n"
 
 
-def _is_said(field: FieldInfo, value: Any) -> bool:
+def _must_be_written(field: FieldInfo, value: Any) -> bool:
     """Return whether a key must be written: it is required or differs from its default."""
     return bool(field.required or value != field.default)
 
@@ -161,7 +155,7 @@ def _literal(value: Any) -> str:
     return json.dumps(str(value), ensure_ascii=False).replace("\x7f", "\\u007F")
 
 
-def _says_same(piece: str, other: str) -> bool:
+def _has_same_values(piece: str, other: str) -> bool:
     try:
         return tomllib.loads(piece) == tomllib.loads(other)
     except tomllib.TOMLDecodeError:
@@ -172,13 +166,6 @@ def _policy_tables(policy: Policy) -> Iterator[str]:
     if policy.exercise is not None:
         yield f"[sharing]\nexercise = {_literal(policy.exercise)}\n"
     for rule in policy.rule:
-        said = ((field.encode_name, getattr(rule, field.name)) for field in fields(rule))
-        yield (
-            "\n".join(
-                (
-                    "[[sharing.rule]]",
-                    *(f"{key} = {_literal(value)}" for key, value in said if value is not None),
-                )
-            )
-            + "\n"
-        )
+        values = ((field.encode_name, getattr(rule, field.name)) for field in fields(rule))
+        lines = [f"{key} = {_literal(value)}" for key, value in values if value is not None]
+        yield "\n".join(["[[sharing.rule]]", *lines]) + "\n"

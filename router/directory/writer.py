@@ -1,7 +1,7 @@
-"""Reads and writes the directory for commands, and counts the messages in queues.
+"""Lets commands read and write the directory on the broker, and inspect queues over AMQP.
 
-One command writes at a time. Its connection holds the exclusive queue `hub.directory.lock`, which
-the broker frees with the connection, however the command ends.
+Only one command writes at a time. Its connection holds the exclusive queue `hub.directory.lock`,
+which the broker deletes when the connection closes, however the command ends.
 """
 
 import asyncio
@@ -49,8 +49,10 @@ class QueueCounts(Struct, frozen=True):
 
 
 class Writer:
-    """A context manager. From `lock` to its end no other command changes the directory. Methods
-    block, and raise ManagementError; the command may then be run again.
+    """A blocking AMQP client for commands that change the directory; use it in a `with` block.
+
+    From `lock` to the end of the block, no other command can change the directory. The methods
+    raise ManagementError, after which it is safe to run the command again.
     """
 
     def __init__(self, config: Config, say: Callable[[str], None], *, alone: bool = True) -> None:
@@ -64,10 +66,9 @@ class Writer:
         self._secret = config.management.secret()
         self._alone = alone
         self.is_locked = False
-        """Whether `lock` has returned."""
+        """Whether `lock` has been called and has succeeded."""
         self.lacks_last_version = False
-        """Whether `read` found the version in force only in the stream or only in its copy. `write`
-        mends that."""
+        """Whether `read` found that the stream and the copy differ. `write` repairs that."""
         self._links: dict[str, Link] = {}
         self._channels: dict[str, AbstractChannel] = {}
         self._loop = asyncio.new_event_loop()
@@ -88,8 +89,9 @@ class Writer:
         self.is_locked = True
 
     def read(self) -> Version | None:
-        """Return the version in force, or None. An empty stream, as after a restore of the broker's
-        definitions, takes 30 s to detect.
+        """Return the version in force, or None if the broker has none.
+
+        Detecting an empty stream, as after a restore of the broker's definitions, takes 30 s.
         """
         streamed = self._do(self._last(self._config.hub.vhost))
         copied = self._do(self._copied(self._config.hub.vhost))
@@ -97,49 +99,49 @@ class Writer:
         return newer_of(streamed, copied)
 
     def read_earlier(self, number: int, last: Version) -> Version | None:
-        """Return the version with this number, or None if the stream does not have it before
-        `last`."""
+        """Return the version with this number, or None if the stream no longer has it."""
         if number == last.number:
             return last
         return self._do(self._earlier(self._config.hub.vhost, number))
 
     def write(self, version: Version) -> None:
-        """Write a version; return when a majority of the nodes has it in the stream, and its copy
-        on disk."""
+        """Publish a version to the stream and to its synced copy, and wait for both confirms."""
         body = msgspec.json.encode(version)
         for queue in (DIRECTORY, DIRECTORY_COPY):
             self._do(self._publish(self._config.hub.vhost, queue, body))
         self.lacks_last_version = False
 
     def check(self) -> None:
-        """Raise ManagementError when the lock is lost, because the broker has ended its
-        connection."""
+        """Raise ManagementError if the broker has closed the connection that held the lock."""
         if self.is_locked:
             self.depth(self._config.hub.vhost, DIRECTORY_LOCK)
 
     def declare(self, vhost: str, queue: Queue) -> None:
-        """Create a queue.
+        """Create a queue over AMQP.
 
-        The management API abandons this work when its caller is interrupted, and leaves a queue
-        that exists and never runs. Over AMQP the broker finishes it.
+        The management API is not used, because it abandons the work if its caller is interrupted,
+        and leaves a queue that exists but never runs.
         """
         self._do(self._declare(vhost, queue))
 
     def depth(self, vhost: str, queue: str) -> QueueCounts | None:
-        """Return a queue's current figures, or None if it does not exist.
+        """Return a queue's ready messages and consumers, or None if the queue does not exist.
 
-        A queue without a majority answers 0, so ask the management API too.
+        A quorum queue without a majority reports 0, so the caller must ask the management API too.
         """
         return self._do(self._depth(vhost, queue))
 
     def reject_all(self, vhost: str, queue: str) -> int:
-        """Reject all messages of an inbox, so that the router reports them to their senders.
-        Returns their number."""
+        """Reject all messages of an inbox, and return their number.
+
+        The broker dead-letters them, and the router then reports each to its sender.
+        """
         return self._do(self._reject_all(vhost, queue))
 
     # ---- on the loop of the thread ---------------------------------------------------------------
 
     def _do(self, work: Coroutine[Any, Any, T]) -> T:
+        """Run a coroutine on the background loop, and turn a BrokerError into a ManagementError."""
         try:
             return asyncio.run_coroutine_threadsafe(work, self._loop).result()
         except BrokerError as error:
@@ -170,13 +172,13 @@ class Writer:
             )
             await link.open()
         started = time.monotonic()
-        said = False
+        has_reported_wait = False
         while lock and not await self._locked(link):
             waited = time.monotonic() - started
             if waited > LOCK_SECONDS:
                 raise BrokerError(f"another command has been changing it for {LOCK_SECONDS:.0f} s")
-            if waited > SAY_AFTER_SECONDS and not said:
-                said = True
+            if waited > SAY_AFTER_SECONDS and not has_reported_wait:
+                has_reported_wait = True
                 self._say("waiting for another command that changes the directory")
             await asyncio.sleep(LOCK_POLL_SECONDS)
         self._channels[vhost] = await link.plain_channel()
@@ -219,10 +221,10 @@ class Writer:
             return await earlier_version(channel, number, last)
 
     async def _publish(self, vhost: str, queue: str, body: bytes) -> None:
-        most = self._config.delivery.max_message_bytes
-        if len(body) > most:
+        max_bytes = self._config.delivery.max_message_bytes
+        if len(body) > max_bytes:
             raise BrokerError(
-                f"it has {len(body)} bytes, and the broker takes no message above {most}"
+                f"it has {len(body)} bytes, and the broker takes no message above {max_bytes}"
             )
         properties = Basic.Properties(content_type="application/json", delivery_mode=2)
         async with broker_errors(), asyncio.timeout(ANSWER_SECONDS):
@@ -266,7 +268,7 @@ class Writer:
                 assert got.delivery_tag is not None
                 await channel.basic_reject(got.delivery_tag, requeue=False)
                 count += 1
-            # Rejections have no answer. A channel works in order, so after this answer they are
-            # done.
+            # The broker does not reply to a rejection. But a channel works in order, so all
+            # rejections are done when this call returns.
             await channel.basic_qos(prefetch_count=0, timeout=RPC_TIMEOUT_SECONDS)
         return count

@@ -1,9 +1,8 @@
-"""The audit log: who changed what, and who read a payload. One JSON object a line, appended, never
-rewritten.
+"""The audit log: who changed what, and who read a payload. It is append-only JSON lines.
 
-The line is on the disk before the action; when it cannot be written, the action is not done. A line
-has ids, names and the changes, never a payload value or a secret. A copy goes to
-`log.audit_target`, from where it is shipped.
+A line is synced to disk before its action is done; if it cannot be written, the action is not done.
+A line holds ids, names and changes, never a payload value or a secret. A copy of each line goes to
+`log.audit_target`, from where a log shipper can send it on.
 """
 
 import os
@@ -23,32 +22,35 @@ from router.settings.config import Config
 FILE_NAME: Final = "audit.log"
 _MODE: Final = 0o600
 _ITEMS_IN_A_LINE: Final = 16
-"""Of each list, in a shipped line: rsyslog cuts a line at 8 KiB."""
+"""The most items of each list in one shipped line, because rsyslog cuts a line at 8 KiB."""
 
 AuditFact = str | bool | Sequence[str]
 _Entry = TypeVar("_Entry")
 
 
 class AuditError(OSError):
-    """The audit file cannot be written or read; one line."""
+    """The audit file cannot be written or read. The error text is one line."""
 
 
 class Audit:
-    """The one audit file of a hub, beside its clients directory."""
+    """Writes and reads a hub's audit file, which lies beside the directory's file."""
 
     def __init__(self, path: Path, person: Person | None = None, target: str = "") -> None:
-        """Write in the name of `person`, or else of whoever runs this command."""
+        """Attribute the entries to `person`, or by default to whoever runs this command."""
         self._path = path
         self._person = person or command_person()
         self._target = target
 
     @classmethod
     def of(cls, config: Config, person: Person | None = None) -> Self:
+        """Return the audit log of the hub with this configuration."""
         return cls(config.directory.file.parent / FILE_NAME, person, config.log.audit_target)
 
     def note(self, action: str, **facts: AuditFact) -> None:
-        """Append a line and wait until it is on the disk. Raises AuditError; then the caller must
-        not do the action."""
+        """Append an entry, and wait until it is on the disk.
+
+        Raises AuditError, in which case the caller must not do the action.
+        """
         at = datetime.now(UTC)
         person = self._person
         known = {"user_source": person.source.value, "account": account()}
@@ -69,8 +71,10 @@ class Audit:
             self._ship(b"".join(_log_lines(at, person, action, known | facts)))
 
     def read(self, action: str, shape: type[_Entry]) -> list[_Entry]:
-        """Return the lines of one action, the oldest first. Raises AuditError, also when one of
-        them is damaged."""
+        """Return the entries of one action, decoded as `shape`, the oldest first.
+
+        Raises AuditError if the file cannot be read or one of these entries is damaged.
+        """
         # Inside a value the quotes would be escaped, so only the field itself matches.
         wanted = b'"action":' + msgspec.json.encode(action)
         try:
@@ -80,11 +84,11 @@ class Audit:
                 whole = (line[line.rfind(b'{"at":') :] for line in lines if line.endswith(b"\n"))
                 return [msgspec.json.decode(line, type=shape) for line in whole if wanted in line]
         except (OSError, msgspec.DecodeError) as error:
-            why = getattr(error, "strerror", None) or error
-            raise AuditError(f"the audit file {self._path} cannot be read ({why})") from None
+            reason = getattr(error, "strerror", None) or error
+            raise AuditError(f"the audit file {self._path} cannot be read ({reason})") from None
 
     def _ship(self, lines: bytes) -> None:
-        """Write the copy. A failure stops no action: the file has the line."""
+        """Write the copy for the log shipper. A failure only warns, as the entry is on disk."""
         sink = Sink(self._target)
         _, error = sink.write(lines)
         sink.close()
@@ -110,8 +114,7 @@ class Audit:
 def _log_lines(
     at: datetime, person: Person, action: str, facts: Mapping[str, AuditFact]
 ) -> Iterator[bytes]:
-    """Yield an entry as lines of the hub's log: several if its lists are long, because shippers cut
-    long lines."""
+    """Yield an entry in the format of the hub's log, split into several lines if lists are long."""
     lists = {name: value for name, value in facts.items() if not isinstance(value, str | bool)}
     starts = range(0, max([1, *map(len, lists.values())]), _ITEMS_IN_A_LINE)
     for number, start in enumerate(starts, 1):

@@ -1,9 +1,8 @@
-"""Every metric of the hub. What /metrics shows and the table in the documentation are both made
-from this list.
+"""The catalogue of all metrics. /metrics and the table in the documentation are made from it.
 
-Names have their unit. Label values come from the code, the configuration, the directory or the
-packs, never from a message, so that no input can create a series. That is why their number needs no
-limit, which would hide series from the alerts.
+A metric's name includes its unit. Label values come from the code, the configuration, the directory
+or the packs, never from a message, so no input can create a series. The number of series therefore
+needs no limit; a limit would hide series from the alerts.
 """
 
 from enum import StrEnum
@@ -19,8 +18,7 @@ class MetricType(StrEnum):
 
 
 class Home(StrEnum):
-    """The process that has the metric: a worker (added up over all workers), the supervisor, or
-    `hubex watch`."""
+    """The process that exports a metric. The values of all workers are merged into one."""
 
     WORKER = "worker"
     SUPERVISOR = "supervisor"
@@ -50,7 +48,7 @@ _SUPERVISOR = Home.SUPERVISOR
 _WATCH = Home.WATCH
 
 METRICS: Final = (
-    # Inputs: each delivery that a worker decides is received once and ends in one of the following.
+    # Inputs: each delivery counts once as received, and once for its outcome.
     Metric(
         "hubex_messages_received_total",
         _C,
@@ -94,7 +92,7 @@ METRICS: Final = (
         ("vhost", "field", "list"),
         "Codes outside their nomenclature in forwarded messages, which are no fault",
     ),
-    # By whom, of what, where to: labels of the directory, the pack and the broker's queues.
+    # By sender, use case and queue. The labels come from the directory, the pack and the broker.
     Metric(
         "hubex_unreported_total",
         _C,
@@ -171,7 +169,7 @@ METRICS: Final = (
     ),
     Metric("hubex_decide_seconds", _H, ("vhost",), "From the delivery to the end of its decision"),
     Metric("hubex_confirm_seconds", _H, ("vhost",), "From a publish to its confirm"),
-    # What is held.
+    # Work in progress, and the assignment of queues to workers.
     Metric("hubex_unsettled_inputs", _G, ("vhost",), "Deliveries taken and not yet settled"),
     Metric("hubex_unconfirmed_outputs", _G, ("vhost",), "Publishes not yet confirmed"),
     Metric(

@@ -1,11 +1,15 @@
-"""Publishes a worker's events to `hub.events` in the hub's own vhost, on a connection of its own.
+"""Publishes a worker's events to the stream `hub.events`, on a connection of their own.
 
-The broker slows a publisher down by not reading its socket. With a separate connection that stops
-only the events, never a message. The routing key of a batch is
-`<stream>:<number>:<complete>:<sent>`. The stream's name is the worker's id, a dot, and a part that
-is new for each process. The other two are milliseconds of the worker's monotonic clock: up to when
-this batch completes its events (0: not known; negative: the worker has stopped), and when it was
-sent.
+The broker throttles a publisher by not reading its socket. On a separate connection, that delays
+only the events and never a message.
+
+The routing key of a batch is `<stream>:<number>:<complete>:<sent>`:
+
+- `stream` is the worker's id, a dot, and a random part that is new for each process.
+- `number` counts the batches of that process.
+- `complete` is the time up to which all events are in this batch or earlier ones. It is 0 if that
+  is not known, and negative if the worker has stopped.
+- `sent` is when the batch was sent. Both times are milliseconds of the worker's monotonic clock.
 """
 
 import asyncio
@@ -26,15 +30,17 @@ from router.observe.stream import BATCH_MAX_BYTES, EventStream
 
 DRAIN_SECONDS: Final = 2.0
 _PROPERTIES: Final = b"\x90\x00\x14application/x-ndjson\x02"
-"""An AMQP property list: the content type, and persistent."""
+"""The encoded AMQP properties of a batch: its content type, and persistent delivery."""
 
 
 class EventLink(PersistentLink):
-    """The connection of a stream. It does not log that the broker is away, because the sessions
-    do."""
+    """The connection that publishes the batches of an `EventStream`.
+
+    It does not log that the broker is unreachable, because the worker's sessions already do.
+    """
 
     max_body_bytes = 2 * BATCH_MAX_BYTES
-    """A batch comes back if the stream is missing."""
+    """The largest body to receive: the broker returns a batch if the stream does not exist."""
     tick_seconds = 0.25
     pause_max_seconds = 2.0
 
@@ -49,13 +55,11 @@ class EventLink(PersistentLink):
 
     @property
     def unanswered_seconds(self) -> float:
-        """For how long the broker has been silent about a batch, on a connection that is still
-        open."""
+        """How long the batch in flight has waited for its confirm; 0 if none is in flight."""
         return time.monotonic() - self._written_at if self._stream.is_sending else 0.0
 
     async def drain(self) -> None:
-        """Wait until the broker has confirmed the events so far and the stream's end, but at most
-        `DRAIN_SECONDS`."""
+        """Send the remaining events and a final batch, waiting at most `DRAIN_SECONDS`."""
         deadline = time.monotonic() + DRAIN_SECONDS
         await self._wait_for_confirms(deadline)
         self._stream.end()
@@ -71,7 +75,9 @@ class EventLink(PersistentLink):
         def write(number: int, body: bytes) -> None:
             self._was_returned = False
             self._written_at = time.monotonic()
-            key = f"{self._name}:{number}:{int(self._stream.complete_until * 1000)}:{int(time.monotonic() * 1000)}"
+            complete_ms = int(self._stream.complete_until * 1000)
+            sent_ms = int(time.monotonic() * 1000)
+            key = f"{self._name}:{number}:{complete_ms}:{sent_ms}"
             pieces = [writer.publish_method(channel.number, EVENTS, key, mandatory=True)]
             writer.content(channel.number, _PROPERTIES, body, link.max_frame_bytes, pieces)
             link.write(b"".join(pieces))

@@ -1,10 +1,10 @@
-"""The events of the hub: `MessageEvent` for a step of a message, `Notice` for an operational fact.
+"""The hub's events: `MessageEvent` for a step of a message, `Notice` for an operational fact.
 
-Each is one line of JSON in the log, and `hubex watch` gets the same line. Keys are flat
-("event.action") and follow the Elastic Common Schema, or begin with `hubex.` where it has no name.
-Readers depend on them: add fields, never rename.
+Each event is one line of JSON in the log, and `hubex watch` gets the same line. Keys are flat
+("event.action") and follow the Elastic Common Schema (ECS), or begin with `hubex.` where ECS has no
+name. Other programs depend on the keys: add fields, never rename them.
 
-No event has a body or a value of the payload, except the ids, the parties and the use case.
+No event holds a body or a payload value, except the ids, the parties and the use case.
 """
 
 import os
@@ -50,13 +50,18 @@ def field_name(attribute: str) -> str:
 
 
 def always(value: str) -> Any:
-    """Return a default that is always written: `omit_defaults` leaves out plain defaults, not those
-    of a factory."""
+    """Return a field default that is written to the log even though it is the default.
+
+    msgspec's `omit_defaults` leaves out plain defaults, but not those made by a factory.
+    """
     return msgspec.field(default_factory=lambda: value)
 
 
 def constants(worker: int | None) -> bytes:
-    """Return the end of every line of a process: `,"ecs.version":…}` and the newline."""
+    """Return the constant fields that end each log line of this process: `,"ecs.version":…}`.
+
+    The result includes the final newline.
+    """
     host = socket.gethostname()
     node = f"{host}/{os.getpid()}" if worker is None else f"{host}/worker-{worker}"
     fields = {
@@ -75,8 +80,10 @@ Fact = str | int | float | bool
 
 
 class Event(msgspec.Struct, rename=field_name, omit_defaults=True, gc=False):
-    """The fields of every line. `at` is UTC, `text` is for people and `action` for programs. Lines
-    of the supervisor have no `worker`.
+    """The fields that every log line has.
+
+    `at` is UTC. `text` is meant for people, and `action` for programs. The supervisor's lines have
+    no `worker`.
     """
 
     at: datetime
@@ -89,10 +96,10 @@ class Event(msgspec.Struct, rename=field_name, omit_defaults=True, gc=False):
 
 
 class Action:
-    """The values of `action` in a `MessageEvent`. Each delivery is `RECEIVED`, then has one of the
-    other outcomes.
+    """The values of `MessageEvent.action`.
 
-    A message that is forwarded at its first attempt has only `FORWARDED` (`MessageEvent.steps`).
+    Each delivery has a `RECEIVED` event and then one outcome. A message that is forwarded at its
+    first attempt has only `FORWARDED`, which stands for both (see `MessageEvent.steps`).
     """
 
     RECEIVED: Final = "received"
@@ -103,13 +110,15 @@ class Action:
     DISCARDED: Final = "discarded"
     EXPIRED: Final = "expired"
     UNREPORTED: Final = "unreported"
-    """No outcome of a delivery: an overdue notice was recorded instead of sent. Its message keeps
-    its state."""
+    """An overdue notice was logged as undeliverable. The message keeps its state."""
     NOTICED: Final = "noticed"
-    """The same for a notice that was sent. `reason` is the verdict on the recipient."""
+    """An overdue notice was sent; `reason` is the recipient's status. The message keeps its state.
+    """
     LOST: Final = "lost"
-    """The broker has lost its data, and the sender was told to send the message again (or that was
-    recorded)."""
+    """The broker has lost its data, and the sender was asked to send the message again.
+
+    The action is the same if that report was logged as undeliverable.
+    """
 
 
 ACTIONS: Final[dict[str, tuple[Level, str, str]]] = {
@@ -133,7 +142,7 @@ LEFT_OUT_TEXT: Final = (
     "message confirmed in its inbox, without the parts that JSON has no place for"
 )
 """The text for a message whose EDXL-DE envelope has elements that the models do not know."""
-UNTOLD_TEXTS: Final = {
+UNDELIVERABLE_TEXTS: Final = {
     Action.FORWARDED: (
         "message confirmed in its inbox without a vehicle or a status, its sender not told"
     ),
@@ -143,7 +152,7 @@ UNTOLD_TEXTS: Final = {
     Action.EXPIRED: "parked message expired, its sender not told",
     Action.LOST: "message unacknowledged when the broker lost its data, its sender not told",
 }
-"""The texts of the actions whose error report was recorded instead of sent."""
+"""The text of each action when its error report was logged as undeliverable."""
 
 
 _FIELDS_OF_RECEIVED: Final = (
@@ -164,7 +173,7 @@ class MessageEvent(Event):
 
     distribution_id: str = ""
     message_id: str = ""
-    """Empty if it equals the distributionID."""
+    """The id inside the message, or "" if it equals the distributionID."""
     case_id: str = ""
     references: str = ""
     """The distributionID that an acknowledgement or an error report is about."""
@@ -173,25 +182,24 @@ class MessageEvent(Event):
     kind: str = ""
     use_case: str = ""
     client: str = ""
-    """The publisher: the sender, or the partner hub that speaks for it."""
+    """The client that published the message: the sender, or the partner hub that speaks for it."""
     queue: str = ""
-    """Where a received message came from; for an outcome, where the message or its error report
-    went."""
+    """The queue that a received message came from; in an outcome, where it or its report went."""
     body_sha256: str = ""
-    """Of the body as it came. `forwarded` has it only if no `received` event was written."""
+    """The hash of the body as received. `forwarded` has it only if `received` was not logged."""
     body_bytes: int = 0
     attempt: int = 0
     """The number of retries so far."""
     redelivered: bool = False
     replayed: bool = False
-    """`hubex parked replay` published it."""
+    """Whether `hubex parked replay` published the message."""
     possible_duplicate: bool = False
     outcome: str = ""
     duration_ns: int = 0
     not_persistent: bool = False
-    """A partner hub published it as transient, and the hub made it persistent."""
+    """Whether a partner hub published the message as transient; the hub made it persistent."""
     converted: str = ""
-    """The format that it was converted to ("json", "xml"), or the models of both vhosts."""
+    """The format that the message was converted to ("json", "xml"), or both vhosts' models."""
     lost: str = ""
     """The fields that the recipient's models cannot carry exactly."""
     filled: str = ""
@@ -200,59 +208,60 @@ class MessageEvent(Event):
     """The number of codes outside their nomenclature."""
     ack_refused: bool = False
     ack_step: str = ""
-    """What an acknowledgement says of the message that it references: RECU, ERREUR, INTEGRE,
-    CONSULTE or SUPPRIME."""
+    """The step that an acknowledgement reports: RECU, ERREUR, INTEGRE, CONSULTE or SUPPRIME."""
     inbox_vhost: str = ""
-    """The recipient's vhost, if it is another one. The answer and a dead letter are logged
-    there."""
+    """The recipient's vhost, if not the sender's. The answer and a dead letter are logged there."""
     traceparent: str = ""
     """The sender's W3C trace context, if it is well-formed."""
     life_ms: int = 0
-    """For how long after `at` its inbox keeps it; 0: for as long as it keeps any message."""
+    """The message's time to live in its inbox, from `at`; 0 if only the inbox's limit applies."""
     status_code: int = 0
-    """The code of the error report to its sender."""
+    """The code of the error report to the message's sender."""
     reason: str = ""
-    """The name of that code, the broker's reason for a dead letter, why it was retried, parked or
-    discarded, or the verdict in a notice.
+    """Why the message had this outcome.
+
+    This is the name of `status_code`, the broker's reason for a dead letter, the reason for a
+    retry, parking or discard, or the recipient's status in an overdue notice.
     """
     cause: str = ""
-    """The report's `errorCause`, shortened, and without anything that the sender wrote
-    (`router.cause`)."""
+    """The report's `errorCause`, shortened, without text from the sender (see `router.cause`)."""
     rule: str = ""
-    """The rule of the sharing policy that refused it."""
+    """The rule of the sharing policy that refused the message."""
     dead_in: str = ""
-    """The inbox in which it expired or was rejected."""
+    """The inbox in which the message expired or was rejected."""
     over_quota: bool = False
-    """It was refused because its client has too much unread in the recipient's inbox."""
+    """Whether the message was refused because its client has too much unread in the inbox."""
     unreported: str = ""
-    """Why the error report about it, or the one that it is, was recorded instead of sent: a value
-    of `UndeliverableReason`."""
+    """Why an error report could not be delivered: a value of `UndeliverableReason`.
+
+    The report is either the one about this message, or this message if it is itself a report.
+    """
     unreported_to: str = ""
-    """The client that did not get this report."""
+    """The client that did not get the undeliverable report."""
     more_references: tuple[Reference, ...] = ()
-    """In the outcome of an envelope with several answers, those after the first: [id, refused,
-    step, code]."""
+    """The further answers of an envelope that has several, each as [id, refused, step, code].
+
+    Only outcomes have this field. The first answer is in `references`.
+    """
     host: str = ""
-    """Set only in events that were read back: the log appends it to each line."""
+    """The machine's name. Set only in decoded events, because the log appends it to each line."""
 
     @property
     def ids(self) -> set[str]:
         """The ids by which a search finds this event."""
         answered = (each.about for each in self.more_references)
-        return {self.distribution_id, self.message_id, self.case_id, self.references, *answered} - {
-            ""
-        }
+        ids = {self.distribution_id, self.message_id, self.case_id, self.references, *answered}
+        return ids - {""}
 
     def steps(self) -> list["MessageEvent"]:
-        """Return the event, preceded by the `received` event that it stands for, if any."""
+        """Return the event, preceded by its `received` event if that was left out of the log."""
         if self.action != Action.FORWARDED or not self.body_sha256:
             return [self]
         shared = {name: getattr(self, name) for name in _FIELDS_OF_RECEIVED}
         return [message_event(Action.RECEIVED, queue=dispatch_queue(self.client), **shared), self]
 
     def per_reference(self) -> list["MessageEvent"]:
-        """Return the event once for each message that it answers, as if its envelope had that
-        answer alone."""
+        """Return one copy of the event for each message that it answers, with only that answer."""
         if not self.more_references:
             return [self]
         first = msgspec.structs.replace(self, more_references=())
@@ -287,15 +296,21 @@ def read_line(text: bytes) -> MessageEvent | None:
 
 
 class Notice(Event):
-    """An operational fact. `action` never changes, `text` may. Neither `text` nor `facts` has a
-    value of a payload."""
+    """A log line about the hub's operation, such as a lost connection (not an overdue notice).
+
+    Programs can rely on `action`, whereas `text` may change between releases. Neither `text` nor
+    `facts` holds a payload value.
+    """
 
     dataset: str = always(NOTICES)
     facts: dict[str, Fact] = {}
 
 
 class AuditEvent(Event):
-    """What a person did (`router.observe.audit`). `facts` also say how their name is known."""
+    """A log line about what a person did (see `router.observe.audit`).
+
+    `facts` also say how the person's name was determined.
+    """
 
     dataset: str = always(AUDIT)
     user: str = ""

@@ -1,8 +1,8 @@
-"""The event log: a thread of its own writes the events as JSON lines.
+"""The event log: a background thread writes the events of a process as JSON lines.
 
-Logging never raises, uses a limited number of bytes, and blocks the event loop only in `write_now`.
-Lines that do not fit (a slow reader) or cannot be written (a full disk) are dropped and counted in
-`lost_lines`. Standard error says so, and the log itself once it works again.
+Logging never raises, uses bounded memory, and blocks the event loop only in `write_now`. Lines that
+overflow the backlog (a slow reader) or cannot be written (a full disk) are dropped and counted in
+`lost_lines`. The loss is reported on standard error, and in the log once it works again.
 """
 
 import os
@@ -19,19 +19,23 @@ from router.observe.events import Event, MessageEvent, Notice, constants
 from router.observe.sink import Sink
 
 BACKLOG_BYTES = 8 * 1024 * 1024
-CHUNK_BYTES = 2 * 1024 * 1024  # of one write
-# Lines wait so long, so that many batches need one write and one thread switch.
+# The size at which the writer thread stops adding lines to one write.
+CHUNK_BYTES = 2 * 1024 * 1024
+# Lines are collected for this long, so that many flushes share one write and one thread switch.
 GATHER_SECONDS = 0.02
-# A write takes less than a millisecond: a target that needs so long is stuck.
+# A write normally takes under a millisecond. A target that needs this long counts as stuck.
 WRITE_NOW_SECONDS = 1.0
 FIRST_BACKOFF_SECONDS = 0.1
 LONGEST_BACKOFF_SECONDS = 5.0
 COMPLAIN_EVERY_SECONDS = 60.0
-LOSS_OVER_SECONDS = 1.0  # a loss is over when no line was lost for so long
+# A period of loss ends when no line has been lost for this long.
+LOSS_OVER_SECONDS = 1.0
 SWITCH_SECONDS = 0.0005
-"""The interpreter's switch interval, for the whole process. With Python's default of 5 ms a busy
-event loop kept the writer thread waiting for up to a second, and 60 % of the lines were lost at
-30 000 messages/s; with 1 ms or less none were, at no measurable cost.
+"""The interpreter's thread switch interval, which is set for the whole process.
+
+With Python's default of 5 ms, a busy event loop kept the writer thread waiting for up to a second,
+and 60 % of the lines were lost at 30 000 messages/s. With 1 ms or less no line was lost, at no
+measurable cost.
 """
 ROTATION_CHECK_SECONDS = 1.0
 
@@ -48,12 +52,12 @@ def _ignore(_: Sequence[bytes]) -> None: ...
 
 
 class EventLog:
-    """The log lines of one process, to standard output ("-") or appended to a file.
+    """Writes the log lines of one process to standard output ("-"), or appends them to a file.
 
-    Any thread may call `event(struct)`; the struct may not change afterwards. One thread, that of
-    the event loop, calls `flush` and `write_now`. `tee` gets the lines about messages at each
-    flush, and may neither block nor raise. Memory: `backlog_bytes`, and the events since the last
-    flush.
+    Any thread may call `event(struct)`, and must not change the struct afterwards. Only the event
+    loop's thread calls `flush` and `write_now`. At each flush, `tee` gets the lines about messages;
+    it must neither block nor raise. Memory is bounded by `backlog_bytes` plus the events since the
+    last flush.
     """
 
     def __init__(
@@ -74,16 +78,20 @@ class EventLog:
         self._line_end = constants(worker)
         self._pending: list[Event] = []
         self.event: Callable[[Event], None] = self._pending.append  # called for each message
-        # Each of these counters is written by one thread only, so no lock is needed.
-        # (data, line count): counting newlines is slow.
+        # A chunk is (data, line count), because counting newlines later would be slow.
         self._chunks: deque[tuple[bytes, int]] = deque()
-        self._handed_bytes = self._handed_lines = 0
-        self._done_bytes = self._done_lines = 0
+        # Each of these counters is written by one thread only, so no lock is needed.
+        self._handed_bytes = 0
+        self._handed_lines = 0
+        self._done_bytes = 0
+        self._done_lines = 0
         self._overflow_lines = 0
         self._failed_lines = 0
         self.written_at = 0.0
         """When the last line was written, seconds since 1970; 0 before the first."""
-        self._closed = self._is_stuck = self._is_failing = False
+        self._closed = False
+        self._is_stuck = False
+        self._is_failing = False
         self._wake = threading.Event()
         self._hurry = threading.Event()
         self._wrote = threading.Condition()
@@ -132,10 +140,10 @@ class EventLog:
             self._wake.set()
 
     def write_now(self) -> None:
-        """Flush, and wait until the target has all lines, for `WRITE_NOW_SECONDS` at most.
+        """Flush, and wait up to `WRITE_NOW_SECONDS` until all lines are written.
 
-        A broken log must not stop the messages. So this does not wait for a target that fails, nor
-        for one that once took too long, until it has caught up.
+        A broken log must not stop the messages. So this does not wait while the target is failing.
+        After one timeout, it does not wait again until the target has caught up.
         """
         self._is_stuck = self._is_stuck and self.backlog_size_bytes > 0
         self.flush()
@@ -147,8 +155,10 @@ class EventLog:
                 )
 
     def close(self, deadline_seconds: float = 2.0) -> bool:
-        """Write what is left. Blocks for `deadline_seconds` at most; false when the target was
-        still blocking then, and the rest counts as lost. Later events are lost too.
+        """Write the remaining lines, waiting up to `deadline_seconds`, and stop the writer thread.
+
+        Return False if the target still blocks at the deadline; the remaining lines then count as
+        lost. Events that are logged after `close` are lost too.
         """
         self.flush()
         self._closed = True
@@ -214,8 +224,7 @@ class EventLog:
         self._wake.clear()
 
     def _write_some(self) -> OSError | None:
-        """Write up to CHUNK_BYTES of the backlog. Lines that cannot be written are lost and
-        counted."""
+        """Write about `CHUNK_BYTES` of the backlog. Count lost lines, and return any error."""
         chunks: list[bytes] = []
         size_bytes = lines = 0
         while self._chunks and size_bytes < CHUNK_BYTES:
@@ -266,7 +275,7 @@ class _Losses:
         self._complain_at = 0.0
 
     def report(self, lost_lines: int, failure: OSError | None) -> None:
-        """Announce the start of a loss. Call it after each write."""
+        """Report on standard error if lines have begun to be lost. Call this after each write."""
         if lost_lines == self._seen_lost and failure is None:
             return
         self._seen_lost = lost_lines
@@ -282,8 +291,10 @@ class _Losses:
                 self._complain(f"{self._subject}: {cause}; lines are being lost")
 
     def over(self) -> int:
-        """Return the number of lost lines if a loss has just ended, else 0. Call it after a
-        successful write."""
+        """Return the number of lost lines if a loss has just ended, else 0.
+
+        Call this after each successful write.
+        """
         if not self.losing or time.monotonic() < self._lost_at + LOSS_OVER_SECONDS:
             return 0
         self.losing = False

@@ -1,8 +1,7 @@
-"""Metrics of messages by sender, use case and inbox, and their latencies. The others are counted in
-`recorder.py`.
+"""Counts messages by sender, use case and inbox, and measures how long they wait.
 
-A sender that is not in the directory is counted as `other`. The cost for each message is a look-up
-and a few additions.
+The other metrics of messages are counted in `recorder.py`. A sender that is not in the directory is
+counted as `other`. Each message costs a lookup and a few additions.
 """
 
 import time
@@ -32,16 +31,18 @@ _OUTCOMES: Final = {
 }
 _FOR_ALERTS: Final = (FORWARDED, REFUSED)
 CACHE_ENTRIES: Final = 4096
-"""Combinations of sender and use case whose cells are cached, some 200 bytes each."""
+"""How many combinations of sender and use case have cached counters, at 200 bytes each."""
 ANSWER_MAX_BYTES: Final = 64 * 1024
 """No sender can make an acknowledgement larger than this, even with the longest ids in XML."""
 LONGEST_WAIT_SECONDS: Final = 86_400.0
-"""A larger difference is due to a wrong clock of the client, not to a wait."""
+"""A longer time since a message's timestamp is ignored, because the client's clock is wrong."""
 
 
 def outcome_of(decision: Decision) -> str:
-    """Return the `outcome` label of a decision: the action of its event, `dead_letter`, `declined`
-    or `over_quota`."""
+    """Return the value of the label `outcome` for a decision.
+
+    The value is the action of the decision's event, or `dead_letter`, `declined` or `over_quota`.
+    """
     if isinstance(decision, Refuse) and decision.is_declined:
         return DECLINED
     if isinstance(decision, Refuse) and decision.is_over_quota:
@@ -54,7 +55,7 @@ def outcome_of(decision: Decision) -> str:
 
 
 class MessageMetrics:
-    """The message metrics of one vhost in one worker. `know` sets the clients."""
+    """The message metrics of one vhost in one worker. Call `know` when the directory changes."""
 
     def __init__(self, counts: Counts, vhost: str, clients: Iterable[Client]) -> None:
         self._counts = counts
@@ -65,17 +66,18 @@ class MessageMetrics:
         self._by_id: dict[str, Client] = {}
         self._dead: dict[str, Cell] = {}
         self._bytes: dict[str, Cell] = {}
-        """By dispatch queue."""
+        """The counter of each client's sent bytes, by the name of its dispatch queue."""
         self._muted: list[Cell] = []
         self.know(clients)
 
-    def know(self, everybody: Iterable[Client]) -> None:
-        """Set the clients of the whole hub. The series of those on this vhost begin at 0, because
-        `increase` ignores the first value of a series.
+    def know(self, all_clients: Iterable[Client]) -> None:
+        """Set the clients of the whole hub, and create the series of this vhost's clients.
+
+        The series must start at 0, because Prometheus' `increase` ignores a series' first value.
         """
-        everybody = tuple(everybody)
-        clients = [client for client in everybody if client.is_on(self._vhost)]
-        self._by_id = {client.id: client for client in everybody}
+        all_clients = tuple(all_clients)
+        clients = [client for client in all_clients if client.is_on(self._vhost)]
+        self._by_id = {client.id: client for client in all_clients}
         for name in (OTHER, *(client.id for client in clients)):
             self._counts.cell("hubex_unreported_total", self._vhost, name)
         self._dead = {
@@ -93,14 +95,17 @@ class MessageMetrics:
         for client in clients:
             for outcome in _FOR_ALERTS:
                 self._sender(client, outcome)
-        self._mute(everybody)
+        self._mute(all_clients)
 
-    def _mute(self, everybody: tuple[Client, ...]) -> None:
-        """Export the names for which nobody is paged (docs/alerts.md#who-is-paged). A shared login
-        may still page."""
+    def _mute(self, all_clients: tuple[Client, ...]) -> None:
+        """Export `hubex_muted` for the logins and inboxes of test clients and blocked clients.
+
+        Alerts about these names page nobody (docs/alerts.md#who-is-paged). A login that an ordinary
+        client also uses is not muted.
+        """
         paging = {
             login
-            for client in everybody
+            for client in all_clients
             if not (client.test or client.blocked)
             for login in client.users
         }
@@ -108,7 +113,7 @@ class MessageMetrics:
             cell.n = 0
         self._muted = [
             self._counts.cell("hubex_muted", client.id, name)
-            for client in everybody
+            for client in all_clients
             if client.test or client.blocked
             for name in {*client.users, *client.inboxes} - paging
         ]
@@ -116,8 +121,10 @@ class MessageMetrics:
             cell.n = 1
 
     def received(self, delivery: Delivery, wall: float) -> None:
-        """Measure a delivery's wait in its queue and the time to decide it. `wall` is epoch
-        seconds."""
+        """Measure a delivery's size, its wait in the queue, and the time taken to decide it.
+
+        `wall` is the current time in epoch seconds.
+        """
         self._decide.observe(time.monotonic() - delivery.received_at)
         sent_bytes = self._bytes.get(delivery.queue)
         decision = delivery.decision
@@ -141,27 +148,28 @@ class MessageMetrics:
         """Count a message that was confirmed in its inbox."""
         client = decision.client
         facts = decision.facts
-        way = (client.id, client.editor, facts.use_case)
-        cells = self._forwards.get(way)
+        key = (client.id, client.editor, facts.use_case)
+        cells = self._forwards.get(key)
         if cells is None:
             if len(self._forwards) >= CACHE_ENTRIES:
                 self._forwards.clear()
             use_case = self._use_case(facts.use_case, FORWARDED)
-            cells = self._forwards[way] = (self._sender(client, FORWARDED), use_case)
+            cells = self._forwards[key] = (self._sender(client, FORWARDED), use_case)
         sender, use_case = cells
         sender.n += 1
         use_case.n += 1
 
     def ended(self, decision: Decision) -> None:
-        """Count an input that was settled without being forwarded. Its client may be on another
-        vhost."""
+        """Count an input that was settled but not forwarded. Its client may be on another vhost."""
         outcome = outcome_of(decision)
         self._sender(self._by_id.get(decision.client_id), outcome).n += 1
         self._use_case(decision.facts.use_case, outcome).n += 1
 
     def unreported(self, client_id: str) -> Cell:
-        """Count a report that a client did not get, and return its counter. The client may be on
-        another vhost."""
+        """Count a report that could not be delivered to a client, and return the counter.
+
+        The client may be on another vhost.
+        """
         name = client_id if client_id in self._by_id else OTHER
         cell = self._counts.cell("hubex_unreported_total", self._vhost, name)
         cell.n += 1

@@ -1,8 +1,7 @@
-"""The metrics of one worker, as plain numbers. Their changes go to the supervisor, which adds up
-all workers.
+"""A worker's metrics as plain numbers, whose changes the supervisor adds up over all workers.
 
-For each message the data path only adds to an attribute or appends to a list. There is no I/O here,
-and changes that cannot be sent yet take no more memory the longer they wait.
+For each message, the worker only adds to an attribute or appends to a list. This module does no
+I/O, and changes that cannot be sent yet take no more memory the longer they wait.
 """
 
 from bisect import bisect_right
@@ -16,22 +15,28 @@ from router.observe.catalogue import BY_NAME, LATENCY_BOUNDS_SECONDS, Home, Metr
 
 FLUSH_SECONDS: Final = 0.2
 MOST_CHANGES: Final = 250
-"""The most changes in one message to the supervisor, about 20 KB. A heartbeat waits for one message
-at most."""
+"""The most changes in one message to the supervisor (about 20 KB).
+
+A heartbeat shares the connection, and so waits behind one such message at most.
+"""
 OTHER: Final = "other"
 
 Series = tuple[str, ...]
 """A metric's name and the values of its labels."""
 Values = tuple[float, ...]
-"""One value for a counter or gauge. For a histogram the cumulative bucket counts, the total count,
-and the sum in seconds.
+"""The numbers of one series.
+
+A counter or gauge has one value. A histogram has its cumulative bucket counts, the total count, and
+the sum in seconds.
 """
 _NOTHING_OBSERVED: Final = (0.0,) * (len(LATENCY_BOUNDS_SECONDS) + 2)
 
 
 class Change(msgspec.Struct, array_like=True, gc=False):
-    """The value of a gauge, or the increase of a counter or histogram since its last change:
-    `[["hubex_messages_received_total", "15-15"], [3]]`."""
+    """An update for the supervisor: a gauge's value, or the increase of a counter or histogram.
+
+    It is encoded as `[["hubex_messages_received_total", "15-15"], [3]]`.
+    """
 
     series: Series
     values: Values
@@ -45,12 +50,15 @@ class Cell:
     def __init__(self) -> None:
         self.n: float = 0
         self.sent: float | None = None
-        """`n` at the last change; None before the first. A new series is sent even at 0."""
+        """The value of `n` when it was last sent, or None, so that a new series is sent even at 0.
+        """
 
 
 class Latencies:
-    """One series of a latency histogram. `observe` takes seconds and only keeps them: sorting them
-    into buckets all at once costs a tenth.
+    """One series of a latency histogram.
+
+    `observe(seconds)` only appends to a list. `sum_up` later sorts the values into buckets all at
+    once, which costs a tenth of doing so one by one.
     """
 
     __slots__ = ("_seconds", "gained", "observe")
@@ -59,7 +67,7 @@ class Latencies:
         self._seconds: list[float] = []
         self.observe: Callable[[float], None] = self._seconds.append
         self.gained: Values = _NOTHING_OBSERVED
-        """The increase since the last change; empty when there is none."""
+        """The increase since the series was last sent; empty if there is none."""
 
     def sum_up(self) -> None:
         """Add the kept latencies to `gained`."""
@@ -74,10 +82,10 @@ class Latencies:
 
 
 class Counts:
-    """All series of one process. Belongs to one thread.
+    """The registry of all series of one worker, for use by one thread.
 
-    Get cells at the start and keep them; the same series has the same cell. Raises ValueError for a
-    metric that is not in the catalogue, or a wrong number of labels.
+    Look up cells at the start and keep them; a series always has the same cell. The lookups raise
+    ValueError for a metric that is not in the catalogue, or a wrong number of labels.
     """
 
     def __init__(self) -> None:
@@ -104,11 +112,10 @@ class Counts:
         return found
 
     def changes(self) -> Iterator[Sequence[Change]]:
-        """Yield the changes, at most MOST_CHANGES at a time. Those that are not taken come with the
-        next call.
+        """Yield the changes in lists of up to `MOST_CHANGES`. The next call yields any left over.
 
-        Call this every FLUSH_SECONDS even when nothing can be sent, because until then each latency
-        is kept.
+        Call this every `FLUSH_SECONDS` even if nothing can be sent, because the observed latencies
+        accumulate in memory until it is called.
         """
         for latencies in self._latencies.values():
             latencies.sum_up()

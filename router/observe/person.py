@@ -1,5 +1,7 @@
-"""Who acts, and how the hub knows it. docs/reference/logs.md#audit-log says what each source is
-worth."""
+"""Determines which person runs a command, for the audit log.
+
+docs/reference/logs.md#audit-log says how far each source of a name can be trusted.
+"""
 
 import os
 import pwd
@@ -18,7 +20,7 @@ _NAME_MAX: Final = 200
 
 
 class NameOrigin(StrEnum):
-    """How a name is known."""
+    """The source from which a person's name was taken."""
 
     LOGIN = "login"
     SUDO = "sudo"
@@ -30,7 +32,10 @@ class NameOrigin(StrEnum):
 
 
 class Person(Struct, frozen=True):
-    """`stated` is the name in HUBEX_OPERATOR, where a better source gives another one."""
+    """A person's name and its source.
+
+    `stated` is the name in HUBEX_OPERATOR if a more reliable source gave a different name.
+    """
 
     name: str
     source: NameOrigin
@@ -41,8 +46,10 @@ UNKNOWN: Final = Person("unknown", NameOrigin.NONE)
 
 
 def command_person(environ: Mapping[str, str] = os.environ) -> Person:
-    """Return who runs this command, by the source that is hardest to forge. Root and a service's
-    account are nobody."""
+    """Return who runs this command, from the source that is hardest to forge.
+
+    Root and service accounts do not identify a person. Without any source, return `UNKNOWN`.
+    """
     stated = (
         environ.get(OPERATOR_VARIABLE, "").strip()[:_NAME_MAX].encode(errors="replace").decode()
     )
@@ -71,8 +78,7 @@ def _account_name(uid: int) -> str:
 
 
 def _login_name() -> str:
-    """Return the account that logged in to this session: the kernel keeps it through sudo and
-    su."""
+    """Return the account that logged in to this session, which sudo and su do not change, or ""."""
     # KeyError: a container may inherit the number from whoever started its runtime, and has no such
     # account.
     with suppress(OSError, ValueError, KeyError):

@@ -1,13 +1,13 @@
-"""Writes what happens to messages into the log and the metrics.
+"""Writes what happens to each message to the log and to the metrics.
 
-It is called for each message, so metrics are looked up once at the start. No value of a payload is
-recorded except the ids, the parties and the use case.
+This code runs for every message, so it looks its metrics up once, at the start. It logs no payload
+value except the ids, the parties and the use case.
 
-Law: the line about a recorded report may be all that is left of a message. So it leaves the worker
-before the input is acknowledged (`write_records`).
+Invariant: when a report is logged as undeliverable, that line may be all that remains of a message.
+So the line is written out before the input is acknowledged (`write_records`).
 
-A message that is forwarded at its first attempt has one event, `forwarded`. So its `received` event
-is deferred, and is written only if the message ends otherwise or its confirm is late
+A message that is forwarded at its first attempt has only one event, `forwarded`. Its `received`
+event is deferred, and is written only if the message ends otherwise or its confirm is late
 (docs/reference/logs.md#events).
 """
 
@@ -51,12 +51,12 @@ from router.observe.sandbox import SandboxCopy
 from validators import LEFT_OUT, NOMENCLATURE_RULE, Fault, field_of
 
 DEFERRED_SECONDS: Final = 1.0
-"""How long a `received` event waits for the confirm that makes it needless."""
+"""How long a `received` event is deferred. If the confirm comes first, it is never written."""
 _TRACEPARENT: Final = re.compile(
     rb"\x0btraceparentS\x00\x00\x007(00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2})"
 )
 """W3C Trace Context, version 00, as an entry of the AMQP headers table."""
-# Looked up once, as in `delivery`.
+# Enum members are looked up once, because each lookup costs time on the path of every message.
 _OVERDUE = Role.OVERDUE
 _DEAD_INBOX = Role.DEAD_INBOX
 _BUG = UndeliverableReason.BUG
@@ -65,7 +65,7 @@ _FORWARDED_TEXT: Final = ACTIONS[Action.FORWARDED][1]
 
 
 class Recorder:
-    """Records the messages of one vhost in one worker. Belongs to the event loop's thread."""
+    """Logs and counts the messages of one vhost in one worker, on the event loop's thread."""
 
     def __init__(
         self,
@@ -77,8 +77,10 @@ class Recorder:
         send_counts: Callable[[], None] = lambda: None,
         offer_copy: Callable[[SandboxCopy], None] = lambda _: None,
     ) -> None:
-        """Make the recorder. `send_counts` sends the changes of `counts` to the supervisor at once,
-        and `offer_copy` gets each message that a test client has published.
+        """Create the recorder, and the series that must exist from the start.
+
+        `send_counts` must send the changes of `counts` to the supervisor at once. `offer_copy` is
+        called with each message that a test client has published.
         """
         self._offer_copy = offer_copy
         self._test_clients: set[str] = set()
@@ -87,17 +89,17 @@ class Recorder:
         self._write: Callable[[events.Event], None] = log.event
         self._deferred: dict[Delivery, Facts] = {}
         """The deliveries whose `received` event is not written yet, with the facts for it."""
-        self._untold: set[Cell] = set()
-        """The counters of the clients whose records are not written yet."""
-        self._untold_at: dict[Cell, float] = {}
-        """When each such counter last rose, in monotonic seconds."""
+        self._undeliverable_counters: set[Cell] = set()
+        """The counters of the clients with an undeliverable report that is not yet written out."""
+        self._counter_rose_at: dict[Cell, float] = {}
+        """When each counter of undeliverable reports last rose, in monotonic seconds."""
         self._worker = worker
         self._vhost = vhost
         self._counts = counts
         self._tallies = MessageMetrics(counts, vhost, clients)
         self._received = counts.cell("hubex_messages_received_total", vhost)
         self._forwarded = counts.cell("hubex_messages_forwarded_total", vhost)
-        self._marked = counts.cell("hubex_possible_duplicates_total", vhost)
+        self._possible_duplicates = counts.cell("hubex_possible_duplicates_total", vhost)
         self._expired = counts.cell("hubex_messages_expired_total", vhost)
         self._delivery = counts.latency("hubex_delivery_seconds", vhost)
         self._confirm = counts.latency("hubex_confirm_seconds", vhost)
@@ -121,13 +123,16 @@ class Recorder:
             counts.cell("hubex_messages_parked_total", vhost, reason)
 
     def know(self, clients: Iterable[Client]) -> None:
-        """Set the clients of the whole hub."""
+        """Set the clients of the whole hub. Call this whenever the directory changes."""
         clients = tuple(clients)
         self._tallies.know(clients)
         self._test_clients = {client.id for client in clients if client.test}
 
     def received(self, delivery: Delivery, wall: float) -> None:
-        """Record a delivery that was just decided. `wall` is seconds since 1970."""
+        """Count a delivery that was just decided, and write or defer its `received` event.
+
+        `wall` is the current time in epoch seconds.
+        """
         if delivery.role is _OVERDUE:
             return
         self._received.n += 1
@@ -150,7 +155,7 @@ class Recorder:
     def write_deferred(self, wall: float) -> None:
         """Write the `received` events of the messages whose confirm is late or will never come.
 
-        Call it often, with `wall` in seconds since 1970, and with infinity when the worker stops.
+        Call this regularly with the current epoch time, and with infinity when the worker stops.
         """
         for delivery in list(self._deferred):
             if abs(wall - delivery.decided_at) >= DEFERRED_SECONDS:  # the clock may be set back
@@ -185,7 +190,7 @@ class Recorder:
         )
 
     def settled(self, delivery: Delivery, latency_seconds: float) -> None:
-        """Record the outcome of a delivery whose outputs are all done."""
+        """Log and count the outcome of a delivery, after all its publishes have been answered."""
         self._delivery.observe(latency_seconds)
         decision: Decision = delivery.decision
         deferred_facts = self._deferred.pop(delivery, None)
@@ -198,7 +203,7 @@ class Recorder:
         self._forwarded.n += 1
         self._tallies.forwarded(decision)
         if delivery.possible_duplicate:
-            self._marked.n += 1
+            self._possible_duplicates.n += 1
         if isinstance(decision, Forward):
             converted = decision.converted_to.value if decision.converted_to is not None else ""
             inbox_vhost = ""
@@ -210,7 +215,7 @@ class Recorder:
         facts = decision.facts
         text = _FORWARDED_TEXT
         for warning in decision.warnings:
-            self._warned(warning)
+            self._count_warning(warning)
             if warning.rule == LEFT_OUT:
                 text = events.LEFT_OUT_TEXT
         event = MessageEvent(
@@ -254,48 +259,53 @@ class Recorder:
             event.more_references = facts.more_references
         if isinstance(decision, Relay) and decision.left_out is not None:
             event.status_code = int(decision.left_out.code)
-            event.cause = _logged(decision.left_out)
-        self._write(event if delivery.unreported is None else self._as_record(event, delivery))
+            event.cause = _loggable_cause(decision.left_out)
+        self._write(
+            event if delivery.unreported is None else self._as_undeliverable(event, delivery)
+        )
 
     def write_records(self) -> None:
-        """Write the log now if it has a recorded report. Call it before each batch of
-        acknowledgements.
+        """Write the log out now if a report was logged as undeliverable since the last call.
 
-        The count that raises the alert goes too, unless it keeps rising: then the worker's next
-        turn sends it.
+        Call this before each batch of acknowledgements. The counter that raises the alert is also
+        sent to the supervisor at once, unless it keeps rising: then the regular flush sends it.
         """
-        if not self._untold:
+        if not self._undeliverable_counters:
             return
         now = time.monotonic()
-        if any(now - self._untold_at.get(cell, -inf) > FLUSH_SECONDS for cell in self._untold):
+        if any(
+            now - self._counter_rose_at.get(cell, -inf) > FLUSH_SECONDS
+            for cell in self._undeliverable_counters
+        ):
             self._send_counts()
-        self._untold_at |= dict.fromkeys(self._untold, now)
-        self._untold.clear()
+        self._counter_rose_at |= dict.fromkeys(self._undeliverable_counters, now)
+        self._undeliverable_counters.clear()
         self._log.write_now()
 
-    def _as_record(self, event: MessageEvent, delivery: Delivery) -> MessageEvent:
-        """Count a report that reached nobody, and return its event with all that the client would
-        have been told."""
+    def _as_undeliverable(self, event: MessageEvent, delivery: Delivery) -> MessageEvent:
+        """Count an undeliverable report, and add its addressee, code and cause to the event."""
         assert delivery.unreported is not None
-        client_id, why = delivery.unreported
+        client_id, reason = delivery.unreported
         if outcome_of(delivery.decision) != DECLINED:  # this count pages the on-call
-            self._untold.add(self._tallies.unreported(client_id))
-        event.unreported = str(why)
+            self._undeliverable_counters.add(self._tallies.unreported(client_id))
+        event.unreported = str(reason)
         event.unreported_to = cut(client_id)
-        event.text = events.UNTOLD_TEXTS.get(event.action, event.text)
+        event.text = events.UNDELIVERABLE_TEXTS.get(event.action, event.text)
         if event.level == "info":
             event.level = "warning"
-        # Making it may be what failed.
-        if why is not _BUG and (report := report_due(delivery)) is not None:
+        # After an internal error, do not build the report again: that may be what failed.
+        if reason is not _BUG and (report := report_due(delivery)) is not None:
             event.status_code = int(report.code)
-            event.cause = _logged(report)
+            event.cause = _loggable_cause(report)
         elif not event.status_code:  # a client's own report, whose cause is payload
             event.status_code = delivery.decision.facts.status_code
         return event
 
-    def _warned(self, warning: Fault) -> None:
-        """Count a code outside its nomenclature. Both labels come from the pack: the field and the
-        list."""
+    def _count_warning(self, warning: Fault) -> None:
+        """Count a code that is not in its nomenclature (code list), by field and list.
+
+        Both labels come from the pack, not from the message.
+        """
         if warning.rule == NOMENCLATURE_RULE:
             labels = self._vhost, field_of(warning), warning.expected
             self._counts.cell("hubex_nomenclature_warnings_total", *labels).n += 1
@@ -303,6 +313,7 @@ class Recorder:
     def _settled_otherwise(
         self, delivery: Delivery, decision: Refuse | Park | Discard | Retry, duration_ns: int
     ) -> None:
+        """Log and count the outcome of a delivery that was not forwarded."""
         if isinstance(decision, Refuse):
             event = self._refusal(delivery, decision)
         elif isinstance(decision, Park):
@@ -324,15 +335,19 @@ class Recorder:
         elif delivery.role is not _OVERDUE:
             event = self._discarded(Action.DISCARDED, delivery, decision)
         else:
-            event = self._requested(delivery, decision)
+            event = self._requested_report(delivery, decision)
         if delivery.role is not _OVERDUE:
             self._tallies.ended(decision)
         event.duration_ns = duration_ns
-        self._write(event if delivery.unreported is None else self._as_record(event, delivery))
+        self._write(
+            event if delivery.unreported is None else self._as_undeliverable(event, delivery)
+        )
 
     def _event(self, action: str, delivery: Delivery, reason: str, queue: str = "") -> MessageEvent:
-        """Return the event of an outcome other than a forward. By position: a flood has thousands a
-        second."""
+        """Build the event of an outcome other than a forward.
+
+        The fields are passed by position for speed: a flood causes thousands of these a second.
+        """
         decision = delivery.decision
         (level, text, outcome) = ACTIONS[action]
         facts = decision.facts
@@ -383,11 +398,11 @@ class Recorder:
         return event
 
     def _add_refusal(self, event: MessageEvent, refusal: Refuse) -> None:
-        """Add to an event why its message was refused, and count the sharing rule that did."""
+        """Add a refusal's code and cause to an event, and count its sharing rule if it has one."""
         if refusal.rule:
             self._counts.cell("hubex_sharing_refusals_total", self._vhost, refusal.rule).n += 1
         event.status_code = int(refusal.code)
-        event.cause = _logged(refusal)
+        event.cause = _loggable_cause(refusal)
         event.rule = refusal.rule
         event.over_quota = refusal.is_over_quota
 
@@ -395,22 +410,19 @@ class Recorder:
         self._counts.cell("hubex_messages_discarded_total", self._vhost, decision.reason).n += 1
         return self._event(action, delivery, decision.reason)
 
-    def _requested(self, delivery: Delivery, decision: Discard) -> MessageEvent:
-        """Count the report that the watch asked for, and return its event."""
+    def _requested_report(self, delivery: Delivery, decision: Discard) -> MessageEvent:
+        """Return the event of an overdue notice or a report of loss that the watch requested."""
         report = decision.report
         is_sent = delivery.unreported is None
-        action = (
-            Action.LOST
-            if decision.reason == Reason.LOST
-            else Action.NOTICED
-            if is_sent
-            else Action.UNREPORTED
-        )
+        if decision.reason == Reason.LOST:
+            action = Action.LOST
+        else:
+            action = Action.NOTICED if is_sent else Action.UNREPORTED
         event = self._event(action, delivery, decision.reason)
         event.body_bytes = 0  # the body is the request's
         if is_sent and report is not None and report.client is not None:
             event.status_code = int(report.code)
-            event.cause = _logged(report)
+            event.cause = _loggable_cause(report)
         return event
 
     def outcome(self, kind: OutputKind, outcome: Outcome, latency_seconds: float) -> None:
@@ -419,7 +431,7 @@ class Recorder:
         self._confirm.observe(latency_seconds)
 
     def parking_full(self, delivery: Delivery) -> None:
-        """Log that parking has no room for a message."""
+        """Log that a message cannot be parked because the parking queue is full."""
         text = "there is no room to park a message"
         self.notice(
             "warning", "parking_full", text, distribution_id=delivery.decision.facts.distribution_id
@@ -441,8 +453,10 @@ class Recorder:
         )
 
     def held(self, delivery: Delivery, reason: str) -> None:
-        """Log that a message begins to wait in its queue: for strict order, an unknown client, or
-        lack of room."""
+        """Log that a message is held: kept unacknowledged in the worker until its next attempt.
+
+        The cause is strict order, an unknown client, or a lack of space in other queues.
+        """
         facts = delivery.decision.facts
         self.notice(
             "warning",
@@ -482,9 +496,9 @@ class Recorder:
 
 
 def _is_first_forward(delivery: Delivery) -> bool:
-    """Return whether a `forwarded` event can tell all that the `received` event would.
+    """Return whether the `forwarded` event will hold all the facts of the `received` event.
 
-    `MessageEvent.steps` rebuilds that event on these conditions.
+    `MessageEvent.steps` relies on these conditions to rebuild the `received` event.
     """
     decision = delivery.decision
     if not isinstance(decision, (Forward, Convert)):
@@ -500,8 +514,10 @@ def _utc(seconds: float) -> datetime:
 
 
 def _traceparent(delivery: Delivery) -> str:
-    """Return the header `traceparent`, or "" if it is missing or malformed: then it could hold any
-    text."""
+    """Return the header `traceparent`, or "" if it is missing or malformed.
+
+    A malformed header could hold any text, and must not reach the log.
+    """
     entry = (
         delivery.properties.headers.texts.get("traceparent")
         if delivery.properties is not None
@@ -511,7 +527,7 @@ def _traceparent(delivery: Delivery) -> str:
     return found[1].decode() if found else ""
 
 
-def _logged(report: Refuse) -> str:
+def _loggable_cause(report: Refuse) -> str:
     """Return a report's cause without anything that the sender wrote."""
     return report.cause.logged if isinstance(report.cause, Cause) else ""
 

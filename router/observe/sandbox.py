@@ -1,5 +1,4 @@
-"""Copies what test clients publish to the queue `hub.sandbox`, from which `hubex ihm` shows it to
-their guests.
+"""Copies the messages of test clients to `hub.sandbox`, from which `hubex ihm` displays them.
 
 Invariant: only the messages of test clients are copied, and routing never depends on a copy. The
 copies have a connection of their own, and are dropped when they cannot be sent
@@ -26,20 +25,18 @@ from router.settings.sections import MIB
 
 WINDOW_SECONDS: Final = 60.0
 WINDOW_MAX_BYTES: Final = 4 * MIB
-"""What is copied of one client in one window, so that its flood does not push the copies of others
-out of the queue."""
+"""The most bytes copied for one client in a window, so that its flood cannot evict others."""
 COPY_MIN_BYTES: Final = 4096
 """A smaller copy counts as this size, which limits a window to 1 024 copies."""
 COPY_MAX_BYTES: Final = MIB
-"""The largest message that every hub's broker takes. A larger one would close the channel."""
+"""The largest copy. Every hub's broker accepts this size; a larger one may close the channel."""
 BUFFER_MAX_BYTES: Final = 8 * MIB
 _PROPERTIES: Final = b"\x10\x00\x02"
-"""An AMQP property list: persistent."""
+"""The encoded AMQP properties of a copy: persistent delivery."""
 
 
 class SandboxCopy(msgspec.Struct, frozen=True, array_like=True):
-    """One message as a test client published it. `at` is when the hub received it, in epoch
-    seconds."""
+    """A message as a test client published it. `at` is the epoch time when the hub received it."""
 
     vhost: str
     client_id: str
@@ -52,8 +49,7 @@ decode_copy: Final = msgspec.msgpack.Decoder(SandboxCopy).decode
 
 
 class CopyBuffer:
-    """The encoded copies that wait to be published, oldest first. Beyond `BUFFER_MAX_BYTES` the
-    oldest are dropped."""
+    """The encoded copies that wait to be published. Above `BUFFER_MAX_BYTES`, the oldest go."""
 
     def __init__(self) -> None:
         self._waiting: deque[bytes] = deque()
@@ -87,8 +83,7 @@ class CopyBuffer:
 
 
 class SandboxLink(PersistentLink):
-    """Publishes the copies. It connects when the first one comes, so a hub without test clients has
-    no such link."""
+    """The connection that publishes the copies. It is opened only when there is a first copy."""
 
     tick_seconds = 0.1
 

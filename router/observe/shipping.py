@@ -1,4 +1,4 @@
-"""Asks Elasticsearch how far the log of this machine is shipped (deploy/elk)."""
+"""Asks Elasticsearch for the newest log line that it has from this machine (see deploy/elk)."""
 
 import json
 import urllib.error
@@ -19,8 +19,10 @@ class ElasticsearchError(Exception):
 def newest_shipped(
     settings: ElasticsearchConfig, host: str, timeout_seconds: float = TIMEOUT_SECONDS
 ) -> datetime | None:
-    """Return the time of a machine's newest line, or None if it has none. Raises
-    ElasticsearchError, SettingsError."""
+    """Return the time of a machine's newest line in Elasticsearch, or None if there is none.
+
+    Raises ElasticsearchError, SettingsError.
+    """
     query = {"size": 1, "sort": [{"@timestamp": "desc"}], "query": {"terms": {"host.name": [host]}}}
     headers = {"Content-Type": "application/json"}
     if key := settings.secret():

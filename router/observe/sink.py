@@ -1,9 +1,10 @@
-"""The target of log lines: a file that several processes append to, or standard output.
+"""Writes log lines to standard output, or to a file to which several processes append.
 
-A reader sees whole lines only. Each chunk is written under a lock on the target itself, and the
-last line of a write that met a full disk is removed again. Writes are few and large, because after
-each one the writer thread waits for the interpreter: atomic writes of 4 KiB to a pipe, which need
-no lock, reach only 800 KB/s beside a busy event loop.
+A reader sees only whole lines. Each chunk is written under a lock on the target itself, and if the
+disk fills up, the incomplete last line is removed.
+
+Writes are few and large, because after each write the writer thread must wait for the GIL. Atomic
+writes of 4 KiB to a pipe would need no lock, but reach only 800 KB/s beside a busy event loop.
 """
 
 import errno
@@ -24,12 +25,14 @@ MACHINE_FAULTS: Final = (
     errno.ESTALE,
     errno.ENXIO,
 )
-"""A full, read-only or broken disk, or a pipe without a reader."""
+"""Errors that are not the configuration's: a full, read-only or broken disk, an unread pipe."""
 
 
 def check_target(target: str) -> None:
-    """Open `target` and close it again. Raises OSError when the configuration is wrong. A fault of
-    the machine, such as a full disk, does not stop the hub: logging begins when it is over.
+    """Raise OSError if the log target cannot be opened because the configuration is wrong.
+
+    A failure of the machine, such as a full disk, is ignored: the hub starts anyway, and logging
+    begins when the failure ends.
     """
     if target == STDOUT_TARGET:
         return
@@ -49,8 +52,7 @@ def _open(path: str, more_flags: int = 0) -> int:
 
 
 class Sink:
-    """A target for chunks of whole lines. Used by one thread; may block as long as the target
-    does."""
+    """Writes chunks of whole lines to a log target. One thread uses it; a write may block."""
 
     def __init__(self, target: str) -> None:
         self._path = None if target == STDOUT_TARGET else target
@@ -59,8 +61,7 @@ class Sink:
         self._can_take_back = False
 
     def write(self, chunk: bytes) -> tuple[int, OSError | None]:
-        """Write whole lines. Returns the number of lost lines, and the error if there was one.
-        Raises nothing."""
+        """Write whole lines. Return the number of lost lines and any error. Never raises."""
         try:
             if self._fd < 0:
                 self._connect()
@@ -73,7 +74,7 @@ class Sink:
             try:
                 done += os.write(self._fd, memoryview(chunk)[done:])
             except BlockingIOError:  # another program made the shared pipe non-blocking
-                self._wait_for_room()
+                self._wait_until_writable()
             except OSError as error:
                 done = self._take_back(chunk, done, locked)
                 failure = error
@@ -89,8 +90,7 @@ class Sink:
         self._fd = -1
 
     def follow(self) -> None:
-        """Close a file that was renamed or removed (log rotation), so that the next write makes a
-        new one."""
+        """Close the file if log rotation has moved it, so the next write creates a new file."""
         if self._path is None or self._fd < 0:
             return
         try:
@@ -122,8 +122,9 @@ class Sink:
         return True
 
     def _take_back(self, chunk: bytes, done: int, locked: bool) -> int:
-        """Remove the incomplete last line of a failed write, if the file is locked. Returns the
-        bytes of `chunk` that stay.
+        """Remove the incomplete last line of a failed write, if the file is locked.
+
+        Return how many bytes of `chunk` were written as whole lines.
         """
         whole = chunk.rfind(b"\n", 0, done) + 1
         if locked and self._can_take_back and whole < done:
@@ -131,7 +132,7 @@ class Sink:
                 os.ftruncate(self._fd, os.fstat(self._fd).st_size - (done - whole))
         return whole
 
-    def _wait_for_room(self) -> None:
+    def _wait_until_writable(self) -> None:
         poll = select.poll()
         poll.register(self._fd, select.POLLOUT)
         poll.poll()

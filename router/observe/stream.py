@@ -1,10 +1,9 @@
-"""A worker's events on their way to `hubex watch`: the lines of its log, in numbered batches. No
-I/O.
+"""Collects a worker's log lines about messages into numbered batches for the watch. No I/O.
 
-It never delays a message. One batch is unconfirmed at a time, and is sent again until the broker
-has stored it. So batches arrive in order, and the watch tells a repetition or a gap by their
-numbers. When more than `BUFFER_MAX_BYTES` wait, the oldest events are dropped and counted, and a
-number is skipped.
+This never delays a message. Only one batch is unconfirmed at a time, and it is sent again until the
+broker has stored it. So batches arrive in order, and the watch detects a duplicate or a gap by
+their numbers. If more than `BUFFER_MAX_BYTES` wait, the oldest events are dropped and counted, and
+a batch number is skipped.
 """
 
 from collections import deque
@@ -14,24 +13,25 @@ from typing import Final
 from msgspec import Struct
 
 BATCH_MAX_BYTES: Final = 512 * 1024
-"""Some 700 events. The broker takes 1 MiB."""
+"""The size at which a batch is full: about 700 events. The broker accepts up to 1 MiB."""
 BUFFER_MAX_BYTES: Final = 8 * 1024 * 1024
-"""Some 5 000 messages: half a minute without a broker at 150 messages/s."""
+"""The buffer holds the events of about 5 000 messages: half a minute at 150 messages/s."""
 RETRY_SECONDS: Final = 1.0
 HEARTBEAT_SECONDS: Final = 0.7
-"""An idle worker sends an empty batch so often: the watch takes its time from the batches."""
+"""An idle worker sends an empty batch at this interval, which advances the watch's clock."""
 STALL_SECONDS: Final = 2.0
 CATCH_UP_SECONDS: Final = 5.0
-"""For the acknowledgements that queued up while a worker was away or stalled."""
+"""Time for a worker to process the acknowledgements that queued up during a stall or outage."""
 HELD_MAX_SECONDS: Final = 40.0
-"""Longer than a session's pause between two attempts. A vhost that stays away then holds up the
-others no longer."""
+"""The longest time for which one disconnected vhost stops the progress of the other vhosts.
+
+It is longer than a session's pause between two attempts to connect.
+"""
 ENDED: Final = -1.0
-"""In place of the time up to which a worker's events are complete: it has stopped, and no more will
-come."""
+"""The value of `complete_until` which says that the worker has stopped for good."""
 
 Write = Callable[[int, bytes], None]
-"""Publishes a batch, given its number and its body."""
+"""A function that publishes a batch, given its number and its body."""
 
 
 class _Batch(Struct, gc=False):
@@ -42,11 +42,11 @@ class _Batch(Struct, gc=False):
 
 
 class Progress:
-    """Up to when a worker's events are complete (docs/delivery.md#overdue). Times are monotonic
-    seconds.
+    """Tracks the time up to which a worker's events are complete, in monotonic seconds.
 
-    The time stands still while acknowledgements may wait unread in the worker's queues. Otherwise
-    the watch would tell senders that recipients are late, when the hub is.
+    The time stands still while acknowledgements may be waiting unread in the worker's queues.
+    Otherwise the watch would report recipients as late when it is the hub that is late
+    (docs/delivery.md#overdue).
     """
 
     def __init__(self) -> None:
@@ -54,8 +54,11 @@ class Progress:
         self._now = self._disturbed_at = self._held_seconds = 0.0
 
     def advance(self, now: float, are_ready: Collection[bool]) -> None:
-        """Note that all events so far are offered to the stream next. `are_ready` has a value for
-        each session."""
+        """Move `complete_until` to `now`, unless the worker was recently stalled or disconnected.
+
+        Call this just before offering all events so far to the stream. `are_ready` says for each
+        session whether it is ready.
+        """
         passed_seconds = now - self._now
         self._now = now
         if passed_seconds > STALL_SECONDS or not all(are_ready) or not are_ready:
@@ -70,8 +73,11 @@ class Progress:
 
 
 class EventStream:
-    """Call `opened` and `closed` for its channel, `answered` for each confirm, and `tick` about
-    once a second."""
+    """Buffers log lines, and publishes them one batch at a time.
+
+    The owner of the connection calls `opened` and `closed` for its channel, `answered` for each
+    confirm or nack, and `tick` about once a second.
+    """
 
     def __init__(self) -> None:
         self.published = 0
@@ -81,9 +87,8 @@ class EventStream:
         self._write: Write | None = None
         self._lines: deque[bytes] = deque()
         self._buffered_bytes = self._offered = 0
-        self._marks: deque[tuple[int, float]] = deque()
-        """For each offer that still waits: how many lines were offered up to its end, and up to
-        when these complete."""
+        self._offers: deque[tuple[int, float]] = deque()
+        """For each buffered offer: the total lines offered up to its end, and its progress time."""
         self._number = 0
         self._has_gap = False
         self._batch: _Batch | None = None
@@ -93,13 +98,12 @@ class EventStream:
 
     @property
     def is_sending(self) -> bool:
-        """Whether a confirm is awaited."""
+        """Whether a batch has been published and waits for its confirm."""
         return self._is_in_flight
 
     @property
     def complete_until(self) -> float:
-        """The time up to which the batch that is being sent completes the events; 0 if that is not
-        known."""
+        """The time up to which the current batch completes the worker's events, or 0 if unknown."""
         return (
             self._batch.complete_until
             if self._batch and self._lines
@@ -107,12 +111,13 @@ class EventStream:
         )
 
     def opened(self, write: Write) -> None:
-        """Go on with a new channel in confirm mode."""
+        """Resume publishing, on a new channel in confirm mode."""
         self._write = write
         self._is_in_flight = False
         self._send()
 
     def closed(self) -> None:
+        """Stop publishing until `opened`. An unconfirmed batch will be sent again."""
         self._write = None
         self._is_in_flight = False
 
@@ -122,18 +127,17 @@ class EventStream:
         self._buffered_bytes += sum(map(len, lines))
         if lines:
             self._offered += len(lines)
-            self._marks.append((self._offered, self.progress.complete_until))
+            self._offers.append((self._offered, self.progress.complete_until))
         if self._batch is None and self._lines:
             self._send()
         while self._buffered_bytes > BUFFER_MAX_BYTES:
             self._buffered_bytes -= len(self._lines.popleft())
             self.dropped += 1
             self._has_gap = True
-            self._pass_marks()
+            self._drop_finished_offers()
 
     def answered(self, stored: bool) -> None:
-        """Take the broker's answer to the batch in flight. If it was not stored, `tick` sends it
-        again."""
+        """Handle the confirm or nack of the batch in flight. After a nack, `tick` resends it."""
         if not self._is_in_flight or self._batch is None:
             return
         self._is_in_flight = False
@@ -150,8 +154,10 @@ class EventStream:
             self._send()
 
     def end(self) -> None:
-        """Send a last batch, so that the watch does not wait for this worker. Call it when none is
-        in flight."""
+        """Send a final batch, so that the watch stops waiting for this worker.
+
+        Call this when no batch is in flight.
+        """
         self.progress.complete_until = ENDED
         self._send()
 
@@ -159,7 +165,8 @@ class EventStream:
         if self._write is None or self._is_in_flight:
             return
         self._batch = self._batch or self._next_batch()
-        self._is_in_flight, self._sent_at = True, self._now
+        self._is_in_flight = True
+        self._sent_at = self._now
         self._write(self._batch.number, self._batch.body)
 
     def _next_batch(self) -> _Batch:
@@ -171,16 +178,15 @@ class EventStream:
         self._buffered_bytes -= size_bytes
         self._number += 2 if self._has_gap else 1
         self._has_gap = False
-        return _Batch(self._number, b"".join(lines), len(lines), self._pass_marks())
+        return _Batch(self._number, b"".join(lines), len(lines), self._drop_finished_offers())
 
-    def _pass_marks(self) -> float:
-        """Forget the offers of which no line waits any more. Return the time of the last one; 0 if
-        there is none.
+    def _drop_finished_offers(self) -> float:
+        """Forget the offers whose lines have all left the buffer. Return the last one's time, or 0.
 
-        In a flood more lines always wait. Without this time the watch would judge no message until
-        the flood ends.
+        In a flood the buffer is never empty. Without the time of each offer, the watch's clock
+        would stand still until the flood ends.
         """
         complete_until = 0.0
-        while self._marks and self._marks[0][0] <= self._offered - len(self._lines):
-            _, complete_until = self._marks.popleft()
+        while self._offers and self._offers[0][0] <= self._offered - len(self._lines):
+            _, complete_until = self._offers.popleft()
         return complete_until

@@ -1,5 +1,4 @@
-"""When certificates stop working, with their authorities. Pure. All times are in seconds since
-1970."""
+"""Computes when certificates and their chains expire. No I/O. Times are epoch seconds."""
 
 from collections.abc import Sequence
 from typing import Final
@@ -12,10 +11,10 @@ Certificates = Sequence[x509.Certificate]
 
 
 def chain_ends(shown: Certificates, trusted: Certificates) -> int:
-    """Return when the first certificate of a file ends, or an authority above it if that is sooner.
+    """Return when the first certificate of `shown`, or an authority in its chain, expires.
 
-    A peer goes by the intermediate authorities that it is shown, and by its own roots. Of several,
-    the latest counts.
+    A TLS peer builds the chain from the intermediate authorities in `shown` and from its own roots
+    in `trusted`. If several chains are possible, the one that lasts longest counts.
     """
     first, *others = shown
     issuers = [each for each in others if is_signed(first, each) and not is_signed(each, each)]
@@ -28,7 +27,7 @@ def chain_ends(shown: Certificates, trusted: Certificates) -> int:
 
 
 def authority_ends(trusted: Certificates, now: float) -> dict[str, int]:
-    """Return when the authorities end, by name, but for those that have been replaced."""
+    """Return the expiry time of each authority by name, leaving out replaced authorities."""
     ends: dict[str, int] = {}
     for each in trusted:
         if not any(_replaces(other, each, now) for other in trusted):
@@ -39,6 +38,7 @@ def authority_ends(trusted: Certificates, now: float) -> dict[str, int]:
 
 
 def is_signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
+    """Return whether `issuer` has directly issued and signed the certificate."""
     try:
         certificate.verify_directly_issued_by(issuer)
     except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm):
@@ -47,10 +47,10 @@ def is_signed(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
 
 
 def _replaces(new: x509.Certificate, old: x509.Certificate, now: float) -> bool:
-    """Tell whether nobody needs to hear of the old one's end.
+    """Return whether a new authority replaces an old one, whose expiry then needs no alert.
 
-    With another key, clients may depend on the old one until it ends. With another name, the new
-    one may be a mere neighbour, so the end is told for a day more.
+    If the new authority has another key, clients may depend on the old one until it expires. If it
+    has another name, it may be unrelated, so the old expiry is reported for one more day.
     """
     if not new.not_valid_before_utc.timestamp() <= max(now, _ends(old)) < _ends(new):
         return False

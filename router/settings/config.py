@@ -1,8 +1,9 @@
-"""The configuration: one TOML file, read strictly, each key overridable by the environment.
+"""Loads the configuration from one TOML file, with overrides from the environment.
 
-`HUBEX_<SECTION>__<KEY>` (`HUBEX_BROKER__PORT=5700`) overrides the file. Lists are JSON. Unknown
-variables are an error only with a double underscore or a table as value, because platforms set
-others (Kubernetes sets `HUBEX_PORT` in every pod when a service has the name hubex).
+`HUBEX_<SECTION>__<KEY>` (such as `HUBEX_BROKER__PORT=5700`) overrides the file. Lists are written
+as JSON. An unknown `HUBEX_` variable is an error only if its name has a double underscore or its
+value is a table, because platforms set other ones: Kubernetes sets `HUBEX_PORT` in every pod when a
+service is named hubex.
 """
 
 import ipaddress
@@ -34,8 +35,7 @@ T = TypeVar("T", bound=Struct)
 
 
 def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
-    """Return the configuration file to read: the option, else HUBEX_CONFIG, else ./hubex.toml if it
-    exists."""
+    """Return the file to read: the option, else HUBEX_CONFIG, else ./hubex.toml if it exists."""
     if option is not None:
         return option
     if named := environ.get("HUBEX_CONFIG"):
@@ -46,8 +46,8 @@ def find_config(option: Path | None, environ: Mapping[str, str]) -> Path | None:
 def load_config(path: Path | None, environ: Mapping[str, str]) -> Config:
     """Load a configuration file (None: the defaults) and apply the environment's overrides.
 
-    Relative paths begin at the file's folder, or without a file at the working directory. Raises
-    ConfigError with every fault.
+    Relative paths are resolved against the file's folder, or the working directory if there is no
+    file. Raises ConfigError, which lists every error.
     """
     table = {} if path is None else read_toml(path, ConfigError)
     faults: list[SettingsFault] = []
@@ -73,7 +73,7 @@ def from_bytes(text: bytes) -> Config:
 def _override(
     table: dict[str, Any], environ: Mapping[str, str], faults: list[SettingsFault]
 ) -> None:
-    """Change the file's table by the environment."""
+    """Write the environment's overrides into `table`, and append any errors to `faults`."""
     for variable, text in sorted(environ.items()):
         if variable in _VARIABLES:
             section, field = _VARIABLES[variable]
@@ -86,7 +86,7 @@ def _override(
                     )
                 )
                 continue
-            # Else the file's own fault is told.
+            # If the file's section is not a table, leave it: `read_struct` reports that error.
             if isinstance(keys := table.setdefault(section, {}), dict):
                 keys[field.name] = value
         elif variable.startswith(ENV_PREFIX) and ("__" in variable or text.startswith("{")):
@@ -102,7 +102,7 @@ def _nearest(variable: str) -> Iterable[str]:
 
 
 def _contradictions(config: Config) -> Iterable[SettingsFault]:
-    """Yield the faults of values that are valid alone but contradict each other."""
+    """Yield an error for each set of values that are valid alone but contradict each other."""
     yield from _tls_contradictions(config.broker, config.management)
     yield from _login_contradictions(config)
     if config.broker.user == config.management.user:
@@ -186,8 +186,7 @@ def _login_contradictions(config: Config) -> Iterable[SettingsFault]:
 
 
 def is_private_way(url: str) -> bool:
-    """Return whether nobody else can read what is sent to a URL: it has TLS, or stays on this
-    machine."""
+    """Return whether a URL is safe from eavesdropping: it uses HTTPS, or HTTP on loopback."""
     try:
         address = urlsplit(url)
     except ValueError:

@@ -1,5 +1,4 @@
-"""Files that the hub's commands read and write: replaced as a whole, one command at a time in a
-folder, TOML."""
+"""File helpers for the hub's commands: atomic replacement, a lock on a folder, and TOML."""
 
 import fcntl
 import os
@@ -13,11 +12,11 @@ from router.settings.strict import SettingsError, SettingsFault
 
 
 def write_atomically(path: Path, content: bytes, new_mode: int = 0o666) -> None:
-    """Replace a file; a reader sees the old content or the new one, also after a power loss.
+    """Replace a file so that a reader sees the old or the new content, even after a power cut.
 
-    A symbolic link stays, and the file that it points to is replaced. The file keeps its mode; a
-    new one has `new_mode`, less the umask, from its first byte on. Raises OSError; then nothing
-    changed.
+    If the path is a symbolic link, the file that it points to is replaced. An existing file keeps
+    its mode. A new file is created with `new_mode`, less the umask. Raises OSError, in which case
+    the file is unchanged.
     """
     target = path.resolve()
     temporary = target.with_name(f".{target.name}.{os.getpid()}.new")
@@ -42,10 +41,9 @@ def write_atomically(path: Path, content: bytes, new_mode: int = 0o666) -> None:
 
 @contextmanager
 def locked(folder: Path) -> Iterator[None]:
-    """Wait until no other command has locked the folder, and lock it. The lock ends with the
-    process, however that dies.
+    """Hold an exclusive lock on a folder for the block, waiting for other commands if needed.
 
-    Raises OSError when there is no such folder.
+    The kernel releases the lock if the process dies. Raises OSError if the folder does not exist.
     """
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:

@@ -44,8 +44,11 @@ class _SystemTrust(urllib.request.HTTPSHandler):
 
 
 def opener(*, proxy: str = "", tls: ssl.SSLContext | None = None) -> urllib.request.OpenerDirector:
-    """Build an opener. `proxy` is http://host:port or ""; without `tls` it trusts the system's
-    authorities."""
+    """Build a urllib opener that follows no redirect and ignores the environment's proxies.
+
+    `proxy` is "http://host:port", or "" for none. Without `tls`, the opener trusts the system's
+    certificate authorities.
+    """
     handlers: list[urllib.request.BaseHandler] = [urllib.request.ProxyHandler({}), _NoRedirect()]
     if proxy:
         handlers.append(_Through(proxy))

@@ -1,4 +1,4 @@
-"""Where model packs are: those that ship with the hub, and the folder of imported ones."""
+"""Finds the folders of model packs: those shipped with the hub, and those imported later."""
 
 from pathlib import Path
 
@@ -12,8 +12,7 @@ def shipped_packs() -> Path:
 
 
 def pack_folder(name: str, imported: Path) -> Path:
-    """Return a pack's folder, which may not exist. A shipped pack takes precedence over an imported
-    one."""
+    """Return a pack's folder, which may not exist. A shipped pack wins over an imported one."""
     shipped = shipped_packs() / name
     return shipped if (shipped / MANIFEST).is_file() else imported / name
 

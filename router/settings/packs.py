@@ -12,14 +12,16 @@ from validators import Pack, PackError, load_pack, sentence
 
 
 class PacksError(SettingsError):
-    """A pack that a vhost names is not there, not whole, or has no error reports. Faults name each
-    thing that is wrong with it.
+    """A pack is missing, incomplete, or cannot represent the hub's error reports.
+
+    `faults` lists each problem.
     """
 
 
 class Packs:
-    """Model packs by name, each loaded when it is first asked for, and again when its files have
-    changed. Some 0.3 s a pack. For one thread at a time.
+    """A cache of model packs, for one thread at a time.
+
+    A pack is loaded on first use, and again when its files have changed. Loading takes about 0.3 s.
     """
 
     def __init__(self, imported: Path) -> None:
@@ -27,8 +29,7 @@ class Packs:
         self._loaded: dict[str, tuple[str, Pack]] = {}
 
     def load(self, name: str) -> tuple[str, Pack]:
-        """Return a pack's digest and the pack, reloaded if its files have changed. Raises
-        PacksError."""
+        """Return a pack's digest and the pack, reloaded if it has changed. Raises PacksError."""
         digest = pack_digest(pack_folder(name, self._imported))
         if self._loaded.get(name, ("", None))[0] != digest:
             self._loaded[name] = digest, _load(name, self._imported)
@@ -45,15 +46,15 @@ def pack_digest(folder: Path) -> str:
 
     Unreadable files are skipped; `load` reports them.
     """
-    whole = sha256()
+    digest = sha256()
     for file in sorted(folder.rglob("*.json")):
         try:
             content = file.read_bytes()
         except OSError:
             continue
-        whole.update(f"{file.relative_to(folder).as_posix()} {len(content)}\n".encode())
-        whole.update(content)
-    return whole.hexdigest()
+        digest.update(f"{file.relative_to(folder).as_posix()} {len(content)}\n".encode())
+        digest.update(content)
+    return digest.hexdigest()
 
 
 def _load(name: str, imported: Path) -> Pack:
@@ -64,8 +65,11 @@ def _load(name: str, imported: Path) -> Pack:
         raise PacksError(*(f"model pack {name!r}: {fault}" for fault in error.faults)) from None
     pack.compile()
     if faults := report_faults(pack):
-        said = (sentence(fault, "en") for fault in faults)
+        sentences = (sentence(fault, "en") for fault in faults)
         raise PacksError(
-            *(f"model pack {name!r}: cannot hold the hub's error reports: {what}" for what in said)
+            *(
+                f"model pack {name!r}: cannot hold the hub's error reports: {what}"
+                for what in sentences
+            )
         )
     return pack

@@ -1,7 +1,10 @@
-"""Every key of the configuration, with its range, its default and the reason for it. `config` reads
-the file.
+"""Declares every key of the configuration, with its range and its default.
 
-Every key has a default, so no file is needed. No key holds a secret: each is in a file of its own.
+Each class is one table of the TOML file, which `router.settings.config` reads. A key's
+`description` goes into the reference documentation, and the comment above it explains its default.
+
+Every key has a default, so the file is optional. No key holds a secret: each secret is in a file of
+its own.
 """
 
 import re
@@ -31,7 +34,7 @@ class ConfigError(SettingsError):
 
 
 class _Section(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A table of the file."""
+    """The base of all tables of the configuration file. Unknown keys are an error."""
 
 
 def host_and_port(host: str, port: int) -> str:
@@ -40,9 +43,10 @@ def host_and_port(host: str, port: int) -> str:
 
 
 def read_secret(path: str, file: str) -> str:
-    """Return the content of `file` without its line end, or "" if no file is named.
+    """Return the content of `file` without its final newline, or "" if `file` is "".
 
-    Raises ConfigError naming `path` when the file cannot be read or is empty.
+    Raises ConfigError if the file cannot be read or is empty. `path` is the configuration key that
+    the error names.
     """
     if not file:
         return ""
@@ -61,7 +65,9 @@ def read_secret(path: str, file: str) -> str:
 
 
 class HubConfig(_Section, frozen=True):
-    # The health force's hub. Its first two words are the hub's force.
+    """`[hub]`: the identity of this hub."""
+
+    # The default is the hub of the health services. The first two words name the hub's force.
     id: Annotated[
         str,
         Meta(
@@ -71,7 +77,7 @@ class HubConfig(_Section, frozen=True):
             ),
         ),
     ] = DEFAULT_HUB_ID
-    # Hubs that share a broker each need their own.
+    # Hubs that share a broker each need a vhost of their own.
     vhost: Annotated[
         str,
         Meta(
@@ -83,13 +89,15 @@ class HubConfig(_Section, frozen=True):
 
 
 class BrokerConfig(_Section, frozen=True):
+    """`[broker]`: how the router connects to RabbitMQ over AMQP."""
+
     # Loopback: without configuration the hub must not connect to another machine.
     host: Annotated[
         str, Meta(min_length=1, description="Host of the broker or its load balancer.")
     ] = "127.0.0.1"
     # AMQP's registered port.
     port: Annotated[int, Meta(ge=1, le=65_535, description="AMQP port.")] = 5672
-    # The router may use another address, for instance on loopback.
+    # This may differ from `host`, because the router may connect on loopback, for instance.
     public_address: Annotated[
         str,
         Meta(
@@ -108,8 +116,7 @@ class BrokerConfig(_Section, frozen=True):
     password_file: Annotated[
         str, Meta(description="A file that holds its password.", extra=_IS_FILE)
     ] = ""
-    # With the next three the connection is TLS, and the login is by certificate, whose CN is the
-    # user.
+    # With the next three keys the connection uses TLS, and logs in as the certificate's CN.
     ca_file: Annotated[
         str, Meta(description="TLS: the authorities to trust, PEM.", extra=_IS_FILE)
     ] = ""
@@ -132,8 +139,7 @@ class BrokerConfig(_Section, frozen=True):
             description="Allow AMQP without TLS beyond loopback: only where nobody else can listen."
         ),
     ] = False
-    # After two missed heartbeats the connection counts as lost; below 5 s that happens with a busy
-    # broker too.
+    # A connection is closed after two missed heartbeats. Below 5 s, a busy broker can cause that.
     heartbeat_seconds: Annotated[int, Meta(ge=5, le=600, description="AMQP heartbeat.")] = 10
 
     def secret(self) -> str:
@@ -147,7 +153,9 @@ class BrokerConfig(_Section, frozen=True):
 
 
 class ManagementConfig(_Section, frozen=True):
-    # The management plugin's registered port, on loopback as the broker.
+    """`[management]`: RabbitMQ's management API, and the administrator that commands use."""
+
+    # The default is the management plugin's registered port, on loopback like `broker.host`.
     url: Annotated[
         str,
         Meta(
@@ -162,19 +170,19 @@ class ManagementConfig(_Section, frozen=True):
             extra=_IS_FILE,
         ),
     ] = ""
-    # Every request has a password.
+    # Off by default, because every request carries a password.
     plain_http: Annotated[
         bool, Meta(description="Allow http:// beyond loopback: only where nobody else can listen.")
     ] = False
-    # It creates vhosts, users and rights.
+    # This user creates vhosts, users and permissions.
     user: Annotated[
         str, Meta(min_length=1, description="Administrator, for commands; not for `hubex run`.")
     ] = "hubex-admin"
     password_file: Annotated[
         str, Meta(description="A file that holds its password.", extra=_IS_FILE)
     ] = ""
-    # The API takes the password. AMQP, over which the clients directory is written, takes only
-    # certificates with TLS.
+    # The API accepts the password. But commands write the directory over AMQP, which with TLS
+    # accepts only certificates.
     certificate_file: Annotated[
         str,
         Meta(
@@ -189,21 +197,23 @@ class ManagementConfig(_Section, frozen=True):
 
 
 class MonitorConfig(_Section, frozen=True):
-    # It reads the broker's state, and no message. A router needs no other password.
-    # `topology apply` makes it.
+    """`[monitor]`: the broker user with which routers and watches read the management API."""
+
+    # This user can read the broker's state, but no message, so a router never needs the
+    # administrator's password. `topology apply` creates the user.
     user: Annotated[
         str,
         Meta(min_length=1, description="Monitoring user: for health, and workers see each other."),
     ] = "hubex-monitor"
-    # Without it, health is DEGRADED, and workers know only those of their own supervisor and
-    # subscribe to all queues.
+    # Without this password, health is DEGRADED, and each worker knows only the workers of its own
+    # supervisor and subscribes to all queues.
     password_file: Annotated[
         str, Meta(description="A file that holds its password.", extra=_IS_FILE)
     ] = ""
 
     @property
     def configured(self) -> bool:
-        """Whether there is a secret, and so a user."""
+        """Whether a password file is set. Without one there is no monitoring user."""
         return bool(self.password_file)
 
     def secret(self) -> str:
@@ -212,6 +222,8 @@ class MonitorConfig(_Section, frozen=True):
 
 
 class PacksConfig(_Section, frozen=True):
+    """`[packs]`: where imported model packs (the schemas of messages) are stored."""
+
     # Beside the configuration file: a new release of the models needs no new release of the hub.
     folder: Annotated[
         Path, Meta(description="Where `schemas import` puts model packs, a folder each.")
@@ -219,11 +231,13 @@ class PacksConfig(_Section, frozen=True):
 
 
 class DirectoryConfig(_Section, frozen=True):
+    """`[directory]`: the file that lists the clients, and how their users are created."""
+
     # Beside the configuration file.
     file: Annotated[Path, Meta(description="The directory, as `topology apply` reads it.")] = Path(
         "clients.toml"
     )
-    # Ids with other characters are allowed one by one.
+    # Ids with unusual characters must be allowed here one by one.
     extra_ids: Annotated[
         tuple[str, ...], Meta(description="Ids allowed though their characters are not.")
     ] = ()
@@ -235,7 +249,7 @@ class DirectoryConfig(_Section, frozen=True):
             extra=_IS_FILE,
         ),
     ] = ""
-    # For pilots; in production only the client has its key.
+    # This is for pilot installations. In production, only the client has its private key.
     clients_certificates: Annotated[
         str,
         Meta(
@@ -251,9 +265,12 @@ class DirectoryConfig(_Section, frozen=True):
 
 
 class TopologyConfig(_Section, frozen=True):
-    # Some 300 000 messages of 3.3 KB, for a recipient that is away for a day. Nothing is reserved.
+    """`[topology]`: the limits that `hubex topology apply` sets on queues and users."""
+
+    # The default holds 300 000 messages of 3.3 KB, for a recipient that is away for a day. The
+    # space is not reserved in advance.
     inbox_max_bytes: Annotated[int, Meta(ge=KIB, description="Byte limit of each inbox.")] = GIB
-    # A client has one or two, and after a crash the broker still counts the old ones for a while.
+    # A client needs one or two, but after its crash the broker counts the old ones for a while.
     client_max_connections: Annotated[
         int,
         Meta(
@@ -263,7 +280,7 @@ class TopologyConfig(_Section, frozen=True):
             ),
         ),
     ] = 20
-    # docs/delivery.md#queue-limits
+    # See docs/delivery.md#queue-limits.
     disk_budget_bytes: Annotated[
         int,
         Meta(ge=0, description="What the hub's own queues share; 0: 3 GiB for each vhost."),
@@ -271,12 +288,16 @@ class TopologyConfig(_Section, frozen=True):
 
     @property
     def client_max_channels(self) -> int:
-        """A client needs four for each connection. One that opens a channel for each message stops
-        here."""
+        """The limit on a client's channels, which stops a client that opens one for each message.
+
+        A client normally needs four channels for each connection.
+        """
         return 5 * self.client_max_connections
 
 
 class WorkersConfig(_Section, frozen=True):
+    """`[workers]`: the number, memory limits and timeouts of a router's worker processes."""
+
     # A worker is one event loop and keeps one core busy.
     count: Annotated[
         int,
@@ -286,8 +307,8 @@ class WorkersConfig(_Section, frozen=True):
             description="Worker processes; 0: one a core, within the control group's CPU quota.",
         ),
     ] = 0
-    # So many of the largest messages must stay well below `undecided_max_bytes`, or one client
-    # could stop the reading.
+    # This many messages of the largest size must stay well below `undecided_max_bytes`, or one
+    # client could make the worker stop reading.
     prefetch: Annotated[
         int,
         Meta(
@@ -296,7 +317,7 @@ class WorkersConfig(_Section, frozen=True):
             description="Unsettled messages of each client; 8 times as many of a shared queue.",
         ),
     ] = 32
-    # docs/delivery.md#memory
+    # See docs/delivery.md#memory.
     undecided_max_bytes: Annotated[
         int,
         Meta(
@@ -306,7 +327,7 @@ class WorkersConfig(_Section, frozen=True):
             ),
         ),
     ] = 64 * MIB
-    # The hub does not start when its limits could need more.
+    # The hub refuses to start if its other limits allow it to use more memory than this.
     memory_max_bytes: Annotated[
         int,
         Meta(
@@ -317,7 +338,7 @@ class WorkersConfig(_Section, frozen=True):
             ),
         ),
     ] = 0
-    # Ten heartbeats, longer than any garbage collection.
+    # The default is ten heartbeats, which is longer than any garbage collection.
     heartbeat_timeout_seconds: Annotated[
         float,
         Meta(ge=1, le=300, description="A worker silent for so long is killed and started again."),
@@ -329,12 +350,14 @@ class WorkersConfig(_Section, frozen=True):
 
 
 class DeliveryConfig(_Section, frozen=True):
+    """`[delivery]`: the limits and timeouts that apply to each message."""
+
     # After the death of a queue's leader the broker confirms within 10 s.
     confirm_timeout_seconds: Annotated[
         float,
         Meta(ge=0.1, le=600, description="A confirm that has not come in this time is silence."),
     ] = 30
-    # The same as on the broker (`max_message_size`).
+    # This must equal the broker's `max_message_size`.
     max_message_bytes: Annotated[int, Meta(ge=KIB, le=128 * MIB, description="Largest body.")] = MIB
     # Empty by default: a header that the recipient's library cannot read would block its inbox.
     forwarded_headers: Annotated[
@@ -355,6 +378,8 @@ class DeliveryConfig(_Section, frozen=True):
 
 
 class HttpConfig(_Section, frozen=True):
+    """`[http]`: where a router serves /metrics, /health and the probes."""
+
     # Loopback: the pages have no login.
     host: Annotated[
         str,
@@ -363,11 +388,13 @@ class HttpConfig(_Section, frozen=True):
             description="Address of /metrics, /health and the probes; `hubex ihm` asks it.",
         ),
     ] = "127.0.0.1"
-    # Free in Prometheus' list of exporter ports.
+    # The default is unassigned in Prometheus' list of exporter ports.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Its port.")] = 9419
 
 
 class LogConfig(_Section, frozen=True):
+    """`[log]`: where the log and the copy of the audit log are written."""
+
     # Standard output: the platform collects it.
     target: Annotated[
         str,
@@ -377,8 +404,8 @@ class LogConfig(_Section, frozen=True):
             extra=_IS_FILE,
         ),
     ] = "-"
-    # Apart from `target`: commands run as other users than the hub, and their standard output is a
-    # terminal.
+    # This is separate from `target`, because commands run as other users than the hub, and their
+    # standard output is a terminal.
     audit_target: Annotated[
         str,
         Meta(
@@ -391,7 +418,9 @@ class LogConfig(_Section, frozen=True):
 
 
 class WatchConfig(_Section, frozen=True):
-    # It can only read the queue of events.
+    """`[watch]`: the broker login, the SQLite file and the HTTP API of `hubex watch`."""
+
+    # This user reads the events, and cannot read the clients' messages.
     user: Annotated[
         str, Meta(min_length=1, description="The broker's user that `hubex watch` logs in as.")
     ] = "hubex-watch"
@@ -400,7 +429,7 @@ class WatchConfig(_Section, frozen=True):
         str, Meta(description="A file that holds its password.", extra=_IS_FILE)
     ] = ""
 
-    # Where the broker has TLS, it takes no password.
+    # A broker with TLS accepts only certificates, not passwords.
     certificate_file: Annotated[
         str, Meta(description="TLS: its certificate with its key, PEM.", extra=_IS_FILE)
     ] = ""
@@ -408,7 +437,7 @@ class WatchConfig(_Section, frozen=True):
     file: Annotated[
         Path, Meta(description="Where `hubex watch` keeps a day's events, 6 GB at most.")
     ] = Path("watch.sqlite")
-    # Loopback: the pages are plain HTTP, and tell who wrote to whom.
+    # The default is loopback, because the API is plain HTTP and reveals who wrote to whom.
     host: Annotated[
         str,
         Meta(
@@ -416,7 +445,7 @@ class WatchConfig(_Section, frozen=True):
             description="Address of the pages of `hubex watch`, where `trace` and `ihm` ask it.",
         ),
     ] = "127.0.0.1"
-    # Beside the router's own.
+    # The default is near the router's `http.port`.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Their port.")] = 9439
     # There is no default secret. Without one, only /metrics and the probes answer.
     token_file: Annotated[
@@ -424,12 +453,12 @@ class WatchConfig(_Section, frozen=True):
     ] = ""
 
     def pages_secret(self) -> str:
-        """Read the token. Raises ConfigError, also when there is none."""
+        """Read the token of the watch's API. Raises ConfigError if it is missing or unusable."""
         token = read_secret("watch.token_file", self.token_file)
         if not re.fullmatch(r"[!-~]{16,}", token):
-            why = "holds no usable token" if token else "is not set"
+            problem = "holds no usable token" if token else "is not set"
             raise ConfigError(
-                SettingsFault("watch.token_file", why, "a file made by `openssl rand -hex 24`")
+                SettingsFault("watch.token_file", problem, "a file made by `openssl rand -hex 24`")
             )
         return token
 
@@ -439,11 +468,13 @@ class WatchConfig(_Section, frozen=True):
 
 
 class IhmConfig(_Section, frozen=True):
-    # Loopback: without TLS of its own, it belongs behind whatever ends TLS on this machine.
+    """`[ihm]`: the web interface, `hubex ihm` (IHM is French for user interface)."""
+
+    # The default is loopback: the server has no TLS, and belongs behind a proxy on this machine.
     host: Annotated[str, Meta(min_length=1, description="Address of the pages of `hubex ihm`.")] = (
         "127.0.0.1"
     )
-    # Beside those of the router and of the watch.
+    # The default is near the ports of the router and of the watch.
     port: Annotated[int, Meta(ge=1, le=65_535, description="Its port.")] = 9449
     url: Annotated[
         str,
@@ -455,7 +486,7 @@ class IhmConfig(_Section, frozen=True):
             ),
         ),
     ] = ""
-    # Empty by default: whoever reads a client's inboxes takes its messages.
+    # Empty by default, because reading a client's inboxes takes its messages away from it.
     vhosts: Annotated[
         tuple[str, ...],
         Meta(description="Vhosts whose clients with `test = true` may be read and played there."),
@@ -477,7 +508,9 @@ class IhmConfig(_Section, frozen=True):
 
 
 class LoginConfig(_Section, frozen=True):
-    # Off: operators enter by invitation. docs/login.md
+    """`[login]`: how operators log in to the web interface with OpenID Connect."""
+
+    # Off by default: operators then log in by invitation. See docs/login.md.
     issuer: Annotated[
         str,
         Meta(
@@ -490,7 +523,7 @@ class LoginConfig(_Section, frozen=True):
     client_id: Annotated[str, Meta(min_length=1, description="The hub's name at the provider.")] = (
         "hubex"
     )
-    # Without one the hub is a public client, which PKCE alone protects.
+    # Without a secret, the hub is a public OAuth client, protected by PKCE alone.
     client_secret_file: Annotated[
         str, Meta(description="A file that holds its secret.", extra=_IS_FILE)
     ] = ""
@@ -526,7 +559,7 @@ class LoginConfig(_Section, frozen=True):
             )
         ),
     ] = ()
-    # A shift.
+    # The default is the length of one work shift.
     session_seconds: Annotated[
         int, Meta(ge=1, le=DAY_SECONDS, description="How long a login lasts.")
     ] = 8 * 3600
@@ -537,7 +570,7 @@ class LoginConfig(_Section, frozen=True):
             extra=_IS_FILE,
         ),
     ] = ""
-    # Direct, because requests have the client's secret.
+    # No proxy by default, because requests carry the client secret.
     proxy: Annotated[str, _PROXY] = ""
 
     def secret(self) -> str:
@@ -546,7 +579,9 @@ class LoginConfig(_Section, frozen=True):
 
 
 class ElasticsearchConfig(_Section, frozen=True):
-    # Off: nothing checks whether the log is shipped.
+    """`[elasticsearch]`: where the health check verifies that the log is being shipped."""
+
+    # Off by default: nothing then checks whether the log is shipped.
     url: Annotated[
         str,
         Meta(
@@ -563,7 +598,7 @@ class ElasticsearchConfig(_Section, frozen=True):
     api_key_file: Annotated[
         str, Meta(description="A file that holds an API key that may read.", extra=_IS_FILE)
     ] = ""
-    # Direct, because requests have an API key.
+    # No proxy by default, because requests carry an API key.
     proxy: Annotated[str, _PROXY] = ""
 
     def secret(self) -> str:
@@ -572,7 +607,9 @@ class ElasticsearchConfig(_Section, frozen=True):
 
 
 class OtlpConfig(_Section, frozen=True):
-    # Off: it needs the extra `otel`.
+    """`[otlp]`: the OpenTelemetry collector to which the watch exports spans."""
+
+    # Off by default, because the export needs the optional dependency `otel`.
     url: Annotated[
         str,
         Meta(
@@ -583,7 +620,7 @@ class OtlpConfig(_Section, frozen=True):
             ),
         ),
     ] = ""
-    # Direct, as all requests of the hub.
+    # No proxy by default, as for all requests of the hub.
     proxy: Annotated[str, _PROXY] = ""
 
 
@@ -614,5 +651,5 @@ class Config(_Section, frozen=True):
 
     @property
     def own_users(self) -> tuple[str, ...]:
-        """The hub's own users on the broker: no client has the name of one."""
+        """The names of the hub's own users on the broker, which no client may use."""
         return self.broker.user, self.management.user, self.monitor.user, self.watch.user

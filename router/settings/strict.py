@@ -1,9 +1,8 @@
-"""Reads tables (TOML or JSON) strictly into msgspec Structs, and lists every fault with its path
-and what is allowed.
+"""Converts TOML or JSON tables strictly into msgspec Structs, and lists every error.
 
-Nothing is guessed or converted: text is not a number, and an unknown key is a fault. A fault never
-repeats a text value, because it might be a secret. It repeats a number, unless the field takes
-text.
+Nothing is guessed or coerced: a string is not a number, and an unknown key is an error. An error
+names the key's path and the allowed values. It never repeats a string value, which might be a
+secret. It repeats a number, unless the field expects a string.
 """
 
 from collections.abc import Iterable, Mapping
@@ -19,8 +18,11 @@ S = TypeVar("S", bound=Struct)
 
 
 class SettingsFault(Struct, frozen=True):
-    """One wrong place. `path` is like `broker.port` or `vhosts[1].pack`; `allowed` lists keys or
-    values."""
+    """One error in a settings file.
+
+    `path` locates it, like `broker.port` or `vhosts[1].pack`. `allowed` lists the valid keys or
+    values.
+    """
 
     path: str
     problem: str
@@ -31,8 +33,9 @@ class SettingsFault(Struct, frozen=True):
 
 
 class SettingsError(ValueError):
-    """An operator's settings cannot be used. `faults` has every reason, each printable in one line.
-    The message is one line too.
+    """An operator's settings cannot be used.
+
+    `faults` has every error, each printable on one line. The exception's text is one line too.
     """
 
     def __init__(self, *faults: object, source: str = "") -> None:
@@ -43,8 +46,10 @@ class SettingsError(ValueError):
 
 
 def read_struct(cls: type[S], table: object, path: str, faults: list[SettingsFault]) -> S | None:
-    """Convert `table` to a `cls`. If it is invalid, append every fault to `faults` and return
-    None."""
+    """Convert `table` to a `cls`, or append all its errors to `faults` and return None.
+
+    `path` is the table's location in the file, for the errors; "" for the top level.
+    """
     if not isinstance(table, Mapping):
         faults.append(
             SettingsFault(

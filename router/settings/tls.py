@@ -1,8 +1,8 @@
-"""TLS by the configuration's certificate files. Both sides show certificates, and the user's name
-is the CN.
+"""Builds TLS contexts from the certificate files that the configuration names.
 
-The files are read for each connection, so that a renewed certificate needs no signal. While they do
-not fit together (a new certificate beside an old key), connections use the last files that did.
+TLS is mutual, and the CN of the certificate is the user's name on the broker. The files are read
+for each connection, so a renewed certificate needs no signal. While the files do not match (a new
+certificate beside an old key), connections use the last files that did.
 """
 
 import ssl
@@ -21,15 +21,14 @@ Tell = Callable[[str], None]
 
 
 class PkiError(Exception):
-    """A certificate cannot be read, or the authority cannot do what was asked; one line that says
-    why."""
+    """A certificate cannot be read, or a certificate authority's task failed (one line)."""
 
 
 def nobody(_: str) -> None: ...
 
 
 class TlsFiles:
-    """The authorities that one user's connections trust, and the certificate that they show."""
+    """One user's TLS files: the authorities that it trusts, and its own certificate."""
 
     def __init__(
         self,
@@ -39,17 +38,16 @@ class TlsFiles:
         key_file: str = "",
         tell: Tell = nobody,
     ) -> None:
-        """Load the files, or raise ConfigError. `path` is the configuration key of
-        `certificate_file`.
+        """Load the files, or raise ConfigError.
 
-        `tell` is called once with the reason when the files become unusable, and with "" when they
-        work again.
+        `path` is the configuration key of `certificate_file`, for error messages. `tell` is called
+        once with the reason when the files become unusable, and with "" when they work again.
         """
         self._read = partial(_context, path, ca_file, certificate_file, key_file)
         self._last = self._read()
         self._tell = tell
         self.why = ""
-        """What is wrong with the files as they were at the last `context`."""
+        """What was wrong with the files at the last call of `context`; "" if nothing."""
 
     def context(self) -> ssl.SSLContext:
         """Reload the files and return a context for the next connection.
@@ -95,8 +93,7 @@ def management_context(config: Config) -> ssl.SSLContext | None:
 
 
 def watch_tls(config: Config, tell: Tell = nobody) -> TlsFiles | None:
-    """Load the TLS files of the event stream's user; return None without TLS. Raises
-    ConfigError."""
+    """Load the TLS files of `hubex watch`; return None without TLS. Raises ConfigError."""
     if not config.broker.has_tls:
         return None
     file = config.watch.certificate_file
@@ -108,10 +105,10 @@ def watch_tls(config: Config, tell: Tell = nobody) -> TlsFiles | None:
 
 
 def client_tls(config: Config, logins: Sequence[str]) -> tuple[str, TlsFiles] | None:
-    """Return the first of a client's logins that has a file in `directory.clients_certificates`,
-    and its TLS files.
+    """Return a login and TLS files with which a local tool can connect as a client.
 
-    Return None without TLS or without that folder. Raises ConfigError.
+    The login is the first of `logins` that has a file in `directory.clients_certificates`. Return
+    None without TLS or without that setting. Raises ConfigError.
     """
     folder = config.directory.clients_certificates
     if not folder or not config.broker.has_tls:
@@ -124,17 +121,14 @@ def client_tls(config: Config, logins: Sequence[str]) -> tuple[str, TlsFiles] | 
 
 
 def certificate_file(folder: Path | str, name: str) -> Path:
-    """Return the file for the certificate and key of a common name. `%` and `/` are written as in a
-    URL."""
+    """Return the path of the PEM file for a common name, with `%` and `/` escaped as in a URL."""
     return Path(folder, name.replace("%", "%25").replace("/", "%2F") + ".pem")
 
 
 def _context(path: str, ca_file: str, certificate_file: str, key_file: str) -> ssl.SSLContext:
-    """Build a context for TLS 1.2 or newer that verifies the server's name and its chain to
-    `ca_file`.
+    """Build a context for TLS 1.2 or newer that verifies the server's name and chain.
 
-    Raises ConfigError, which names the file's key in the configuration and nothing of the file's
-    content.
+    Raises ConfigError, which names the configuration key but nothing of the file's content.
     """
     try:
         context = ssl.create_default_context(ssl.Purpose.SERVER_AUTH, cafile=ca_file)
@@ -167,7 +161,7 @@ def _no_password() -> str:
 _UNKNOWN_AUTHORITY: Final = (2, 18, 19, 20, 21)
 """OpenSSL's codes for a chain that does not end at one of the trusted authorities."""
 HUNG_UP: Final = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
-"""The server closed the connection during the handshake and gave no reason."""
+"""The errors that mean that the server closed the connection without giving a reason."""
 
 
 def handshake_failure(error: ssl.SSLError) -> str:
@@ -204,8 +198,7 @@ def read_certificates(file: Path) -> "list[x509.Certificate]":
 
 
 def file_ends(file: str, ca_file: str) -> int:
-    """Return when a certificate or one of its authorities ends, in seconds since 1970; 0 if there
-    is none to read."""
+    """Return when a certificate or its chain expires (epoch seconds), or 0 if it is unreadable."""
     if not file:
         return 0
     from router.settings.chains import chain_ends

@@ -1,8 +1,8 @@
-"""Reads the broker's state in the background. Health and metrics show the last reading, and never
-wait for the broker.
+"""Polls the broker's management API in the background, for the health report and the metrics.
 
-A slow or failed answer is no fault while the last good one is younger than `STALE_SECONDS`. After
-that health says "not known".
+Health and metrics show the last result, and never wait for the broker. A slow or failed request
+changes nothing while the last good result is younger than `STALE_SECONDS`. After that, the health
+report says "not known".
 """
 
 import re
@@ -36,25 +36,30 @@ from router.status.watches import NAME, clock_part, watch_parts
 
 PERIOD_SECONDS: Final = 3.0
 TIMEOUT_SECONDS: Final = 15.0
-"""The timeout of one request: longer than the net tick, for which a node waits for a silent
-peer."""
+"""The timeout of one request. It exceeds Erlang's net tick, the wait for a silent node."""
 STALE_SECONDS: Final = 45.0
 INBOXES_SECONDS: Final = 60.0
 """The interval at which the names of all inboxes are read."""
 PAUSE_SECONDS_PER_CLIENT: Final = 0.02
 PAUSE_MAX_SECONDS: Final = 20.0
-"""The figures of a client's queue cost the broker 1.4 ms. So a question about all queues is asked
-less often in a larger hub, and a router takes at most a tenth of a core of the broker
-(docs/how-to/scale.md#limits).
+"""The longest pause between two requests about all queues of a vhost.
+
+The statistics of one client's queue cost the broker 1.4 ms. So the pause grows with the number of
+clients, and a router uses at most a tenth of a broker's core (docs/how-to/scale.md#limits).
 """
 STANDSTILLS_NAMED: Final = 8
-"""Each name costs a question to the broker, and a worker that hangs may hold the queues of a
-hundred clients."""
+"""The most stalled queues that the report names.
+
+Each name costs a request, and a hung worker may hold the queues of a hundred clients.
+"""
 _CLIENT_QUEUE: Final = re.compile(f"{INBOX_PATTERN}|{DISPATCH_PATTERN}")
 
 
 class _Source(Struct):
-    """One question. `kind` and `name` are those of the part that stands in for a stale reading."""
+    """One periodic query to the broker, with its last result.
+
+    If the result is stale, a single "not known" part with this `kind` and `name` replaces it.
+    """
 
     kind: PartKind
     name: str
@@ -65,8 +70,10 @@ class _Source(Struct):
 
 
 class BrokerReader:
-    """One thread calls `check`; any may call `parts`. `replica` is the name of this supervisor.
-    `monitor` None: no monitoring user is configured.
+    """Queries the broker, and caches the results as parts of the health report.
+
+    One thread calls `check`; any thread may call `parts`. `replica` is the name of this supervisor.
+    `monitor` is None if no monitoring user is configured.
     """
 
     def __init__(
@@ -87,8 +94,7 @@ class BrokerReader:
         self._inboxes: dict[str, tuple[float, set[str]]] = {}
         self.certificates = CertificateExpiry(config, monitor, clock)
         self.revocations: dict[str, Revocations] = {}
-        """By node, as of the last reading: an alert on them goes on while the broker does not
-        answer."""
+        """The last known revocation lists of each node, kept so that alerts outlast an outage."""
         self.disconnected: list[tuple[str, str, int]] = []
         """Node, client and time of each disconnection by a guard in the last five minutes."""
         self._lock = threading.Lock()
@@ -96,17 +102,17 @@ class BrokerReader:
 
     @property
     def _sources(self) -> list[_Source]:
-        """The questions for the directory as it is now. Each keeps its last answer."""
+        """The queries that the current directory needs, each with its last result."""
         with self._lock:
-            asked = [] if self._monitor is None else self._questions(self._monitor)
+            queries = [] if self._monitor is None else self._queries(self._monitor)
             self._kept = {
                 (each.kind, each.name): self._kept.get((each.kind, each.name), each)
-                for each in asked
+                for each in queries
             }
             return list(self._kept.values())
 
     def check(self) -> None:
-        """Ask each question that is due."""
+        """Run each query that is due, and keep its result or its error."""
         for source in self._sources:
             if self._clock() - source.read_at < self._pause_seconds(source):
                 continue
@@ -137,13 +143,13 @@ class BrokerReader:
         return parts
 
     def _pause_seconds(self, source: _Source) -> float:
-        """Return how long after its last answer a question is due again."""
+        """Return how long after its last result a query is due again."""
         if source.kind not in (PartKind.QUEUES, PartKind.POLICIES):
             return 0.0
         clients = sum(count for _, count in self._layout().dispatch_queues)
         return min(clients * PAUSE_SECONDS_PER_CLIENT, PAUSE_MAX_SECONDS)
 
-    def _questions(self, monitor: Monitor) -> Iterable[_Source]:
+    def _queries(self, monitor: Monitor) -> Iterable[_Source]:
         yield _Source(PartKind.REPLICA, "elsewhere", partial(self._read_replicas, monitor))
         yield _Source(PartKind.NODE, "all", partial(self._read_nodes, monitor))
         for vhost in (each.name for each in self._layout().vhosts):
@@ -176,8 +182,11 @@ class BrokerReader:
         return self._replicas.parts(workers, self._replica, self._clock())
 
     def _list_workers(self, monitor: Monitor, vhost: str) -> list[Consumer]:
-        """Return consumers that include every worker. Those of release 2.0 do not subscribe to
-        `hub.probe`."""
+        """Return a list of the vhost's consumers in which every worker appears.
+
+        The consumers of `hub.probe` suffice, except that workers of release 2.0 do not subscribe to
+        it.
+        """
         return (
             monitor.consumers_of(vhost, PROBE)
             if self._layout().has_client_queues
@@ -192,7 +201,8 @@ class BrokerReader:
     def _read_nodes(self, monitor: Monitor) -> list[Part]:
         nodes = monitor.nodes()
         vhosts = {self._config.hub.vhost, *(vhost.name for vhost in self._layout().vhosts)}
-        self.revocations, self.disconnected = revocations_of(nodes), self._nodes.disconnected(nodes)
+        self.revocations = revocations_of(nodes)
+        self.disconnected = self._nodes.disconnected(nodes)
         self.certificates.take_nodes(nodes)
         own = own_authority(self._config.broker) if self._config.broker.has_tls else ""
         lists = revocation_parts(self.revocations, own)
@@ -201,6 +211,7 @@ class BrokerReader:
         return [*self._nodes.parts(nodes, self._clock()), *administrators, *queues, *lists]
 
     def _read_queues(self, monitor: Monitor, vhost: str, movement: Movement) -> list[Part]:
+        """Check a vhost for stalled queues, unreadable messages and missing dispatch queues."""
         queues = monitor.hub_queues(vhost)
         faults = []
         standstills = movement.standstills(queues, self._clock())
@@ -223,11 +234,10 @@ class BrokerReader:
         return parts or [Part(PartKind.QUEUES, vhost, Health.UP)]
 
     def _read_policies(self, monitor: Monitor, vhost: str) -> list[Part]:
-        """Check that the hub's policies are as configured, and that no foreign one could lose or
-        refuse messages."""
+        """Check that the hub's policies are as configured, and no other endangers messages."""
         layout = self._layout()
         ours = tuple(hub_policies(self._config, len(layout.vhosts)))
-        there, operators = (
+        existing, operators = (
             policies_in(monitor.policies(vhost, which))
             for which in ("policies", "operator-policies")
         )
@@ -236,10 +246,10 @@ class BrokerReader:
             "`hubex topology apply`"
             for policy in ours
             # Until the upgrade, they are those of release 2.0.
-            if policy not in there and layout.has_client_queues
+            if policy not in existing and layout.has_client_queues
         ]
         queues = (*hub_queues(()), *map(Queue, sorted(self._known_client_queues(monitor, vhost))))
-        for fault in find_overruling_policies(vhost, ours, there, operators, queues):
+        for fault in find_overruling_policies(vhost, ours, existing, operators, queues):
             faults.append(f"{fault.path.partition('] ')[2]} {fault.problem}")
         return [
             Part(
@@ -251,8 +261,10 @@ class BrokerReader:
         ]
 
     def _known_client_queues(self, monitor: Monitor, vhost: str) -> set[str]:
-        """Return every inbox and dispatch queue seen since the start, because a policy may have
-        deleted one. (`hubex topology plan` knows them all, from the directory.)
+        """Return the name of every inbox and dispatch queue seen since this router started.
+
+        Old names are kept because a foreign policy may have deleted the queue. (`hubex topology
+        plan` knows all names, from the directory.)
         """
         read_at, inboxes = self._inboxes.get(vhost, (float("-inf"), set()))
         if self._clock() - read_at >= INBOXES_SECONDS:
@@ -267,6 +279,6 @@ class BrokerReader:
         for state in link_states(self._layout().links, monitor):
             link = state.link
             health = Health.DEGRADED if state.why else Health.UP
-            why = state.why or host_and_port(link.host, link.port)
-            parts.append(Part(PartKind.LINK, link.name, health, why))
+            detail = state.why or host_and_port(link.host, link.port)
+            parts.append(Part(PartKind.LINK, link.name, health, detail))
         return parts

@@ -1,6 +1,8 @@
-"""When certificates end. Each node and each of the hub's users reports its own, with its chain, so
-the answer is the same whichever node the balancer picks. Of a connected client, the broker shows
-the certificate alone.
+"""Collects the expiry times of all certificates in use, for the metrics.
+
+Each broker node and each of the hub's own users reports its own certificate with its chain, so the
+result does not depend on the node that the load balancer picks. For a connected client, the broker
+shows only the certificate, without its chain.
 """
 
 import threading
@@ -21,18 +23,18 @@ if TYPE_CHECKING:
     from cryptography import x509
 
 FORGET_SECONDS: Final = 86_400.0
-"""After a day without news a holder is dropped, for instance a replaced node."""
+"""A user or node that has not reported for this long, such as a replaced node, is dropped."""
 Ends = dict[tuple[str, str], float]
-"""Seconds since 1970, by use (client, server, cluster, authority) and name."""
+"""Expiry times in epoch seconds, by use (client, server, cluster, authority) and name."""
 Reports = Iterable[tuple[str, Ends]]
-"""A user or a node, and all that it holds."""
+"""Pairs of a user's or node's name and the expiry times of all its certificates."""
 
 
 class CertificateExpiry:
-    """Keeps the last report of whoever is silent, so that an alert on it goes on. Empty without
-    TLS.
+    """Keeps the latest expiry times that each user and node has reported. Thread-safe.
 
-    Thread-safe. `monitor` None: only the router's own files are read.
+    The times outlast a silence of their source, so that an alert continues. Without TLS there are
+    none. If `monitor` is None, only the router's own files are read.
     """
 
     def __init__(
@@ -45,12 +47,13 @@ class CertificateExpiry:
         self._lock = threading.Lock()
 
     def expiries(self) -> Mapping[tuple[str, str], float]:
+        """Return the expiry time of each certificate in epoch seconds, by use and name."""
         return {
             owner: seconds for ends, _ in self._seen.values() for owner, seconds in ends.items()
         }
 
     def check(self) -> None:
-        """Read those of the router, the clients and the administrator."""
+        """Read the expiry times of the certificates of the router, clients and administrator."""
         if not self._config.broker.has_tls:
             return
         self._take(_router(self._config.broker))
@@ -60,6 +63,7 @@ class CertificateExpiry:
                     self._take(read(self._config, self._monitor))
 
     def take_nodes(self, nodes: Iterable[Node]) -> None:
+        """Store the expiry times that the broker's nodes report."""
         guards = ((node.name, node.guard()) for node in nodes)
         self._take(
             (name, _of_node(name, guard))
@@ -68,7 +72,7 @@ class CertificateExpiry:
         )
 
     def take_watches(self, consumers: Iterable[Consumer]) -> None:
-        """Take the first end among the watches, from the consumers of the hub's own vhost."""
+        """Store the watches' earliest expiry, given the consumers of the hub's own vhost."""
         user = self._config.watch.user
         states = newest_states(each for each in consumers if each.channel_details.user)
         if ends := [each.certificate_ends for each in states if each.certificate_ends]:
@@ -105,7 +109,7 @@ def _router(broker: BrokerConfig) -> Reports:
 
 
 def _clients(config: Config, monitor: Monitor) -> Reports:
-    """Yield each user's latest end: older connections may still use the previous certificate."""
+    """Return each client's latest expiry time; older connections may use a replaced certificate."""
     latest: dict[str, float] = {}
     for each in monitor.connections():
         with suppress(ValueError):

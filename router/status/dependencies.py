@@ -1,7 +1,7 @@
-"""The parts of a health report around the hub: balancer, log shipping, files, packs and the backup.
+"""Health checks of the load balancer, log shipping, files, model packs and the backup.
 
-A check waits for `PATIENCE_SECONDS` at most, and changes nothing. What cannot be checked is
-reported as not known.
+A check waits at most `PATIENCE_SECONDS`, and changes nothing. What cannot be checked is reported as
+not known.
 """
 
 import os
@@ -25,12 +25,11 @@ from router.status.health import PATIENCE_SECONDS, Health, Layout, Part, PartKin
 from validators.manifest import MANIFEST, ManifestError, read_manifest
 
 LATE_SECONDS: Final = 60.0
-"""Log lines that Elasticsearch does not have after this time are late: rsyslog sends within
-seconds."""
+"""Log shipping is late if Elasticsearch is this far behind. rsyslog normally takes seconds."""
 BACKUP_STAMP: Final = "last-backup"
 """Each successful backup touches this file beside the configuration (docs/how-to/back-up.md)."""
 BACKUP_OLD_SECONDS: Final = 24 * 3600.0
-"""A backup is made every hour. A day leaves time to repair its storage."""
+"""The age at which the last backup is too old. Backups are hourly; a day allows for repairs."""
 PROTOCOL_HEADER: Final = b"AMQP\x00\x00\x09\x01"
 METHOD_FRAME: Final = b"\x01"
 TLS_ALERT: Final = b"\x15"
@@ -46,8 +45,11 @@ def dependency_parts(
     written_at: float,
     lists_refuse: bool,
 ) -> Iterable[Part]:
-    """Yield all of them. `config_file` is where `config` was read, None when all of it came from
-    the environment; `tls` are the router's certificate files.
+    """Run all checks of this module, and yield their results.
+
+    `config_file` is the file that `config` was read from, or None if it came from the environment
+    alone. `tls` are the router's certificate files. See `log_part` and `balancer_part` for the
+    rest.
     """
     yield balancer_part(config.broker.host, config.broker.port, tls, lists_refuse)
     yield log_part(config, lost_lines, written_at, socket.gethostname())
@@ -62,38 +64,37 @@ def dependency_parts(
 
 
 class _Refused(Exception):
-    """The other side does not take the router's certificate, or hangs up as if it did not."""
+    """The server refuses the router's certificate, or closes the connection as if it did."""
 
 
 def balancer_part(host: str, port: int, tls: TlsFiles | None, lists_refuse: bool = False) -> Part:
-    """Check that the broker's address answers in AMQP, over TLS if the router uses it. Try no
-    login.
+    """Check that the broker's address answers in AMQP (over TLS if configured), without a login.
 
-    `lists_refuse`: a revocation list makes the broker refuse certificates, which is not the
-    balancer's fault.
+    `lists_refuse` says that a revocation list currently makes the broker refuse certificates. A
+    refusal then does not count against the load balancer.
     """
     name = host_and_port(host, port)
     try:
-        why = _silence(host, port, tls)
+        reason = _connection_error(host, port, tls)
     except _Refused as refusal:
         if lists_refuse:
             return Part(PartKind.BALANCER, name, Health.UP, "it answers; see the revocation list")
-        why = str(refusal)
-    if why:
-        return Part(PartKind.BALANCER, name, Health.DOWN, why)
+        reason = str(refusal)
+    if reason:
+        return Part(PartKind.BALANCER, name, Health.DOWN, reason)
     if tls is not None and tls.why:
         return Part(PartKind.BALANCER, name, Health.DEGRADED, tls.why)
     return Part(PartKind.BALANCER, name, Health.UP)
 
 
-def _silence(host: str, port: int, tls: TlsFiles | None) -> str:
+def _connection_error(host: str, port: int, tls: TlsFiles | None) -> str:
     """Return why no broker answers, or "" if one does. Raises _Refused."""
     try:
         with socket.create_connection((host, port), PATIENCE_SECONDS) as connection:
             if tls is None:
-                return _no_amqp(connection, by_tls=False)
+                return _protocol_error(connection, by_tls=False)
             with tls.context().wrap_socket(connection, server_hostname=host) as encrypted:
-                return _no_amqp(encrypted, by_tls=True)
+                return _protocol_error(encrypted, by_tls=True)
     except ssl.SSLCertVerificationError as error:
         return f"no TLS: {handshake_failure(error)}"
     except ssl.SSLError as error:
@@ -102,7 +103,8 @@ def _silence(host: str, port: int, tls: TlsFiles | None) -> str:
         return f"no connection ({error.strerror or 'no answer in time'})"
 
 
-def _no_amqp(connection: socket.socket, *, by_tls: bool) -> str:
+def _protocol_error(connection: socket.socket, *, by_tls: bool) -> str:
+    """Send the AMQP header. Return what is wrong with the reply, or "". Raises _Refused."""
     try:
         # A server that has closed the connection may have sent the reason before.
         with suppress(*GONE):
@@ -127,7 +129,7 @@ def _no_amqp(connection: socket.socket, *, by_tls: bool) -> str:
 
 
 def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> Part:
-    """Check the log and its shipping.
+    """Check that no log lines were lost recently, and that the log is being shipped.
 
     Elasticsearch, if configured, must have this machine's last line, written at `written_at` (epoch
     seconds).
@@ -157,8 +159,10 @@ def log_part(config: Config, lost_lines: int, written_at: float, host: str) -> P
 
 
 def file_parts(config: Config, config_file: Path | None, layout: Layout) -> Iterable[Part]:
-    """Check that a restart could read the configuration and the packs, and `topology apply` the
-    directory's file."""
+    """Check that the files on disk would be accepted if they were read now.
+
+    A restart reads the configuration and the packs, and `topology apply` the directory's file.
+    """
     if config_file is not None:
         yield _file(
             config_file, "a restart would not take it", lambda path: load_config(path, os.environ)
@@ -181,8 +185,10 @@ def _file(path: Path, refused: str, read: Callable[[Path], object]) -> Part:
 
 
 def backup_parts(stamp: Path, host: str, now: float) -> Iterable[Part]:
-    """Yield the age of this machine's last backup, or nothing if it makes none. `now` is epoch
-    seconds."""
+    """Yield a part with the age of this machine's last backup, or none if it has made no backup.
+
+    `now` is in epoch seconds.
+    """
     try:
         age_seconds = max(0.0, now - stamp.stat().st_mtime)
     except OSError:

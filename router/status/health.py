@@ -1,8 +1,8 @@
-"""The state of the hub, and the health report: its parts, and what they mean for the whole. Pure.
+"""The data types of the health report, and how its parts add up to the hub's health. No I/O.
 
-The whole is DOWN only when no message can pass. Anything less is DEGRADED, with the reason in
-words. Ready workers have their connections, so messages pass even while the balancer refuses new
-ones.
+The hub is DOWN only if no message can pass. Any lesser problem makes it DEGRADED, with the reason
+in words. For example, ready workers keep their connections, so messages still pass while the load
+balancer refuses new connections.
 """
 
 from collections.abc import Iterable
@@ -16,22 +16,24 @@ from router.core.directory.vhosts import Vhost
 from router.names import CASES, DIRECTORY, EVENTS
 
 STALE_SECONDS: Final = 5.0
-"""A supervisor whose loop has not run for so long counts as dead."""
+"""A supervisor whose loop has not run for this long counts as dead."""
 PATIENCE_SECONDS: Final = 1.0
-"""A health report waits so long for an answer of each dependency."""
+"""How long a health check waits for each dependency to answer."""
 STREAMS: Final = "streams"
 STREAM_SILENT_SECONDS: Final = 20.0
-"""Longer than a stream needs to replace a leader that is lost."""
+"""How long the event stream may go without a confirm; more than a leader election takes."""
 STREAMS_SILENT: Final = (
     f"{EVENTS} has confirmed nothing for {STREAM_SILENT_SECONDS:.0f} s. The streams ({EVENTS}, "
     f"{DIRECTORY}, {CASES})"
     " replicate over ports of their own, which queues do not need: if all nodes run, "
     "open 6000-6500 between them"
 )
-"""The one fault of a worker that is not about the directory."""
+"""The only text in `WorkerStatus.faults` that is not about the directory."""
 
 
 class Phase(StrEnum):
+    """The stage of a router's life: running, finishing its messages, or closing connections."""
+
     RUNNING = "running"
     DRAINING = "draining"
     CLOSING = "closing"
@@ -46,8 +48,10 @@ class Cause(StrEnum):
 
 
 class Layout(Struct, frozen=True):
-    """What the supervisor needs of the directory, as a worker tells it. `number` is its version, 0
-    before the first."""
+    """The summary of the directory that a worker reports to its supervisor.
+
+    `number` is the directory's version, or 0 before the first version is known.
+    """
 
     number: int = 0
     vhosts: tuple[Vhost, ...] = ()
@@ -61,8 +65,10 @@ class Layout(Struct, frozen=True):
 
 
 class WorkerStatus(Struct, frozen=True):
-    """One worker. `pid` is None until it is started again; `why` says why it is not ready;
-    `last_beat_at` is monotonic seconds, None before the first heartbeat.
+    """The supervisor's view of one worker.
+
+    `pid` is None while the worker waits to be restarted. `why` says why it is not ready.
+    `last_beat_at` is in monotonic seconds, and None before the first heartbeat.
     """
 
     index: int
@@ -74,11 +80,11 @@ class WorkerStatus(Struct, frozen=True):
     restarts: dict[Cause, int]
     layout: Layout = Layout()
     faults: tuple[str, ...] = ()
-    """Why it does not serve all of the newest directory, and `STREAMS_SILENT`."""
+    """Why the worker does not fully serve the newest directory; may include `STREAMS_SILENT`."""
 
 
 class HubStatus(Struct, frozen=True):
-    """The supervisor and its workers `at` a monotonic time. `replica` is the supervisor's name."""
+    """A snapshot of the supervisor named `replica` and its workers, at the monotonic time `at`."""
 
     at: float
     phase: Phase
@@ -111,12 +117,16 @@ class HubStatus(Struct, frozen=True):
 
 
 class Health(StrEnum):
+    """The health of one part, or of the whole hub."""
+
     UP = "UP"
     DEGRADED = "DEGRADED"
     DOWN = "DOWN"
 
 
 class PartKind(StrEnum):
+    """The kinds of component that the health report lists."""
+
     HUB = "hub"
     REPLICA = "replica"
     DIRECTORY = "directory"
@@ -138,7 +148,7 @@ class PartKind(StrEnum):
 
 
 class Part(Struct, frozen=True):
-    """The health of one part. `why` says what is wrong, or states a fact if it is UP."""
+    """The health of one component. `why` says what is wrong, or gives a detail if it is UP."""
 
     kind: PartKind
     name: str
@@ -147,7 +157,7 @@ class Part(Struct, frozen=True):
 
 
 class HealthReport(Struct, frozen=True):
-    """`why` has a reason for each part that is not UP."""
+    """The hub's overall health and its parts. `why` has a reason for each part that is not UP."""
 
     health: Health
     why: tuple[str, ...]
@@ -155,6 +165,7 @@ class HealthReport(Struct, frozen=True):
 
 
 def report(parts: Iterable[Part]) -> HealthReport:
+    """Combine parts into a health report."""
     parts = tuple(parts)
     bad = [part for part in parts if part.health is not Health.UP]
     return HealthReport(
@@ -163,6 +174,7 @@ def report(parts: Iterable[Part]) -> HealthReport:
 
 
 def _whole(parts: tuple[Part, ...], bad: list[Part]) -> Health:
+    """Return the overall health, which is DOWN if the router or all broker nodes are DOWN."""
     down = {part.kind for part in bad if part.health is Health.DOWN}
     some_node = any(part.kind is PartKind.NODE and part.health is not Health.DOWN for part in parts)
     if PartKind.HUB in down or (PartKind.NODE in down and not some_node):
@@ -172,11 +184,7 @@ def _whole(parts: tuple[Part, ...], bad: list[Part]) -> Health:
 
 def hub_parts(status: HubStatus, now: float) -> list[Part]:
     """Return the parts for the supervisor and its workers. `now` is monotonic seconds."""
-    replicas = [
-        Part(PartKind.REPLICA, f"worker {worker.index}", Health.UP if not why else Health.DOWN, why)
-        for worker in status.workers
-        for why in ["" if worker.live and worker.ready else worker.why or "not ready"]
-    ]
+    replicas = [_worker_part(worker) for worker in status.workers]
     up = sum(part.health is Health.UP for part in replicas)
     if now - status.at >= STALE_SECONDS:
         hub = Health.DOWN, "its supervisor hangs"
@@ -190,6 +198,13 @@ def hub_parts(status: HubStatus, now: float) -> list[Part]:
             f"{up} of {len(replicas)} workers ready",
         )
     return [Part(PartKind.HUB, "hubex", *hub), *replicas, *_directory_parts(status)]
+
+
+def _worker_part(worker: WorkerStatus) -> Part:
+    name = f"worker {worker.index}"
+    if worker.live and worker.ready:
+        return Part(PartKind.REPLICA, name, Health.UP)
+    return Part(PartKind.REPLICA, name, Health.DOWN, worker.why or "not ready")
 
 
 def _directory_parts(status: HubStatus) -> list[Part]:

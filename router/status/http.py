@@ -1,8 +1,7 @@
-"""The HTTP server of `hubex run` and `hubex watch`: Starlette and uvicorn, in a thread of their
-own.
+"""The HTTP server of `hubex run` and `hubex watch`: Starlette and uvicorn in their own thread.
 
-No client can hold the hub up: connections are few, serve one request each and end after 5 s. An
-error in a page is a 500 without details.
+No HTTP client can slow the hub down: by default connections are few, serve one request each, and
+are closed after 5 s. An exception in a handler gives a 500 without details.
 """
 
 import asyncio
@@ -33,7 +32,7 @@ _HEADERS: Final = [
 
 
 class HttpServer:
-    """Listens from the constructor on, and answers between `serve` and `stop`."""
+    """An HTTP server that binds its port when created, and answers between `serve` and `stop`."""
 
     def __init__(
         self,
@@ -43,8 +42,7 @@ class HttpServer:
         most_connections: int = MOST_CONNECTIONS,
         request_seconds: float = REQUEST_SECONDS,
     ) -> None:
-        """Open the port, or raise OSError. A connection is cut after `request_seconds`, answered or
-        not."""
+        """Bind the port, or raise OSError. Every connection is cut after `request_seconds`."""
         family, _, _, _, address = socket.getaddrinfo(
             host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
         )[0]
@@ -61,8 +59,7 @@ class HttpServer:
         self._running: tuple[uvicorn.Server, threading.Thread] | None = None
 
     def serve(self, routes: Sequence[Route]) -> None:
-        """Start to answer. Handlers that are plain functions may block: Starlette runs them in
-        threads."""
+        """Start answering. Synchronous handlers may block: Starlette runs them in threads."""
 
         async def not_found(request: Request, error: Exception) -> Response:
             return json_response({"paths": [route.path for route in routes]}, 404)
@@ -98,8 +95,10 @@ class HttpServer:
 
 
 def _limited_protocol(most_connections: int, request_seconds: float) -> type[H11Protocol]:
-    """Return uvicorn's protocol with two limits. Its own apply only once a client has sent a whole
-    request."""
+    """Return uvicorn's HTTP protocol with limits on the number and lifetime of connections.
+
+    uvicorn's own limits apply only after a client has sent a whole request.
+    """
 
     class Limited(H11Protocol):
         def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]

@@ -1,4 +1,4 @@
-"""The links to partner hubs: whether their shovels move messages (docs/how-to/link-hubs.md)."""
+"""Checks whether the shovels of each link to a partner hub run (docs/how-to/link-hubs.md)."""
 
 from collections.abc import Iterable, Sequence
 from typing import Final
@@ -10,34 +10,37 @@ from router.core.directory.links import LinkShovels
 from router.core.directory.vhosts import PartnerLink
 
 MOVING: Final = ("running", "flow")
-"""A shovel in `flow` is only slowed down."""
+"""The states in which a shovel moves messages. In `flow` it is only slowed down."""
 BLOCKED: Final = "blocked"
 
 
 class LinkState(Struct, frozen=True):
-    """A link; `why` it is broken, "" when all its shovels run."""
+    """The state of a link. `why` explains why it is broken, and is "" if all its shovels run."""
 
     link: PartnerLink
     why: str
     is_sending: bool
-    """Whether it empties the partner's inboxes. A link that only fetches never does."""
+    """Whether the link moves messages from the partner's inboxes here to the partner's broker."""
 
 
 def link_states(links: Sequence[LinkShovels], monitor: Monitor) -> Iterable[LinkState]:
     """Return the state of each link, in order. Raises ManagementError."""
     vhosts = {each.link.vhost for each in links}
-    found = {
+    shovel_states = {
         (vhost, shovel.name): shovel.state for vhost in vhosts for shovel in monitor.shovels(vhost)
     }
     for each in links:
-        sending = [found.get((each.link.vhost, name)) for name in each.sending]
-        fetching = [found.get((each.link.vhost, name)) for name in each.fetching]
-        yield LinkState(each.link, _why(sending + fetching), each.link.sends and not _why(sending))
+        sending = [shovel_states.get((each.link.vhost, name)) for name in each.sending]
+        fetching = [shovel_states.get((each.link.vhost, name)) for name in each.fetching]
+        yield LinkState(
+            each.link, _problem(sending + fetching), each.link.sends and not _problem(sending)
+        )
 
 
-def _why(states: list[str | None]) -> str:
-    """Explain why shovels do not all run, or return "". None is a missing one. RabbitMQ gives the
-    cause only in the connecting node's log.
+def _problem(states: list[str | None]) -> str:
+    """Explain why some shovels do not run, or return "" if all do. None means a missing shovel.
+
+    RabbitMQ gives the exact cause only in the log of the node that runs the shovel.
     """
     if all(state is None for state in states):
         return "it has no shovels: `hubex topology apply`, or the client is blocked"
@@ -49,9 +52,9 @@ def _why(states: list[str | None]) -> str:
     running = sum(state in MOVING for state in states)
     if running == len(states):
         return ""
-    told = "the broker's log says why (address, certificates, or the partner's rights and queues)"
+    hint = "the broker's log says why (address, certificates, or the partner's rights and queues)"
     return (
-        f"not connected: {told}"
+        f"not connected: {hint}"
         if not running
-        else f"{running} of {len(states)} shovels run: {told}"
+        else f"{running} of {len(states)} shovels run: {hint}"
     )

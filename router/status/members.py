@@ -1,7 +1,7 @@
-"""What health says of the members of quorum queues and streams. Pure.
+"""Checks that every quorum queue and stream has a member (replica) on each node. No I/O.
 
-Each node reports the queues that lack their member on it (hubex_members.erl). A node that does not
-run is DOWN itself, and has no part here.
+Each node reports the queues that have no member on it (hubex_members.erl). A node that does not run
+gets no part here, because it is already reported as DOWN.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -26,11 +26,13 @@ def member_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Par
         yield Part(PartKind.MEMBERS, "all", Health.DEGRADED, TWO_NODES)
     for node in nodes if len(nodes) > 1 else ():
         if node.running:
-            why = _why(node, vhosts)
-            yield Part(PartKind.MEMBERS, node.name, Health.DEGRADED if why else Health.UP, why)
+            problem = _problem(node, vhosts)
+            yield Part(
+                PartKind.MEMBERS, node.name, Health.DEGRADED if problem else Health.UP, problem
+            )
 
 
-def _why(node: Node, vhosts: Collection[str]) -> str:
+def _problem(node: Node, vhosts: Collection[str]) -> str:
     if node.being_drained:
         return DRAINED
     guard = node.guard()

@@ -1,8 +1,8 @@
-"""Finds dispatch queues, and queues of dead letters or notices, that stand still. Pure.
+"""Finds stalled queues among the dispatch queues and those of dead letters and notices. No I/O.
 
-A queue stands still when every reading of the last 30 s showed messages in it, ready or
-unacknowledged, and none was settled in between. One settled message starts the time anew, however
-many wait.
+A queue is stalled ("stands still") if every reading of the last 30 s showed messages in it, ready
+or unacknowledged, and none was settled in between. One settled message restarts the timer, however
+many still wait.
 """
 
 from collections.abc import Iterable
@@ -19,7 +19,7 @@ _OTHER_QUEUES: Final = (*DEAD_QUEUES, OVERDUE)
 
 
 class Standstill(Struct, frozen=True):
-    """`messages` wait in `queue`, and none was settled for `seconds`."""
+    """A stalled queue: `messages` wait in it, and none has been settled for `seconds`."""
 
     queue: str
     messages: int
@@ -33,7 +33,7 @@ class _Waiting(Struct, frozen=True):
 
 
 class Movement:
-    """Compares the readings of one vhost. Times are monotonic seconds."""
+    """Detects stalled queues by comparing successive readings of one vhost (monotonic seconds)."""
 
     def __init__(self) -> None:
         self._waiting: dict[str, _Waiting] = {}
@@ -45,12 +45,11 @@ class Movement:
         for queue in queues:
             messages = queue.messages_ready + queue.messages_unacknowledged
             acknowledged = queue.message_stats.ack
-            if not messages or not (
-                queue.name.startswith(DISPATCH_PREFIX) or queue.name in _OTHER_QUEUES
-            ):
+            is_checked = queue.name.startswith(DISPATCH_PREFIX) or queue.name in _OTHER_QUEUES
+            if not messages or not is_checked:
                 continue
             before = earlier.get(queue.name)
-            # Not `>`: the count falls when a node that has kept a part of it restarts.
+            # Any change of the ack count is movement: the count also falls when a node restarts.
             still = (
                 before is not None
                 and acknowledged == before.acknowledged
@@ -67,8 +66,7 @@ class Movement:
 
 
 def holder(consumers: Iterable[Consumer], router_user: str) -> str:
-    """Return who gets the messages of a queue, in words, with what an operator needs to close its
-    connection."""
+    """Describe a queue's active consumers, so that an operator can close their connections."""
     return (
         " and ".join(sorted(_described(each, router_user) for each in consumers if each.active))
         or "no consumer"

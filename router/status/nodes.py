@@ -1,5 +1,8 @@
-"""What health says of each node of the broker: alarms, cut links, and what its guard reports.
-Pure."""
+"""Computes the health of each broker node: alarms, partitions, and its guard's reports. No I/O.
+
+The guard is the hub's Erlang module on each node (deploy/rabbitmq/hubex). In this module, a link is
+the Erlang connection between two nodes.
+"""
 
 from collections.abc import Collection, Iterable, Sequence
 from itertools import combinations
@@ -10,8 +13,10 @@ from router.settings.sections import MIB
 from router.status.health import Health, Part, PartKind
 
 CUT_SECONDS: Final = 12.0
-"""A node's list of peers may be 10 s old, so a node that stops or starts looks like a cut link for
-that long."""
+"""A link must look cut for this long before it is reported.
+
+A node's list of peers may be 10 s old, so a node that stops or starts looks like a cut link.
+"""
 UNREACHED: Final = "it is stopped, or cut off from the other nodes"
 STARTING: Final = "it does not serve, although the other nodes reach it: it is starting or stopping"
 BLOCKED: Final = "publishers are blocked"
@@ -34,7 +39,7 @@ Link = frozenset[str]
 
 
 class Nodes:
-    """Remembers since when each link has looked cut. Times are monotonic seconds."""
+    """Computes the health of the nodes from successive readings. Times are monotonic seconds."""
 
     def __init__(self) -> None:
         self._cut_since: dict[Link, float] = {}
@@ -42,9 +47,10 @@ class Nodes:
         self._earlier: set[tuple[str, str, int]] | None = None
 
     def disconnected(self, nodes: Sequence[Node]) -> list[tuple[str, str, int]]:
-        """Return node, user and time of each client that a guard has disconnected lately. What the
-        first reading shows is left out: it happened before this router ran, perhaps to another hub
-        on the same broker.
+        """Return the node, user and time of each client that a guard has recently disconnected.
+
+        Disconnections that the first reading shows are left out: they happened before this router
+        ran, perhaps to another hub on the same broker.
         """
         guards = [(node.name, guard) for node in nodes if (guard := node.guard())]
         closed = {(name, user, at) for name, guard in guards for user, at in guard.closed.items()}
@@ -53,9 +59,10 @@ class Nodes:
         return sorted(closed - self._earlier)
 
     def parts(self, nodes: Sequence[Node], now: float) -> list[Part]:
-        """Return a part for each node. One that has disconnected a client says so and stays UP:
-        otherwise any client could page the team, and hide a real fault of the node behind that
-        alert.
+        """Return the health of each node.
+
+        A node that has disconnected a client reports that, but stays UP. Otherwise any client could
+        page the team, and that alert could hide a real failure of the node.
         """
         self._cut_since = {link: self._cut_since.get(link, now) for link in _cut_links(nodes)}
         cut = [link for link, since in self._cut_since.items() if now - since >= CUT_SECONDS]
@@ -91,8 +98,11 @@ class Nodes:
 
 
 def pinned_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Part]:
-    """Yield a part for each queue of `vhosts` whose log is pinned. The name of an inbox begins with
-    its client's id."""
+    """Yield a part for each queue of `vhosts` where one old message keeps disk space in use.
+
+    A quorum queue cannot truncate its log past its oldest unsettled message: the log is "pinned".
+    The part has the queue's name, which for an inbox begins with the client's id.
+    """
     guards = (guard for node in nodes if node.running and (guard := node.guard()))
     for log in (log for guard in guards for log in guard.pinned if log.vhost in vhosts):
         oldest = (
@@ -100,15 +110,20 @@ def pinned_parts(nodes: Sequence[Node], vhosts: Collection[str]) -> Iterable[Par
             if log.is_dead_letter
             else "a message that is not acknowledged"
         )
-        why = f"on {log.vhost} it keeps {log.bytes // MIB} MiB of the broker's disk behind {oldest}"
-        yield Part(PartKind.PINNED_LOG, log.queue, Health.DEGRADED, why)
+        reason = (
+            f"on {log.vhost} it keeps {log.bytes // MIB} MiB of the broker's disk behind {oldest}"
+        )
+        yield Part(PartKind.PINNED_LOG, log.queue, Health.DEGRADED, reason)
 
 
 def administrator_parts(nodes: Sequence[Node], own: str) -> Iterable[Part]:
-    """Yield a part for each administrator of the broker but `own`. Nobody can vouch for RabbitMQ's
-    default one."""
+    """Yield a part for each administrator of the broker other than `own`, the hub's.
+
+    The part is DEGRADED unless the user has `APPROVED_TAG`. RabbitMQ's default user `guest` is
+    always DEGRADED.
+    """
     guards = (guard for node in nodes if node.running and (guard := node.guard()))
-    tags = {name: its for guard in guards for name, its in guard.administrators.items()}
+    tags = {name: user_tags for guard in guards for name, user_tags in guard.administrators.items()}
     for name in sorted(tags.keys() - {own}):
         is_approved = APPROVED_TAG in tags[name] and name != DEFAULT_ADMINISTRATOR
         yield Part(
@@ -117,9 +132,10 @@ def administrator_parts(nodes: Sequence[Node], own: str) -> Iterable[Part]:
 
 
 def _reached_by_all(nodes: Sequence[Node]) -> list[str]:
-    """Return the nodes that do not run and are connected to all that do. The broker says that a
-    node runs only when it has recovered all its queues, which takes minutes with hundreds of
-    clients.
+    """Return the nodes that are not running but are connected to all running nodes.
+
+    Such a node is probably starting: the broker reports a node as running only after it has
+    recovered all its queues, which takes minutes with hundreds of clients.
     """
     peers = [guard.peers for node in nodes if node.running and (guard := node.guard())]
     return [
@@ -130,8 +146,9 @@ def _reached_by_all(nodes: Sequence[Node]) -> list[str]:
 
 
 def _cut_links(nodes: Sequence[Node]) -> Iterable[Link]:
-    """Yield the pairs of living nodes that are not connected. A node lives if the one that answers
-    reaches it, or if another one does.
+    """Yield the pairs of live nodes that are not connected to each other.
+
+    A node counts as live if the node that answered the request, or any other, reaches it.
     """
     peers = {node.name: guard.peers for node in nodes if node.running and (guard := node.guard())}
     living = [
@@ -162,5 +179,5 @@ def _faults(node: Node, cluster: Sequence[Node]) -> Iterable[str]:
         yield ACCEPTS_AMQP10
     if len(cluster) > 1 and not guard.has_cluster_tls:
         yield IN_CLEAR
-    for module, why in sorted(guard.broken.items()):
-        yield f"{module}.erl does not work: {why}"
+    for module, reason in sorted(guard.broken.items()):
+        yield f"{module}.erl does not work: {reason}"

@@ -1,4 +1,4 @@
-"""The pages of `hubex run`: the probes /livez and /readyz, /metrics and /health."""
+"""The HTTP endpoints of `hubex run`: the probes /livez and /readyz, /metrics and /health."""
 
 import time
 from collections.abc import Callable

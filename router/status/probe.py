@@ -1,5 +1,7 @@
-"""Makes the health report. The dependencies are checked for a report, every 3 s at most, and in the
-background for the metrics. The hub's own state is always the present one.
+"""Assembles the health report of a router.
+
+The dependencies are checked when a report is requested, at most every 3 s, and in the background
+for the metrics. The state of the supervisor and its workers is never cached.
 """
 
 import threading
@@ -17,15 +19,17 @@ from router.status.health import Health, HealthReport, HubStatus, Part, PartKind
 
 KEPT_SECONDS: Final = 3.0
 BACKGROUND_SECONDS: Final = 15.0
-"""As often as Prometheus asks. Each check costs the broker a handshake."""
+"""The interval of background checks, equal to Prometheus'. Each costs the broker a handshake."""
 LATELY_SECONDS: Final = 300.0
 _LOST: Final = ("hubex_log_lines_lost_total", "hubex_supervisor_log_lines_lost_total")
 _WRITTEN_AT: Final = "hubex_log_written_seconds"
 
 
 class Probe:
-    """Called by the HTTP threads. `broker` returns the parts of the last reading of the broker.
-    Raises ConfigError when the router's certificate cannot be used.
+    """Runs the health checks and caches their results. The HTTP threads call it.
+
+    `broker` must return the cached parts about the broker. The constructor raises ConfigError if
+    the router's certificate cannot be used.
     """
 
     def __init__(
@@ -53,12 +57,12 @@ class Probe:
         return report(self.parts())
 
     def parts(self) -> list[Part]:
-        """Return the parts without waiting: the dependencies are as the last check found them."""
+        """Return the hub's current state and the cached results of the checks. Never blocks."""
         return [*hub_parts(self._status(), time.monotonic()), *self._broker(), *self._dependencies]
 
     def check(self) -> None:
-        """Check the dependencies, unless that has just been done."""
-        # Imported for the first check: the validators are no part of the supervisor's start.
+        """Check the dependencies, unless the last results are younger than `KEPT_SECONDS`."""
+        # Imported late, so that the supervisor starts without loading the validators.
         from router.status.dependencies import dependency_parts
 
         with self._lock:
@@ -68,11 +72,18 @@ class Probe:
                 lost = self._lost_lately(now, sum(figures.get(name, 0.0) for name in _LOST))
                 written_at = figures.get(_WRITTEN_AT, 0.0)
                 layout = self._status().layout
-                refuse = (PartKind.REVOCATION_LIST, Health.DOWN) in {
-                    (p.kind, p.health) for p in self._broker()
-                }
+                lists_refuse = any(
+                    part.kind is PartKind.REVOCATION_LIST and part.health is Health.DOWN
+                    for part in self._broker()
+                )
                 parts = dependency_parts(
-                    self._config, self._config_file, layout, self._tls, lost, written_at, refuse
+                    self._config,
+                    self._config_file,
+                    layout,
+                    self._tls,
+                    lost,
+                    written_at,
+                    lists_refuse,
                 )
                 self._dependencies = tuple(parts)
                 self._asked_at = time.monotonic()

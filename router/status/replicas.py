@@ -1,8 +1,9 @@
-"""The hub's replicas on other machines, found by the consumers of its queues.
+"""Tracks the hub's other routers (replicas), which it finds among the consumers of its queues.
 
-A machine whose workers have stopped reading is reported as DOWN for 15 min, and then forgotten: it
-may have been stopped on purpose. Its replica may come back under a new name. A machine that a new
-one has replaced is forgotten at once: on Kubernetes each update does that.
+A machine whose workers have stopped consuming is reported as DOWN for 15 min and then forgotten,
+because it may have been stopped on purpose. Machines are tracked rather than replicas, because a
+restarted replica has a new name. A machine that a new one has replaced is forgotten at once, as
+happens with each update on Kubernetes.
 """
 
 from collections import Counter
@@ -14,15 +15,17 @@ from msgspec import Struct
 from router.status.health import Health, Part, PartKind
 
 REMEMBERED_SECONDS: Final = 900.0
-"""Long enough for an operator who is called to look, short enough for a machine that is gone for
-good."""
+"""How long a missing machine is reported, which leaves a paged operator time to look."""
 OVERLAP_SECONDS: Final = 120.0
-"""In a rolling update the old machine leaves within this time after the new one has come."""
+"""In a rolling update, the old machine leaves within this time after the new one appears."""
 
 
 class _Machine(Struct):
-    """The highest number of workers seen at once, and when; `seen_at` is when any was. Monotonic
-    seconds."""
+    """What is remembered about one machine. Times are monotonic seconds.
+
+    `most` is the highest number of its workers seen at once, last at `most_at`. `seen_at` is when
+    any of its workers was last seen.
+    """
 
     most: int
     most_at: float
@@ -30,36 +33,43 @@ class _Machine(Struct):
 
 
 class Replicas:
-    """Remembers the machines of earlier readings."""
+    """Computes the health of the other machines from successive lists of consuming workers."""
 
     def __init__(self) -> None:
         self._machines: dict[str, _Machine] = {}
         self._came_at: dict[str, float] | None = None
-        """When each machine came that has replaced none yet, this one too."""
+        """When each machine appeared (this one included) that has not yet replaced another."""
 
     def parts(self, workers: Iterable[str], own: str, now: float) -> list[Part]:
-        """Return a part for each machine with other replicas than `own`, by name. `workers` are all
-        that consume."""
+        """Return a part for each machine that runs a replica other than `own`, sorted by name.
+
+        `workers` are the ids of all workers that currently consume.
+        """
         others = [worker for worker in workers if worker.rpartition("-")[0] != own]
-        there = Counter(map(machine_of, others))
-        self._forget_replaced(there, machine_of(f"{own}-0"), now)
-        self._remember(there, now)
+        workers_by_machine = Counter(map(machine_of, others))
+        self._forget_replaced(workers_by_machine, machine_of(f"{own}-0"), now)
+        self._remember(workers_by_machine, now)
         return [
-            _part(name, there[name], machine, now)
+            _part(name, workers_by_machine[name], machine, now)
             for name, machine in sorted(self._machines.items())
         ]
 
-    def _forget_replaced(self, there: Counter[str], own: str, now: float) -> None:
+    def _forget_replaced(self, workers_by_machine: Counter[str], own: str, now: float) -> None:
+        """Forget each missing machine for which a new machine appeared at about the same time."""
         came_at = {own: now} if self._came_at is None else self._came_at
-        came_at |= {name: now for name in there if name not in self._machines and name != own}
-        self._came_at = {name: at for name, at in came_at.items() if name in there or name == own}
-        for name in self._machines.keys() - there.keys() - {own}:
+        came_at |= {
+            name: now for name in workers_by_machine if name not in self._machines and name != own
+        }
+        self._came_at = {
+            name: at for name, at in came_at.items() if name in workers_by_machine or name == own
+        }
+        for name in self._machines.keys() - workers_by_machine.keys() - {own}:
             since = self._machines[name].seen_at - OVERLAP_SECONDS
             if new := next((each for each, at in self._came_at.items() if at >= since), None):
                 del self._machines[name], self._came_at[new]
 
-    def _remember(self, there: Counter[str], now: float) -> None:
-        for name, count in there.items():
+    def _remember(self, workers_by_machine: Counter[str], now: float) -> None:
+        for name, count in workers_by_machine.items():
             machine = self._machines.setdefault(name, _Machine(0, now, now))
             machine.seen_at = now
             if count >= machine.most or now - machine.most_at > REMEMBERED_SECONDS:
@@ -81,7 +91,7 @@ def machine_of(worker: str) -> str:
 
 def _part(name: str, workers: int, machine: _Machine, now: float) -> Part:
     if not workers:
-        why = f"none of its workers has read anything for {now - machine.seen_at:.0f} s"
-        return Part(PartKind.REPLICA, name, Health.DOWN, why)
+        reason = f"none of its workers has read anything for {now - machine.seen_at:.0f} s"
+        return Part(PartKind.REPLICA, name, Health.DOWN, reason)
     health = Health.UP if workers == machine.most else Health.DEGRADED
     return Part(PartKind.REPLICA, name, health, f"{workers} of {machine.most} workers read")

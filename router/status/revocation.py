@@ -1,8 +1,7 @@
-"""Puts each node's verdict on its revocation lists into words
-(deploy/rabbitmq/hubex/hubex_tls.erl). Pure.
+"""Turns each node's report on its certificate revocation lists into health parts. No I/O.
 
-A node refuses every new connection of an authority's clients when no list is in force for them.
-Open connections go on.
+The reports come from deploy/rabbitmq/hubex/hubex_tls.erl. If no valid list covers an authority's
+clients, a node refuses all their new connections. Open connections are not affected.
 """
 
 from collections.abc import Iterator, Sequence
@@ -34,49 +33,52 @@ def revocations_of(nodes: Sequence[Node]) -> dict[str, Revocations]:
 
 
 def list_ends(by_node: dict[str, Revocations]) -> dict[str, int]:
-    """Return when each list in force ends, in epoch seconds, on the node where it ends first."""
+    """Return the earliest expiry of each accepted list across all nodes, in epoch seconds."""
     ends: dict[str, int] = {}
-    for each in (each for found in by_node.values() for each in found.lists if not each.refusal):
+    for each in (each for report in by_node.values() for each in report.lists if not each.refusal):
         ends[_name(each)] = min(each.ends, ends.get(_name(each), each.ends))
     return ends
 
 
 def revocation_parts(by_node: dict[str, Revocations], own_authority: str = "") -> Iterator[Part]:
-    """Yield each finding once, with its nodes unless all is well on all.
+    """Yield one part for each distinct finding, naming its nodes unless it is UP on all nodes.
 
     `own_authority` is the CN of the issuer of the router's certificate.
     """
-    saying: dict[tuple[str, Health, str], list[str]] = {}
-    for node, found in sorted(by_node.items()):
-        for finding in _findings(found, own_authority):
-            saying.setdefault(finding, []).append(node)
-    for (name, health, why), nodes in saying.items():
+    nodes_by_finding: dict[tuple[str, Health, str], list[str]] = {}
+    for node, report in sorted(by_node.items()):
+        for finding in _findings(report, own_authority):
+            nodes_by_finding.setdefault(finding, []).append(node)
+    for (name, health, reason), nodes in nodes_by_finding.items():
         where = (
             "" if health is Health.UP and len(nodes) == len(by_node) else f"on {', '.join(nodes)}: "
         )
-        yield Part(PartKind.REVOCATION_LIST, name, health, where + why)
+        yield Part(PartKind.REVOCATION_LIST, name, health, where + reason)
 
 
-def _findings(found: Revocations, own_authority: str) -> Iterator[tuple[str, Health, str]]:
-    failed = found.failed and f"; the last fetch failed: {found.failed}"
-    if not found.is_judge:
+def _findings(report: Revocations, own_authority: str) -> Iterator[tuple[str, Health, str]]:
+    """Yield the name, health and explanation of each finding in one node's report."""
+    failed = report.failed and f"; the last fetch failed: {report.failed}"
+    if not report.is_judge:
         yield "all", Health.DEGRADED, NO_JUDGE
-    for name in found.locked_out:
+    for name in report.locked_out:
         yield name, Health.DOWN, LOCKED_OUT + failed
     # A handshake may give the name in lower case.
     for name in (
         each
-        for each in found.turned_away
-        if each.casefold() not in map(str.casefold, found.locked_out)
+        for each in report.turned_away
+        if each.casefold() not in map(str.casefold, report.locked_out)
     ):
-        has_list = any(each.authority == own_authority and not each.refusal for each in found.lists)
+        has_list = any(
+            each.authority == own_authority and not each.refusal for each in report.lists
+        )
         stops_routers = name.casefold() == own_authority.casefold() and not has_list
         yield name, Health.DOWN if stops_routers else Health.DEGRADED, TURNED_AWAY
-    for name in found.revoked:
+    for name in report.revoked:
         yield name, Health.DEGRADED, REVOKED
-    for name in found.by_another_key:
+    for name in report.by_another_key:
         yield name, Health.DEGRADED, BY_ANOTHER_KEY
-    for each in found.lists:
+    for each in report.lists:
         if each.refusal:
             yield (
                 _name(each),
@@ -89,14 +91,19 @@ def _findings(found: Revocations, own_authority: str) -> Iterator[tuple[str, Hea
             yield _name(each), Health.UP, _extent(each) + failed
 
 
-def _extent(found: RevocationList) -> str:
-    said = f"until {datetime.fromtimestamp(found.ends, UTC):%Y-%m-%d %H:%M} UTC"
-    if found.part:
-        said += f"; partial: only for certificates that name {' or '.join(found.part)}"
-    if found.has_deltas:
-        said += "; partial: its delta lists are not read"
-    return said
+def _extent(revocation_list: RevocationList) -> str:
+    """Describe until when a list is valid, and whether it covers only some certificates."""
+    text = f"until {datetime.fromtimestamp(revocation_list.ends, UTC):%Y-%m-%d %H:%M} UTC"
+    if revocation_list.part:
+        text += f"; partial: only for certificates that name {' or '.join(revocation_list.part)}"
+    if revocation_list.has_deltas:
+        text += "; partial: its delta lists are not read"
+    return text
 
 
-def _name(found: RevocationList) -> str:
-    return f"{found.authority} ({found.file})" if found.authority else found.file
+def _name(revocation_list: RevocationList) -> str:
+    return (
+        f"{revocation_list.authority} ({revocation_list.file})"
+        if revocation_list.authority
+        else revocation_list.file
+    )

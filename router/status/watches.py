@@ -1,8 +1,8 @@
-"""What each `hubex watch` says of itself, and what health says of the watches and of clocks. Pure.
+"""The state that each `hubex watch` announces, and the health of watches and clocks. No I/O.
 
-A watch writes its state into the tag of a consumer of `hub.directory`, so the broker shows it to
-every machine. When the state changes, it subscribes again and keeps the consumer before, because
-the API lists a new one seconds later.
+A watch writes its state into the tag of a consumer of `hub.directory`, so every router can read it
+from the management API. When the state changes, the watch adds a new consumer. It keeps the
+previous one for a while, because the API lists a new consumer only seconds later.
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,7 +19,7 @@ from router.status.health import Health, Part, PartKind
 TAG_PREFIX: Final = "hubex-watch "
 TAG_MAX_BYTES: Final = 255
 BEHIND_SECONDS: Final = 15
-"""From here on the notices come noticeably late."""
+"""An active watch that lags this far behind the events is DEGRADED: its notices come late."""
 NAME: Final = "hubex watch"
 NONE_RUNS: Final = "none runs, so no sender is told of an overdue message: start it"
 NONE_IS_ACTIVE: Final = "none is active, so no sender is told of an overdue message"
@@ -27,24 +27,23 @@ SAYS_NOTHING: Final = "one runs and does not say its state: it is starting, or o
 
 
 class WatchState(Struct, frozen=True, array_like=True):
-    """One watch. Of several states with one `name` (host/pid), the one with the highest `number`
-    counts."""
+    """The state of one watch. Of states with one `name` (host/pid), the highest `number` wins."""
 
     name: str
     is_active: bool = False
-    """It sends the notices. The others stand by, or have not read up to the present yet."""
+    """Whether this watch sends the notices. Other watches stand by or are still catching up."""
     behind_seconds: int = 0
-    """It is at least so far behind the events; 0 below two seconds."""
+    """A lower bound of the watch's lag behind the events; 0 if it is under two seconds."""
     clock_ahead_seconds: int = 0
-    """How far its clock is ahead of the broker's; 0 if they agree."""
+    """How far the watch's clock is ahead of the broker's; 0 if they agree."""
     trouble: str = ""
-    """Why it cannot do its work, in English; "" if it can."""
+    """Why the watch cannot do its work, in English; "" if it can."""
     number: int = 0
     certificate_ends: int = 0
-    """With its authorities, in seconds since 1970; 0 if it has none."""
+    """When the watch's certificate chain expires, in epoch seconds; 0 without a certificate."""
 
     def tag(self) -> str:
-        """Return the consumer tag. `trouble` is cut to fit."""
+        """Encode the state as a consumer tag, shortening `trouble` to fit."""
         trouble = self.trouble[:TAG_MAX_BYTES]
         while True:
             tag = TAG_PREFIX.encode() + msgspec.json.encode(
@@ -56,9 +55,10 @@ class WatchState(Struct, frozen=True, array_like=True):
 
 
 def watch_parts(consumers: Iterable[Consumer], *, is_needed: bool) -> list[Part]:
-    """Return one part for all watches, and one for each of their clocks that is wrong. `consumers`
-    are those of the hub's own vhost. A hub without deadlines needs no watch, and has no part while
-    none runs.
+    """Return one part for all watches together, and one for each watch with a wrong clock.
+
+    `consumers` are those of the hub's own vhost. A hub without deadlines needs no watch
+    (`is_needed` is false), and gets no part while none runs.
     """
     # See `Consumer.channel_details`.
     living = [each for each in consumers if each.channel_details.user]
@@ -72,20 +72,19 @@ def watch_parts(consumers: Iterable[Consumer], *, is_needed: bool) -> list[Part]
             _watch_part(states),
             *(clock_part(host, "watch", ahead) for host, ahead in wrong.items()),
         ]
-    why = SAYS_NOTHING if any(each.queue.name == EVENTS for each in living) else NONE_RUNS
-    return [Part(PartKind.WATCH, NAME, Health.DEGRADED, why)] if is_needed else []
+    reason = SAYS_NOTHING if any(each.queue.name == EVENTS for each in living) else NONE_RUNS
+    return [Part(PartKind.WATCH, NAME, Health.DEGRADED, reason)] if is_needed else []
 
 
 def clock_part(host: str, process: str, ahead_seconds: int) -> Part:
-    """Return the part for the clock of a process on `host`. 0 means that it agrees with the
-    broker's."""
+    """Return the health of a process's clock, given how far it is ahead of the broker's clock."""
     if not ahead_seconds:
         return Part(PartKind.CLOCK, host, Health.UP)
-    why = (
+    reason = (
         f"the {process}'s clock is {abs(ahead_seconds)} s "
         f"{'ahead of' if ahead_seconds > 0 else 'behind'} the broker's"
     )
-    return Part(PartKind.CLOCK, host, Health.DEGRADED, why)
+    return Part(PartKind.CLOCK, host, Health.DEGRADED, reason)
 
 
 def newest_states(consumers: Iterable[Consumer]) -> list[WatchState]:
@@ -101,20 +100,17 @@ def newest_states(consumers: Iterable[Consumer]) -> list[WatchState]:
 
 
 def _watch_part(states: Sequence[WatchState]) -> Part:
-    """Judge the watches together. One that stands by may be far behind, because it builds its file
-    again."""
+    """Return the combined health of the watches. A standby may lag without harm."""
     active = [state for state in states if state.is_active]
-    is_well = any(state.behind_seconds < BEHIND_SECONDS for state in active) and not any(
-        s.trouble for s in states
-    )
+    is_up_to_date = any(state.behind_seconds < BEHIND_SECONDS for state in active)
+    is_well = is_up_to_date and not any(state.trouble for state in states)
     facts = [*([] if active else [NONE_IS_ACTIVE]), *map(_described, states)]
     return Part(PartKind.WATCH, NAME, Health.UP if is_well else Health.DEGRADED, "; ".join(facts))
 
 
 def _described(state: WatchState) -> str:
-    """Say a watch's role, and its trouble or else how far it is behind: one that cannot read does
-    not know that."""
-    said = f"{state.name} {'is active' if state.is_active else 'stands by'}"
+    """Describe a watch's role and its lag, or its error, in which case the lag is unknown."""
+    role = f"{state.name} {'is active' if state.is_active else 'stands by'}"
     return (
-        f"{said}: {state.trouble}" if state.trouble else f"{said}, {state.behind_seconds} s behind"
+        f"{role}: {state.trouble}" if state.trouble else f"{role}, {state.behind_seconds} s behind"
     )

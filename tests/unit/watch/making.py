@@ -1,4 +1,4 @@
-"""Events and entries of the stream, as workers would write them."""
+"""Builds events and stream entries for the tests, as workers would write them."""
 
 from datetime import UTC, datetime
 from typing import Any
@@ -22,14 +22,14 @@ CONTENT = Content((SAMU, HUB), vhosts=(Vhost("v", "v3"),))
 def event(
     identifier: str, at: float = NOW, action: str = "forwarded", **fields: Any
 ) -> MessageEvent:
-    """Return a case that the partner hub sends for SDIS 50."""
+    """Return an event about a case that the partner hub sends for SDIS 50."""
     way = {"sender": SDIS, "client": HUB.id, "recipient": SAMU.id, "queue": SAMU.inbox("message")}
     about = {"vhost": "v", "distribution_id": identifier, "kind": "Report", "use_case": "RC-EDA"}
     return message_event(action, at=datetime.fromtimestamp(at, UTC), **way | about | fields)
 
 
 def answer(identifier: str, at: float = NOW + 1, **fields: Any) -> MessageEvent:
-    """Return SAMU 50's acknowledgement."""
+    """Return an event about an acknowledgement from SAMU 50."""
     way = {
         "sender": SAMU.id,
         "client": SAMU.id,
@@ -41,7 +41,7 @@ def answer(identifier: str, at: float = NOW + 1, **fields: Any) -> MessageEvent:
 
 
 def entry(offset: int, *events: MessageEvent, number: int | None = None) -> Entry:
-    """Return a batch of the only worker, which sends one each second."""
+    """Return a stream entry from a single worker that sends one batch each second."""
     at_ms = 1000 * (offset + 1)
     key = f"host/0.a:{offset + 1 if number is None else number}:{at_ms}:{at_ms}"
     return Entry(offset, key, msgspec.json.Encoder().encode_lines(events))

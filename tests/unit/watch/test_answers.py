@@ -1,4 +1,4 @@
-"""A room that has answered is not called silent (docs/delivery.md#overdue)."""
+"""A recipient that has answered is not reported as silent (docs/delivery.md#overdue)."""
 
 from router.core.protocol.reference import Reference
 from router.names import REASON_REPORT_FAILED
@@ -24,7 +24,9 @@ def test_a_trace_shows_each_message_that_one_envelope_answers(store: Store) -> N
         assert statuses(found)[0].state is state
 
 
-def test_only_a_refused_acknowledgement_of_the_recipient_is_noted(store: Store) -> None:
+def test_the_watch_notes_a_refused_acknowledgement_only_if_the_recipient_sent_it(
+    store: Store,
+) -> None:
     refused = {"action": "refused", "status_code": 300}
     take(
         store,
@@ -40,7 +42,7 @@ def test_only_a_refused_acknowledgement_of_the_recipient_is_noted(store: Store) 
     }
 
 
-def test_beyond_the_rate_limit_only_the_references_to_waiting_messages_are_followed(
+def test_an_envelope_beyond_the_rate_limit_keeps_only_its_answers_to_waiting_messages(
     store: Store,
 ) -> None:
     take(store, *map(event, "12"))

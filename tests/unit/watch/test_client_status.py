@@ -1,5 +1,4 @@
-"""The verdict on a client, and which messages are late, from what waits and what the broker
-says."""
+"""Tests of `judge`: each client's status, and which messages are late."""
 
 import tracemalloc
 from typing import Any
@@ -53,8 +52,8 @@ def judged(
 
 
 def of_samu(found: Judgement) -> ClientStatus:
-    (verdict,) = (each for each in found.statuses if each.client == SAMU.id)
-    return verdict
+    (status,) = (each for each in found.statuses if each.client == SAMU.id)
+    return status
 
 
 @pytest.mark.parametrize(
@@ -129,7 +128,7 @@ def test_the_watch_assumes_that_an_inbox_still_holds_its_most_recent_messages() 
     assert (found.late, found.gone) == ([held.rowid], [read.rowid])
 
 
-def test_a_stalled_inbox_marks_its_client_as_not_reading_even_without_deadlines() -> None:
+def test_a_stalled_inbox_gives_the_status_not_reading_even_without_deadlines() -> None:
     assert of_samu(judged(HUNG)).reason is Reason.SERVED
     found = of_samu(judged(replace(HUNG, still_seconds=60)))
     assert (found.reason, found.since, found.waiting, found.phone) == (
@@ -140,9 +139,7 @@ def test_a_stalled_inbox_marks_its_client_as_not_reading_even_without_deadlines(
     )
 
 
-def test_an_overdue_notice_has_the_outage_start_and_whether_the_message_was_consumed_or_expired() -> (
-    None
-):
+def test_an_overdue_notice_says_when_the_outage_began_and_if_the_message_is_gone() -> None:
     (_, held), (_, left) = (
         judged(replace(ABSENT, messages=count), message(70, life_seconds=life)).requests[0]
         for count, life in ((1, 0), (0, 69))
@@ -175,9 +172,7 @@ def test_a_moved_sender_gets_overdue_notices_while_the_original_vhost_exists() -
     assert judged(READS, message(70, vhost="removed"), sender=moved).requests == []
 
 
-def test_a_client_counts_as_recovered_when_it_acknowledges_long_after_its_last_overdue_message() -> (
-    None
-):
+def test_a_client_recovers_by_acknowledging_long_after_its_last_overdue_message() -> None:
     for seconds, reason in (
         (RECOVERED_SECONDS - 1, Reason.NOT_ACKNOWLEDGING),
         (RECOVERED_SECONDS, Reason.SERVED),
@@ -301,7 +296,7 @@ def test_the_watch_expects_no_acknowledgement_for_a_message_of_a_removed_sender(
     assert of_samu(judged(ABSENT, orphan)).waiting == 1
 
 
-def test_the_notice_about_a_refused_acknowledgement_says_so_and_blames_nobody() -> None:
+def test_a_refused_acknowledgement_causes_a_notice_but_leaves_the_recipient_served() -> None:
     assert judged(READS, message(59, ack_refusal_code=300)).requests == []
     found = judged(READS, message(60, ack_refusal_code=300))
     ((_, request),) = found.requests
@@ -313,7 +308,7 @@ def test_the_notice_about_a_refused_acknowledgement_says_so_and_blames_nobody() 
 
 @pytest.mark.parametrize("setting", ("reports", "notices"))
 @pytest.mark.parametrize("is_blocked", (True, False))
-def test_a_sender_that_cannot_be_told_gets_a_record_only_if_nobody_else_is_paged(
+def test_a_notice_for_a_sender_without_notices_is_logged_only_if_no_other_alert_pages(
     setting: str, is_blocked: bool
 ) -> None:
     found = judged(
@@ -325,6 +320,6 @@ def test_a_sender_that_cannot_be_told_gets_a_record_only_if_nobody_else_is_paged
     assert [request.reason for _, request in found.requests] == [Reason.BLOCKED] * is_blocked
 
 
-def test_a_refused_acknowledgement_is_recorded_for_a_sender_that_reads_no_reports() -> None:
+def test_a_refused_acknowledgement_is_logged_even_if_the_sender_reads_no_reports() -> None:
     found = judged(READS, message(60, ack_refusal_code=300), sender=replace(HUB, reports=False))
     assert [request.reason for _, request in found.requests] == [Reason.ACK_REFUSED]

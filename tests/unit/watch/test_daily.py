@@ -1,4 +1,4 @@
-"""Each client's last day: from events to the watch's pages, across a restart."""
+"""The watch computes each client's daily statistics from events, and keeps them over a restart."""
 
 from contextlib import closing
 from pathlib import Path
@@ -68,7 +68,7 @@ def test_daily_statistics_count_messages_in_ascending_latency_buckets(store: Sto
     assert store.daily.latency() == [("0.0005", 1), ("0.005", 2), ("+Inf", 1)]
 
 
-def test_a_refusal_for_quota_names_both_clients_and_a_refused_answer_counts_for_its_reader(
+def test_a_quota_refusal_counts_for_the_sender_but_for_the_addressee_of_an_answer(
     store: Store,
 ) -> None:
     over_quota = {"action": "refused", "status_code": 501, "over_quota": True}

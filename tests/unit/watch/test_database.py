@@ -1,4 +1,4 @@
-"""Several connections of one process to a file that other processes use too."""
+"""One process can open several connections to an SQLite file that other processes use too."""
 
 import subprocess
 import sys
@@ -19,8 +19,7 @@ database.close()
 def test_opening_a_second_sqlite_connection_keeps_the_first_one_seeing_other_writers(
     tmp_path: Path,
 ) -> None:
-    """Another process that closes as the last one removes the write-ahead log: it must see that it
-    is not the last."""
+    """The last process to close removes the write-ahead log, so others must see our locks."""
     file = tmp_path / "a.sqlite"
     first = connect(file)
     first.execute("CREATE TABLE heard (word TEXT)")

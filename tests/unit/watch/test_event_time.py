@@ -1,4 +1,4 @@
-"""Hub time never runs ahead of the real time, and never passes events that a worker still holds."""
+"""Event time never runs ahead of real time, and never passes events that a worker still holds."""
 
 from collections import Counter
 
@@ -37,7 +37,7 @@ class Stream:
         return self.time
 
 
-def test_the_logical_clock_of_the_watch_advances_with_workers_whose_clocks_differ() -> None:
+def test_event_time_advances_with_workers_whose_clocks_differ() -> None:
     time = Stream().beats(0, 101, "a.1", "b.1")
     assert (time.now, time.known_until) == (99, 98)
 
@@ -80,10 +80,10 @@ def test_a_worker_with_unsent_events_holds_back_the_event_watermark() -> None:
         st.tuples(st.sampled_from(sorted(BOOTED)), st.floats(0, 6), st.booleans()), max_size=200
     )
 )
-def test_the_logical_clock_of_the_watch_never_runs_ahead_of_real_time(
+def test_event_time_never_runs_ahead_of_real_time(
     steps: list[tuple[str, float, bool]],
 ) -> None:
-    """A batch may be stored long after it was sent, but a worker sends the next one only then."""
+    """A batch may be stored long after it was sent, but only then is the next batch sent."""
     stream, second, stored_at = Stream(), 0.0, dict.fromkeys(BOOTED, 0.0)
     for name, seconds, was_slow in steps:
         second += seconds

@@ -1,4 +1,4 @@
-"""The events of all messages: each once, in their order, found by id, by parties and by number."""
+"""The event index stores each event once and in order, and finds it by id, party or number."""
 
 from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
@@ -161,7 +161,9 @@ def test_the_watch_answers_an_invalid_event_query_with_400(file: Path) -> None:
             assert page(port, f"/events?{text}")[0] == 400, text
 
 
-def test_event_search_finds_all_undelivered_reports_and_is_not_fooled_by_ids(index: Index) -> None:
+def test_event_search_finds_undeliverable_reports_by_their_flag_and_not_by_their_ids(
+    index: Index,
+) -> None:
     recorded = [
         event(1, stage, unreported="inbox_full") for stage in ("refused", "forwarded", "unreported")
     ]
@@ -171,6 +173,6 @@ def test_event_search_finds_all_undelivered_reports_and_is_not_fooled_by_ids(ind
     ] == recorded[::-1]
 
 
-def test_a_follower_of_an_empty_index_gets_the_number_from_which_to_wait(index: Index) -> None:
+def test_polling_an_empty_event_index_returns_the_number_to_poll_from_next(index: Index) -> None:
     found = index.following(0, 10)
     assert found.events == [] and found.last == index.last > 0

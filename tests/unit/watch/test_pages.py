@@ -1,4 +1,4 @@
-"""What the watch shows: no message in a metric, and no verdict while it does not hear."""
+"""Tests of the watch's HTTP endpoints: metrics name no message, and stale statuses are hidden."""
 
 import time
 from collections.abc import Iterator
@@ -81,8 +81,8 @@ def test_every_metric_of_the_watch_is_exported(port: int) -> None:
 def test_the_watch_summary_and_event_search_show_the_same_overdue_message(
     client: WatchClient,
 ) -> None:
-    verdicts = [(each.client, each.reason, each.overdue) for each in client.summary().verdicts]
-    assert verdicts == [(SAMU.id, Reason.NOT_CONNECTED, 1), (HUB.id, Reason.SERVED, 0)]
+    statuses = [(each.client, each.reason, each.overdue) for each in client.summary().verdicts]
+    assert statuses == [(SAMU.id, Reason.NOT_CONNECTED, 1), (HUB.id, Reason.SERVED, 0)]
 
     def found(**filters: object) -> list[str]:
         query = msgspec.convert({"state": "overdue", **filters}, Query)

@@ -1,5 +1,4 @@
-"""A flood costs the watch a bounded share of its index, and costs other clients neither traces nor
-notices."""
+"""A flood takes a bounded share of the index, and other clients keep their traces and notices."""
 
 from collections.abc import Iterable
 
@@ -34,8 +33,7 @@ def test_one_client_and_the_answers_to_it_fill_less_than_half_of_the_index_in_a_
 
 
 def test_a_large_samu_and_a_national_partner_hub_keep_every_event_of_their_cases() -> None:
-    """The SAMU sends 20 positions and a case's message each second, and the partner hub 5 cases and
-    5 statuses."""
+    """Each second, the SAMU sends 20 positions and 1 case, the partner 5 cases and 5 statuses."""
     limiter = RateLimiter()
     for second in range(3600):
         for action in ("received", "forwarded"):
@@ -51,7 +49,7 @@ def test_a_large_samu_and_a_national_partner_hub_keep_every_event_of_their_cases
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_a_flood_between_two_parties_leaves_tokens_for_others_and_is_forgiven_at_once() -> None:
+def test_a_flood_between_two_parties_limits_only_that_pair_and_only_while_it_lasts() -> None:
     limiter = RateLimiter()
     assert admitted(limiter, [event("flood")] * 100) == 10
     others = (
@@ -64,7 +62,7 @@ def test_a_flood_between_two_parties_leaves_tokens_for_others_and_is_forgiven_at
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_invented_recipients_escape_no_limit_and_leave_no_buckets_behind() -> None:
+def test_inventing_recipients_neither_evades_the_rate_limit_nor_leaks_token_buckets() -> None:
     limiter = RateLimiter()
     assert (
         admitted(
@@ -89,7 +87,9 @@ def test_the_answers_of_many_clients_to_a_flood_count_against_the_flooder() -> N
 
 
 @pytest.mark.usefixtures("small_limits")
-def test_a_kept_received_event_is_never_left_without_its_outcome(store: Store) -> None:
+def test_the_rate_limiter_keeps_the_outcome_of_every_received_event_that_it_keeps(
+    store: Store,
+) -> None:
     taken = take(
         store,
         *(event(str(n), action=action) for n in range(50) for action in ("received", "forwarded")),

@@ -1,4 +1,4 @@
-"""What a watch concludes from its file, also when it stands by or has just started."""
+"""Tests of the watch's main loop, also as a standby and just after a start."""
 
 import asyncio
 from contextlib import closing
@@ -55,8 +55,8 @@ def test_a_recovered_client_is_still_shown_as_healthy_after_a_watch_restart(file
         watch.take([entry(later, event("next"), answer("next"))])
     with started(file) as watch:
         asyncio.run(watch._judge(CONTENT, SEEN, later))
-        (verdict,) = (each for each in watch.findings.judgement.statuses if each.client == SAMU.id)
-    assert (verdict.reason, verdict.overdue) == (Reason.SERVED, 1)
+        (status,) = (each for each in watch.findings.judgement.statuses if each.client == SAMU.id)
+    assert (status.reason, status.overdue) == (Reason.SERVED, 1)
 
 
 def test_a_standby_watch_logs_its_role_once_after_connecting(
@@ -72,8 +72,7 @@ def test_a_standby_watch_logs_its_role_once_after_connecting(
 def test_the_watch_does_not_process_the_last_stored_stream_entry_again_when_it_resubscribes(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """Storing it writes nothing, so a watch with a full disk would say that its file works
-    again."""
+    """That entry needs no write, so a watch with a full disk would report a working file."""
     read = AsyncMock(side_effect=[[entry(7)], [entry(8)], EOFError])
     monkeypatch.setattr(listening, "_subscribe", AsyncMock(return_value=read))
     taken: list[Entry] = []

@@ -1,4 +1,4 @@
-"""Spans from events: children of their senders' spans, bounded, and counted when they are lost."""
+"""The watch exports outcomes as spans under their senders' spans, and counts lost spans."""
 
 import sys
 from pathlib import Path

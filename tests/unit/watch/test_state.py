@@ -1,4 +1,4 @@
-"""The one function from events to states, and its two users: trace and the pages' history."""
+"""`hubex trace` and the web interface derive the same state of a message from its events."""
 
 from contextlib import closing
 from pathlib import Path
@@ -159,8 +159,7 @@ STEPS = st.builds(
 
 @st.composite
 def reordered(draw: st.DrawFn) -> tuple[list[MessageEvent], list[MessageEvent]]:
-    """Draw any events of a message and its answers, and the same in another order with
-    repetitions."""
+    """Draw events of a message and its answers, and a shuffled copy with duplicates."""
     events = draw(st.lists(STEPS, min_size=1, max_size=8))
     return events, draw(
         st.permutations(events + draw(st.lists(st.sampled_from(events), max_size=4)))

@@ -1,5 +1,4 @@
-"""The file is a cache of the stream: each entry once, all or nothing, and built again when it is
-unusable."""
+"""The watch's file stores each stream entry once and atomically, and is rebuilt if unusable."""
 
 import sqlite3
 from contextlib import closing
@@ -68,7 +67,7 @@ def test_a_failed_write_to_the_watch_store_is_rolled_back_completely(store: Stor
     )
 
 
-def test_a_directory_that_began_anew_marks_pending_messages_lost_unless_answered_or_resent(
+def test_after_the_broker_loses_its_data_messages_are_lost_unless_answered_or_resent(
     store: Store,
 ) -> None:
     take(
@@ -90,7 +89,7 @@ def test_a_directory_that_began_anew_marks_pending_messages_lost_unless_answered
 @pytest.mark.parametrize(
     "known_origin", (1, None), ids=("the same directory", "no directory known")
 )
-def test_a_stream_that_lost_its_end_makes_pending_messages_doubtful_and_not_lost(
+def test_a_truncated_event_stream_makes_waiting_messages_uncertain_but_not_lost(
     store: Store, known_origin: int | None
 ) -> None:
     first = entry(0, event("1"))

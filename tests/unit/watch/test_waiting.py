@@ -1,5 +1,4 @@
-"""A message waits until its recipient answers or the hub gives it up, in whatever order the workers
-report that."""
+"""A message waits until it is answered, refused or dead-lettered, in any order of events."""
 
 from contextlib import closing
 from pathlib import Path
@@ -237,7 +236,7 @@ def test_overdue_tracking_and_trace_agree_on_whether_a_message_is_unacknowledged
 def test_storing_an_event_is_not_slower_when_its_id_was_sent_to_many_recipients(
     store: Store,
 ) -> None:
-    """Counts the steps of SQLite's virtual machine, which a busy machine does not change."""
+    """The test counts steps of SQLite's virtual machine, which do not depend on the load."""
 
     def cost(identifier: str) -> int:
         steps = []
@@ -343,7 +342,7 @@ def test_a_new_pending_message_never_reuses_the_row_id_of_an_overdue_one(store: 
     assert [(message.id, message.is_told) for message in store.waiting.all()] == [("new", False)]
 
 
-def test_a_resent_message_is_tracked_even_if_the_watch_hears_of_it_before_the_death_of_the_first(
+def test_a_resent_message_is_tracked_even_if_its_event_precedes_the_first_dead_letter(
     store: Store,
 ) -> None:
     take(store, event("1"), event("1", NOW + 2), event("1", NOW + 1, **DEATH))

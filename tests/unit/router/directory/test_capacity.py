@@ -1,4 +1,4 @@
-"""The warnings and refusals when a hub grows (docs/how-to/scale.md#limits)."""
+"""A growing hub gets warnings and then refusals (docs/how-to/scale.md#limits)."""
 
 from router.core.directory.clients import Client
 from router.core.directory.version import Version

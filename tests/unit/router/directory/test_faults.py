@@ -1,4 +1,4 @@
-"""A wrong directory is refused with all its faults, each with its place."""
+"""An invalid directory is refused with a list of all its errors and their locations."""
 
 from typing import Any
 

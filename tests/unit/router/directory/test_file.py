@@ -1,4 +1,4 @@
-"""The clients directory on disk."""
+"""Tests of reading, validating and editing the directory's file."""
 
 import os
 from pathlib import Path
@@ -150,7 +150,10 @@ def test_the_sharing_policy_survives_a_rewrite_of_the_directory_file(tmp_path: P
 def test_an_invalid_sharing_policy_in_the_directory_file_is_rejected_with_its_path(
     tmp_path: Path,
 ) -> None:
-    text = "[[client]]\nid='a'\n[sharing]\nexercice=[]\n[[sharing.rule]]\nname='R'\nallow='no'\nform=['a']\n"
+    text = (
+        "[[client]]\nid='a'\n[sharing]\nexercice=[]\n"
+        "[[sharing.rule]]\nname='R'\nallow='no'\nform=['a']\n"
+    )
     assert [fault.partition(";")[0] for fault in faults(write(tmp_path, text))] == [
         "sharing.exercice: unknown key",
         "sharing.rule[0].name: is text",

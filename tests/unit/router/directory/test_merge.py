@@ -1,4 +1,4 @@
-"""The merge of a file with what others changed: no edit is dropped, and nothing is guessed."""
+"""Merging a file with the changes of other operators drops no edit and guesses nothing."""
 
 from itertools import combinations
 
@@ -64,9 +64,7 @@ def test_a_directory_merge_without_a_base_version_treats_each_difference_as_a_co
     assert places(merged) == [(A.id, "editor"), (C.id, ""), (B.id, "")]
 
 
-def test_merging_a_never_applied_clients_file_keeps_existing_clients_and_restores_no_removed_one() -> (
-    None
-):
+def test_merging_a_never_applied_file_neither_removes_nor_restores_a_client() -> None:
     theirs = version(A, after=BASE, sharing=policy("a"))
     assert merge_new(Content(), theirs) == Merged(theirs.content, ())
     assert merge_new(content(C), theirs).content.clients == (C, A)
@@ -78,7 +76,7 @@ def test_merging_a_never_applied_clients_file_keeps_existing_clients_and_restore
 
 
 def policy(letters: str) -> Policy:
-    """A rule for each letter: a capital allows, a small one refuses."""
+    """Return a policy with a rule for each letter: upper case allows, lower case refuses."""
     return Policy(rule=tuple(SharingRule(letter.lower(), letter.isupper()) for letter in letters))
 
 

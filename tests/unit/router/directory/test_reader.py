@@ -1,5 +1,4 @@
-"""What a worker makes of what the directory's stream brings. (The stream itself is for the tests on
-a broker.)"""
+"""Tests of how versions of the directory are decoded. The broker tests cover the stream itself."""
 
 from datetime import UTC, datetime
 from typing import Any

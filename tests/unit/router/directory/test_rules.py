@@ -1,4 +1,4 @@
-"""The rules that a worker makes of a version of the directory."""
+"""Tests of the routing rules that a worker builds from a version of the directory."""
 
 import pytest
 from msgspec.structs import replace
@@ -61,5 +61,5 @@ def test_the_rules_of_each_vhost_name_its_own_undrained_shared_queues() -> None:
     assert not made["v"].has_client_queues
 
 
-def test_the_default_limits_of_the_quotas_are_those_of_the_default_configuration() -> None:
+def test_the_default_quota_limits_match_the_default_configuration() -> None:
     assert rules_of(Config(), version(A), {"v": pack()})["v"].limits == QueueLimits()

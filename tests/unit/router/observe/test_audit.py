@@ -106,7 +106,7 @@ def test_the_audit_log_identifies_the_operator_from_the_most_reliable_source(
 def test_an_audit_entry_is_copied_as_a_log_line_to_the_pipe_of_another_process(
     tmp_path: Path,
 ) -> None:
-    """As a command of `kubectl exec` reaches the container's log."""
+    """This is how a command run with `kubectl exec` writes to the container's log."""
     reader, writer = os.pipe()
     log = LogConfig(audit_target=f"/proc/{os.getpid()}/fd/{writer}")
     config = Config(directory=DirectoryConfig(file=tmp_path / "clients.toml"), log=log)

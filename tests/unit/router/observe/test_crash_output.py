@@ -1,4 +1,4 @@
-"""A process that fails by itself tells where, and nothing of what it had in its hands."""
+"""A process that crashes prints where the error happened, but no value from a message."""
 
 import subprocess
 import sys
@@ -12,7 +12,7 @@ START = "from router.observe.crash_output import hide_values, report_unawaited\n
 
 
 def words(program: str) -> str:
-    """Standard error of a program that begins with `hide_values`."""
+    """Run a program that first calls `hide_values`, and return its standard error."""
     done = subprocess.run(
         [sys.executable, "-c", START + program], capture_output=True, text=True, timeout=60
     )

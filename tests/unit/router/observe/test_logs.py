@@ -229,7 +229,8 @@ from datetime import UTC, datetime
 from router.observe.events import message_event
 from router.observe.logs import EventLog
 log = EventLog(sys.argv[1])
-assert sys.getswitchinterval() <= 0.001  # what it is for shows only now and then: up to a second of starvation
+# Check the setting too, because the starvation that it prevents shows only now and then.
+assert sys.getswitchinterval() <= 0.001
 at = datetime.now(UTC)
 lines = 0
 while lines < 20_000:  # batches of 20 messages with 100 µs of work each, never idle

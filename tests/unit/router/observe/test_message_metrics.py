@@ -1,5 +1,4 @@
-"""Messages by sender, use case and inbox, and how long they took: labels from the directory and the
-pack only."""
+"""Messages are counted and timed, with labels that come only from the directory and the pack."""
 
 import time
 from datetime import UTC, datetime
@@ -34,7 +33,7 @@ class Counted:
         self.tallies = MessageMetrics(self.counts, "v", (A, B))
 
     def series(self, name: str) -> dict[str, float]:
-        """Labels without the vhost -> value, of the series that are not 0."""
+        """Return the values of the series that are not 0, by their labels without the vhost."""
         found = {}
         for line in self.text().splitlines():
             series, _, value = line.rpartition(" ")
@@ -95,7 +94,7 @@ def test_a_refusal_without_a_known_client_is_counted_under_sender_other() -> Non
 
 
 def test_an_unknown_client_in_a_routing_key_creates_no_metric_series() -> None:
-    """Whoever may publish could fill the memory of the workers and of Prometheus with names."""
+    """Otherwise any publisher could exhaust the memory of the workers and of Prometheus."""
     counted = Counted()
     for number in range(3):
         stranger = Client(f"made.up.{number}")

@@ -1,4 +1,4 @@
-"""A plain forward has one event. Every other delivery still has its `received` event."""
+"""A message forwarded at its first attempt logs one event; all others also log `received`."""
 
 from collections.abc import Iterator
 from hashlib import sha256
@@ -46,7 +46,9 @@ def logged(tmp_path: Path) -> Iterator[Logged]:
     assert made.log.close()
 
 
-def test_a_prompt_forward_logs_one_event_with_the_digest_of_its_body(logged: Logged) -> None:
+def test_a_message_confirmed_promptly_logs_one_event_with_the_hash_of_its_body(
+    logged: Logged,
+) -> None:
     taken = logged.receive(delivery(body()))
     logged.recorder.write_deferred(NOW + DEFERRED_SECONDS / 2)
     logged.recorder.settled(taken, 0.6)
@@ -56,7 +58,7 @@ def test_a_prompt_forward_logs_one_event_with_the_digest_of_its_body(logged: Log
 
 
 @pytest.mark.parametrize("wall", (NOW + DEFERRED_SECONDS, NOW - 3600, inf))
-def test_a_late_confirm_logs_the_received_event_that_a_prompt_forward_stands_for(
+def test_a_message_whose_confirm_is_late_logs_a_separate_received_event(
     logged: Logged,
     wall: float,
 ) -> None:
@@ -75,7 +77,9 @@ def test_a_late_confirm_logs_the_received_event_that_a_prompt_forward_stands_for
     ("field", "value"),
     (("attempt", 1), ("redelivered", True), ("replayed", True), ("queue", "dispatch.03")),
 )
-def test_an_unusual_delivery_is_logged_at_once(logged: Logged, field: str, value: object) -> None:
+def test_a_retried_redelivered_or_replayed_message_logs_received_at_once(
+    logged: Logged, field: str, value: object
+) -> None:
     taken = delivery(body())
     setattr(taken, field, value)
     logged.receive(taken)

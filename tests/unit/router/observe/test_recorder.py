@@ -73,8 +73,7 @@ def test_the_refused_flag_and_step_of_an_acknowledgement_are_in_its_log_line_and
 def test_a_negative_acknowledgement_is_still_logged_as_refused_after_conversion(
     tmp_path: Path, target: Side
 ) -> None:
-    """Without it, `hubex trace` and the watch take a case that its recipient refused for one that
-    it accepted."""
+    """Otherwise `hubex trace` and the watch would show a refused case as accepted."""
     in_force = rules_between(Side("v3"), target, (SAMU,), (SAMU2,))
     refusal = {"reference": {"distributionID": f"{SAMU2.id}_1", "refused": True, "step": "ERREUR"}}
     text = whole(refusal, SAMU.id, SAMU2.id, f"{SAMU.id}_2").replace(b'"Report"', b'"Ack"')

@@ -1,4 +1,4 @@
-"""What the log says of messages that are neither delivered nor refused in the usual way."""
+"""Tests of the log lines for unusual outcomes: undeliverable reports, notices, held messages."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -39,7 +39,7 @@ from validators import Fault
 def routes_of(
     tmp_path: Path, tell: Callable[[Recorder], None]
 ) -> tuple[list[dict[str, Any]], Counts]:
-    """The log lines and the counts of what a recorder was told."""
+    """Return the log lines and the counts that a recorder produces for the given calls."""
     log, counts = EventLog(str(tmp_path / "log")), Counts()
     tell(Recorder(log, counts, 0, "v"))
     assert log.close()

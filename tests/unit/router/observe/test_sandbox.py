@@ -1,4 +1,4 @@
-"""The copies of test clients' messages: whose are made, and how many."""
+"""Only the messages of test clients are copied for the sandbox, and the copies are limited."""
 
 from pathlib import Path
 
@@ -34,9 +34,7 @@ def test_the_recorder_copies_a_clients_messages_only_while_it_is_a_test_client(
     assert copies == [SandboxCopy("v", SAMU.id, NOW, taken.body)]
 
 
-def test_the_buffer_limits_a_flood_until_the_next_window_and_keeps_the_copies_of_other_clients() -> (
-    None
-):
+def test_the_copy_buffer_limits_a_flooding_client_for_one_window_and_no_other_client() -> None:
     buffer = CopyBuffer()
     for _ in range(5000):
         buffer.add(SandboxCopy("v", "flooder", NOW, b"{}"))
@@ -47,13 +45,13 @@ def test_the_buffer_limits_a_flood_until_the_next_window_and_keeps_the_copies_of
     assert not buffer.take_all()
 
 
-def test_the_buffer_drops_a_copy_that_the_broker_would_refuse() -> None:
+def test_the_copy_buffer_drops_a_message_too_large_for_the_broker() -> None:
     buffer = CopyBuffer()
     buffer.add(SandboxCopy("v", "client", NOW, bytes(COPY_MAX_BYTES)))
     assert not buffer.take_all()
 
 
-def test_the_buffer_drops_the_oldest_copies_while_nothing_is_published() -> None:
+def test_the_copy_buffer_drops_its_oldest_copies_when_it_is_full() -> None:
     buffer = CopyBuffer()
     for number in range(100):
         buffer.add(SandboxCopy("v", f"client{number}", NOW, bytes(COPY_MAX_BYTES // 2)))

@@ -118,8 +118,7 @@ print(Sink("-").write(b"".join(b"%0999d\\n" % n for n in range(500))), file=sys.
 def test_a_full_disk_leaves_no_null_bytes_in_a_log_redirected_without_append_mode(
     tmp_path: Path,
 ) -> None:
-    """Standard output redirected without O_APPEND has an offset of its own: cutting it would leave
-    a hole."""
+    """Without O_APPEND the descriptor keeps its offset, so truncating would leave a hole."""
     with (tmp_path / "out").open("wb") as out:
         subprocess.run(
             [sys.executable, "-c", FILLING_DISK, "-"],

@@ -1,4 +1,4 @@
-"""The stream of events without a broker: in order, sent again until stored, bounded, counted."""
+"""Event batches are sent in order and repeated until stored, from a buffer of bounded size."""
 
 import pytest
 

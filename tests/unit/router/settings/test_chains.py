@@ -1,5 +1,4 @@
-"""A certificate ends with the first of its chain, and an authority that was replaced alarms
-nobody."""
+"""A certificate expires with the earliest of its chain; a replaced authority raises no alert."""
 
 import time
 

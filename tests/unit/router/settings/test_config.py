@@ -1,4 +1,4 @@
-"""The configuration: strict, overridable, and never leaking."""
+"""The configuration is read strictly, can be overridden, and leaks no secret in its errors."""
 
 import json
 import tomllib

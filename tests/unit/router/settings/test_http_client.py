@@ -1,5 +1,4 @@
-"""Requests go directly, whatever the environment says of proxies, and through one that the
-configuration names."""
+"""HTTP requests use only a proxy from the configuration, never one from the environment."""
 
 import urllib.error
 import urllib.request

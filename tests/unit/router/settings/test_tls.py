@@ -1,5 +1,4 @@
-"""The files of TLS, read for each connection: renewed, half written, and not fitting together for a
-while."""
+"""TLS files are read for each connection, even while they are half written or mismatched."""
 
 from pathlib import Path
 
@@ -19,8 +18,7 @@ from router.settings.tls import TlsFiles, broker_tls
 
 
 class Files:
-    """The router's, its key in a file of its own; `issue` makes a new pair, which nobody has
-    written yet."""
+    """The router's certificate and separate key file. `issue` makes a pair without writing it."""
 
     def __init__(self, folder: Path) -> None:
         self.authority = Authority(folder / "pki")

@@ -1,4 +1,4 @@
-"""The balancer's part of the report, against real listeners: AMQP or not, by TLS or not."""
+"""Tests of the load balancer's health check against real sockets, with and without TLS."""
 
 import socket
 import ssl
@@ -22,7 +22,7 @@ Serve = Callable[[socket.socket], None]
 
 
 def listening(serve: Serve, host: str = HOST) -> int:
-    """The port of a server for one connection."""
+    """Run a server that accepts one connection, and provide its port."""
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     listener = socket.create_server((host, 0), family=family)
 
@@ -69,7 +69,7 @@ def by_tls(
     node: str = "mq",
     newest: ssl.TLSVersion | None = None,
 ) -> Serve:
-    """A broker that lets in who shows a certificate of the authority."""
+    """Imitate a broker that accepts any client with a certificate from the authority."""
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=str(authority.bundle))
     context.verify_mode = ssl.CERT_REQUIRED
     context.load_cert_chain(str(authority.folder / "servers" / f"{node}.pem"))

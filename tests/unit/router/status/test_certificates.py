@@ -1,5 +1,4 @@
-"""The watch on certificates: what it sees, what it keeps when it sees nothing, and what it
-forgets."""
+"""Certificate expiry times are collected, kept while their source is silent, and forgotten."""
 
 from datetime import UTC, datetime
 from pathlib import Path

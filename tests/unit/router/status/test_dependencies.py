@@ -1,4 +1,4 @@
-"""The parts around the hub, each asked for real or said to be unknown."""
+"""Tests of the health checks of the log, the files, the packs and the backup."""
 
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

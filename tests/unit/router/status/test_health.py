@@ -1,4 +1,4 @@
-"""What the parts mean for the whole."""
+"""Tests of how the parts of a health report add up to the hub's overall health."""
 
 import pytest
 from msgspec.structs import replace

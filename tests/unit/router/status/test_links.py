@@ -1,4 +1,4 @@
-"""What the hub says of its links, from the broker's list of shovels."""
+"""The health of the links to partner hubs follows the states of their shovels."""
 
 from typing import Any
 
@@ -26,7 +26,7 @@ NAMES = [
 
 
 class Api(Management):
-    """The states of the shovels by name; an error to raise instead."""
+    """A fake management API that returns shovel states by name, or raises a given error."""
 
     def __init__(self, states: dict[str, str], error: Exception | None = None) -> None:
         self.states, self.error = states, error

@@ -1,4 +1,4 @@
-"""What health says of the members of queues and streams."""
+"""The health report names the nodes on which queues or streams have no member."""
 
 import json
 from typing import Any

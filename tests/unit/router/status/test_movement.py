@@ -1,4 +1,4 @@
-"""Which queues stand still, from readings that are ten seconds apart."""
+"""Stalled queues are detected from readings that are ten seconds apart."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from router.status.movement import Movement, holder
 
 
 def seconds_still(name: str, *readings: tuple[int, int, int]) -> list[float]:
-    """Each reading is ready, unacknowledged, and acknowledged so far."""
+    """Feed readings of (ready, unacknowledged, total acknowledged), and measure the stall."""
     movement, found = Movement(), []
     for number, (ready, unacknowledged, acknowledged) in enumerate(readings):
         queue = QueueFlow(name, ready, unacknowledged, Counters(acknowledged))

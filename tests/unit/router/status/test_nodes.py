@@ -1,4 +1,4 @@
-"""What health says of the broker's nodes, from whichever node answers."""
+"""Tests of the health of the broker's nodes, whichever node answers the request."""
 
 import json
 from typing import Any
@@ -23,7 +23,7 @@ WELL = {"accepts_amqp10": False, "peers": [], "has_cluster_tls": True, "broken":
 
 
 def node(name: str, peers: str, closed: dict[str, int] | None = None, **more: Any) -> Node:
-    """`peers`: a letter each."""
+    """Return a node's report. `peers` has one letter for each node that it reaches."""
     facts = WELL | {"peers": list(peers), "closed": closed or {}}
     return Node(name, True, applications=(Application(GUARD, json.dumps(facts)),), **more)
 
@@ -117,7 +117,7 @@ def test_health_reports_hub_queues_whose_raft_log_cannot_be_truncated() -> None:
     ]
 
 
-def test_a_node_that_the_others_reach_and_that_does_not_run_is_said_to_start() -> None:
+def test_a_node_that_is_reachable_but_not_running_is_reported_as_starting() -> None:
     nodes = [node("a", "bc"), Node("b"), node("c", "ab")]
     assert said(nodes, CUT_SECONDS - 1)[1] == (Health.DOWN, UNREACHED), (
         "its peers may not have noticed its end yet"

@@ -1,4 +1,4 @@
-"""Which other replicas there are, and which were there."""
+"""The health report lists the hub's other routers, including those that recently vanished."""
 
 from router.process.heartbeat import new_replica_name
 from router.status import replicas

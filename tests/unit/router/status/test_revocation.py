@@ -1,5 +1,7 @@
-"""What health says when nodes differ on their lists. The verdicts:
-tests/broker/security/test_revocation_lists.py."""
+"""Tests of the health report on certificate revocation lists, also when the nodes differ.
+
+The nodes' own checks are tested in tests/broker/security/test_revocation_lists.py.
+"""
 
 from router.broker.monitor import RevocationList, Revocations
 from router.status.health import Health

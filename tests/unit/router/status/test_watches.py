@@ -1,4 +1,4 @@
-"""What health says of the watches and of clocks."""
+"""Tests of the health report on the watches and on clock skew."""
 
 import socket
 import time
@@ -108,7 +108,7 @@ def test_health_reports_the_clock_skew_of_each_watch_by_host() -> None:
 
 
 class Api(Management):
-    """A broker whose clock is `behind_seconds` behind."""
+    """A fake management API of a broker whose clock is `behind_seconds` behind."""
 
     def __init__(self, behind_seconds: int) -> None:
         self._now = time.time() - behind_seconds
